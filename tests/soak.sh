@@ -32,6 +32,7 @@
 #   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
+#   ArqTests          arq: 10,000 jobs, with workers at three nodes; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   DistributedLockTests
 #                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
@@ -58,7 +59,7 @@ upgrades="EarlierProgramTests Containers.KubernetesTests"
 soaks="KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
     HostileLoginTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
-    FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests Image Parsers"
+    FeedDeliveryTests ArqTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
@@ -128,6 +129,7 @@ for class in $classes; do
             export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
+        ArqTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
         SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;

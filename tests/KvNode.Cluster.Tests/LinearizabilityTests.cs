@@ -47,6 +47,16 @@ public sealed class LinearizabilityTests
     }
 
     [Theory]
+    [InlineData(1, Verdict.Violation)]
+    [InlineData(3, Verdict.Linearizable)]
+    public void ATransactionMustNotRunAfterItsKeyCameAndWent(long watchedAt, Verdict expected)
+    {
+        var transaction = new Operation { Client = 0, Kind = OperationKind.Exchange, Keys = ["k"], Values = ["b"], Expected = [null], WatchedAt = watchedAt, CalledAt = 6 };
+        Operation[] history = [Operation.Set(1, 2, "k", "a").Done(4), Operation.Delete(1, 2, "k").Counted(5, 1), transaction.Returned(7, [null])];
+        Assert.Equal(expected, LinearizabilityChecker.Check(history).Verdict);
+    }
+
+    [Theory]
     [InlineData(1)]
     [InlineData(3)]
     public void HistoriesOfACorrectServerAreAccepted(int depth)

@@ -72,6 +72,26 @@ public sealed class SmallMemoryTests : IDisposable
     }
 
     [Fact]
+    public async Task EachClientGetsTheLongValueThatItHasDeleted()
+    {
+        const int Bytes = 60_000_000;
+        using var node = StartSmall("one");
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(key => Task.Run(async () =>
+        {
+            using var client = node.Connect(Patience);
+            Assert.Equal($":{Bytes}", client.Text("SETRANGE", $"{key}", Bytes - 1, "x"));
+            client.Send("GETDEL", $"{key}");
+            client.Flush();
+
+            // The node looks at its clients' memory once a second.
+            await Task.Delay(2000);
+            var received = 0L;
+            client.ReadRawInParts(part => received += part.Length);
+            Assert.InRange(received, Bytes, Bytes + 20);
+        })));
+    }
+
+    [Fact]
     public void AFollowerOutlastsTheLongestValuesOfSeveralClients()
     {
         const int Clients = 4;

@@ -37,6 +37,31 @@ public sealed class UnavailableNodeTests
         Assert.Contains("\nloading:0", Harness.Cluster.Ask(late, "INFO", "persistence").Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void ANodeThatIsCutOffEndsClientsThatCacheAndRepeatsNoMessageAfterACrash()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, .. ShortWait] });
+        var leader = cluster.WaitForLeader();
+        var node = cluster.SomeFollower(leader);
+        Assert.Equal("+OK", Harness.Cluster.Ask(node, "RAFTSHRINKLOG").ToString());
+        _ = Harness.Cluster.Ask(node, "PUBLISH", "news", "old");
+        using var caching = Harness.Cluster.Connect(node);
+        _ = caching.Call("HELLO", "3");
+        Assert.Equal("+OK", caching.Text("CLIENT", "TRACKING", "ON"));
+        cluster.Links.Partition([node.Index], cluster.Others(node.Index));
+        _ = Assert.ThrowsAny<IOException>(caching.Read);
+
+        node.Kill9();
+        node.Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "60000"];
+        node.Start();
+        using var subscriber = Harness.Cluster.Connect(node);
+        Assert.Equal("+OK", subscriber.Text("READONLY"));
+        _ = subscriber.Call("SUBSCRIBE", "news");
+        cluster.Heal();
+        Assert.Equal(":1", Harness.Cluster.Ask(node, "PUBLISH", "news", "new").ToString());
+        Assert.Equal("new", subscriber.Read()[2].Text);
+    }
+
     /// <summary>The others may have work and messages for them.</summary>
     [Fact]
     public void WorkersAndSubscribersLeaveANodeThatIsCutOffAndAreNotToldThatNothingCame()

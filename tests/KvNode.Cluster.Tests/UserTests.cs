@@ -1,3 +1,4 @@
+using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
@@ -36,7 +37,6 @@ public sealed class UserTests
         cluster.RequireEqualStates();
     }
 
-    /// <summary>The leader does not ask who sent what a follower forwards. So the follower must.</summary>
     [Fact]
     public void AUserWithoutRightsGetsNothingThroughAFollower()
     {
@@ -79,6 +79,73 @@ public sealed class UserTests
         behind.Resume();
         Assert.StartsWith("-NOPERM", client.Read().ToString(), StringComparison.Ordinal);
         Assert.Contains("-@all +ping", Harness.Cluster.Ask(leader, "ACL", "LIST").ToString(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ARevokedUserNeitherWritesNorReadsThroughANodeThatIsBehind()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions().WithElectionTimeout(ClusterOptions.LongElectionMs));
+        var leader = cluster.WaitForLeader();
+        foreach (var behind in cluster.Nodes.Where(node => node != leader))
+        {
+            Assert.Equal("+OK", Harness.Cluster.Ask(behind, "ACL", "SETUSER", "ann", "on", "nopass", "~*", "+@all").ToString());
+            using var writer = Harness.Cluster.Connect(behind);
+            using var reader = Harness.Cluster.Connect(behind);
+            Assert.Equal(("+OK", "+OK"), (writer.Text("AUTH", "ann", "x"), reader.Text("AUTH", "ann", "x")));
+            cluster.Links[leader.Index, behind.Index].IsHeld = true;
+            Assert.Equal("+OK", Harness.Cluster.Ask(leader, "ACL", "SETUSER", "ann", "resetkeys").ToString());
+            writer.Send("SET", "k", "v");
+            writer.Flush();
+            reader.Send("GET", "k");
+            reader.Flush();
+            cluster.WaitUntil(
+                () => Harness.Cluster.Ask(behind, "CLIENT", "LIST").Text.Split(' ').Count(static field => field is "cmd=set" or "cmd=get") == 2, "they are not admitted");
+            cluster.Heal();
+            Assert.All([writer, reader], static client => Assert.StartsWith("-NOPERM", client.Read().ToString(), StringComparison.Ordinal));
+        }
+
+        Assert.All(cluster.Nodes, static node => Assert.Equal(":0", Harness.Cluster.Ask(node, "EXISTS", "k").ToString()));
+    }
+
+    /// <summary>Only the last node has the flags. Each disk is then emptied in turn.</summary>
+    [Fact]
+    public void NoCommandRunsWithoutALoginAtANodeThatHasNoStateYet()
+    {
+        using var cluster = Harness.Cluster.Plan(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "60000"] });
+        var (first, last) = (cluster.Nodes[0], cluster.Nodes[2]);
+        first.Start(cluster.List);
+        cluster.Nodes[1].Start(cluster.List);
+        last.Arguments = [.. first.Arguments, "--requirepass", "pw", "--maxmemory", "64mb"];
+        RequireJudgedByCluster(first, () => last.Spawn(cluster.List));
+        last.Arguments = first.Arguments;
+        foreach (var node in cluster.Nodes)
+        {
+            node.Kill9();
+            node.Wipe();
+            cluster.Links.Partition([node.Index], cluster.Others(node.Index));
+            node.Start(cluster.List);
+            RequireJudgedByCluster(node, cluster.Heal);
+            _ = node.Process.LogWith("is a voter of cluster");
+        }
+    }
+
+    private static void RequireJudgedByCluster(ClusterNode node, Action connect)
+    {
+        using var stranger = Harness.Cluster.Connect(node, TimeSpan.FromMinutes(2));
+        using var user = Harness.Cluster.Connect(node, TimeSpan.FromMinutes(2));
+        stranger.Send("SET", "stolen", "1");
+        stranger.Send("ACL", "SETUSER", "eve");
+        stranger.Send("SHUTDOWN");
+        stranger.Flush();
+        user.Send("AUTH", "pw");
+        user.Send("CONFIG", "GET", "maxmemory");
+        user.Send("JSON.SET", "document", "$", "1");
+        user.Flush();
+        Assert.Equal("+PONG", Harness.Cluster.Ask(node, "PING").ToString());
+        connect();
+        Assert.All([stranger.Read(), stranger.Read(), stranger.Read()], static reply => Assert.StartsWith("-NOAUTH", reply.ToString(), StringComparison.Ordinal));
+        Assert.Equal("+OK [\"maxmemory\", \"67108864\"] +OK", $"{user.Read()} {user.Read()} {user.Read()}");
+        Assert.Equal(":0", user.Text("EXISTS", "stolen"));
     }
 
     private static bool IsForbidden(RespValue row) => !row[2].Texts().Contains("no_auth")

@@ -138,11 +138,12 @@ public sealed class UserFlagsTests : IDisposable
     public void ANodeThatJoinsServesNobodyUntilItKnowsTheUsersAndChangesNone(bool hasPassword)
     {
         var port = Ports.Free();
-        using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--requirepass", "pw");
+        using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--requirepass", "pw", "--leader-wait", "1000");
         _ = joiner.LogWith("Listening on");
         using var early = joiner.Connect();
-        Assert.StartsWith("-LOADING", early.Text("CONFIG", "GET", "dir"), StringComparison.Ordinal);
-        Assert.StartsWith("-LOADING", early.Text("AUTH", "default", "guess"), StringComparison.Ordinal);
+        using var guesser = joiner.Connect();
+        Assert.StartsWith("-LOADING", early.Text("PING"), StringComparison.Ordinal);
+        Assert.StartsWith("-LOADING", guesser.Text("AUTH", "default", "guess"), StringComparison.Ordinal);
 
         using var first = Spawn("first", port, hasPassword ? ["--requirepass", "pw"] : []);
         Assert.True(SpinWait.SpinUntil(() => !early.Text("PING").StartsWith("-LOADING", StringComparison.Ordinal), Patience), joiner.ErrorText);
@@ -171,7 +172,27 @@ public sealed class UserFlagsTests : IDisposable
 
         using var first = Spawn("first", port, "--requirepass", "pw");
         _ = joiner.LogWith("is a voter");
-        _ = Assert.ThrowsAny<IOException>(() => early.Text("GET", "k"));
+        Assert.Equal(NoAuth, early.Text("GET", "k"));
+    }
+
+    [Fact]
+    public async Task ARequestOverHttpWaitsForTheClustersUsers()
+    {
+        var (port, httpPort) = (Ports.Free(), Ports.Free());
+        using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--http", $"127.0.0.1:{httpPort}", "--leader-wait", "60000");
+        _ = joiner.LogWith($"127.0.0.1:{httpPort}");
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        var write = StatusAsync("SET/k/v");
+        Assert.Equal((200, 503, 200), (await StatusAsync("livez"), await StatusAsync("readyz"), await StatusAsync("metrics")));
+
+        using var first = Spawn("first", port, "--requirepass", "pw");
+        Assert.Equal(401, await write);
+
+        async Task<int> StatusAsync(string path)
+        {
+            using var response = await http.GetAsync(new Uri($"http://127.0.0.1:{httpPort}/{path}"), TestContext.Current.CancellationToken);
+            return (int)response.StatusCode;
+        }
     }
 
     [Fact]

@@ -130,6 +130,12 @@ internal sealed class LoneNode : IDisposable
         set => _engine.IsLastLeader = value;
     }
 
+    /// <summary>Runs once, between the closing of the next batch and its execution.</summary>
+    public Action AfterNextSeal
+    {
+        set => _engine.AfterNextSeal = value;
+    }
+
     /// <summary>Another node has acknowledged these writes. This one applies them only when it asks for a barrier or proposes something.</summary>
     public void Miss(params string[] writes)
     {
@@ -163,6 +169,8 @@ internal sealed class LoneNode : IDisposable
     public LoneClient Connect() => new(this, _services);
 
     public LoneClient Connect(SessionSettings options) => new(this, _services with { Options = options });
+
+    public LoneClient Connect(SessionServices services) => new(this, services);
 
     public void Dispose()
     {
@@ -249,7 +257,7 @@ internal sealed class LoneNode : IDisposable
 
         private void CutOff(string reason) => _commands.Writer.Complete();
 
-        private async Task SendAsync(byte[][] commands)
+        public async Task SendAsync(byte[][] commands)
         {
             try
             {
@@ -365,6 +373,8 @@ internal sealed class LoneNode : IDisposable
 
         public NodeStatus Status { get; set; } = FakeNode.OfLeader;
 
+        public Action? AfterNextSeal { get; set; }
+
         public Func<byte[]?>? HostAnswer { get; set; }
 
         public EngineMetrics Metrics => default;
@@ -446,7 +456,7 @@ internal sealed class LoneNode : IDisposable
             using var working = _working.EnterScope();
             while (Missed.TryPeek(out var entry))
             {
-                _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, entry.Payload, null, new EntryStamp(1, entry.TimeMs))], []);
+                _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, entry.Payload, null, new EntryStamp(ClusterLevel, entry.TimeMs))], []);
                 _ = Missed.TryDequeue(out _);
             }
         }
@@ -456,6 +466,12 @@ internal sealed class LoneNode : IDisposable
             using var working = _working.EnterScope();
             ApplyMissed();
             var payload = batch.Seal();
+            if (AfterNextSeal is { } action)
+            {
+                AfterNextSeal = null;
+                action();
+            }
+
             var began = Posix.ThreadTime();
             if (payload.IsEmpty)
             {

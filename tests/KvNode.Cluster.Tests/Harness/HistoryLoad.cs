@@ -208,23 +208,37 @@ internal sealed class HistoryLoad
         Ask(connection, history, operations);
     }
 
-    /// <summary>Replaces the values of some keys unless they change meanwhile.</summary>
+    /// <summary>Replaces the values of some keys unless they change meanwhile. Some are absent, and some of these come and go.</summary>
     private void Transact(int client, ClusterNode node, RespClient connection, List<Operation> history, Random random)
     {
         var number = Interlocked.Increment(ref _operations);
         var prefix = Prefix(number / _options.OperationsPerEpoch, random.Next(_options.Groups));
         string[] keys = [.. Enumerable.Range(0, random.Next(1, 3)).Select(key => $"{prefix}{key}")];
         var where = $"node {node.Index}";
-        var before = Read();
+        var isAbsent = random.Next(2) == 0;
+        if (isAbsent)
+        {
+            Ask(connection, history, Operation.Delete(client, Now, keys));
+        }
+
         var watched = connection.Call(["WATCH", .. keys.Select(static key => (RespArgument)key)]);
         if (watched.IsError && Replies.FateOf(watched) == Fate.Unexpected)
         {
             _surprise = $"WATCH answers {watched}";
         }
 
-        // WATCH does not notice that a key was absent, was set, and is absent again. So the keys must have held before what they hold now.
-        var read = Read();
-        if (watched.IsError || !before.IsKnown || !read.IsKnown || !before.Found.SequenceEqual(read.Found))
+        var watchedAt = Now;
+        var read = new Operation { Client = client, Kind = OperationKind.MultiGet, Keys = keys, CalledAt = Now, Where = where };
+        Ask(connection, history, read);
+        if (isAbsent && random.Next(3) == 0)
+        {
+            // Through any node, so the client's own may not have applied it when EXEC comes.
+            var nodes = _cluster.Nodes;
+            using var other = Cluster.Connect(nodes[random.Next(nodes.Count)], _options.Timeout);
+            Ask(other, history, Operation.Set(client, Now, keys[0], $"{client}.{number}"), Operation.Delete(client, Now, keys[0]));
+        }
+
+        if (watched.IsError || !read.IsKnown)
         {
             _ = connection.Call("UNWATCH");
             return;
@@ -237,17 +251,11 @@ internal sealed class HistoryLoad
             Keys = keys,
             Values = [.. keys.Select((_, i) => $"{client}.{number}.{i}")],
             Expected = read.Found,
+            WatchedAt = watchedAt,
             IsTransaction = true,
             CalledAt = Now,
             Where = where,
         });
-
-        Operation Read()
-        {
-            var reading = new Operation { Client = client, Kind = OperationKind.MultiGet, Keys = keys, CalledAt = Now, Where = where };
-            Ask(connection, history, reading);
-            return reading;
-        }
     }
 
     private void Ask(RespClient connection, List<Operation> history, params Operation[] sent)

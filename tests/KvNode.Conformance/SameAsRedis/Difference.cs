@@ -8,7 +8,6 @@ public sealed record Difference(string Script, string Redis, string KvNode, stri
         new("MSET b 1 a 2 c 3; KEYS * LIMIT 2", "-ERR wrong number of arguments for 'keys' command", "[\"a\", \"b\"]",
             "keys are in order, so KEYS can answer page by page"),
         new("SET n 0; INCRBYFLOAT n 0x10", "\"16\"", "-ERR value is not a valid float", "only decimal numbers are worth their code"),
-        new("WATCH k; SET k 1; DEL k; MULTI; PING; EXEC", "nil*", "[+PONG]", "an absent key has no revision"),
         new("INCRBYFLOAT n 1e309; STRLEN n", ":309", ":0", "the cost of a number is bounded"),
         new("PFADD h a; PFCOUNT h; GETRANGE h 8 15", "\"\\x01\\x00\\x00\\x00\\x00\\x00\\x00\\x00\"", "\"\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x80\"",
             "PFCOUNT is a read: it does not store what it has counted"),

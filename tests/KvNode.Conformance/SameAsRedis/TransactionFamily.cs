@@ -17,10 +17,13 @@ internal static class TransactionFamily
             "SET a 1; SET b 1; WATCH a b; 2> SET b 2; MULTI; SET a 3; EXEC; 2> GET a; WATCH a; 2> GET a; MULTI; SET a 4; EXEC; 2> GET a",
             "SET a 1; WATCH a; 2> FLUSHDB; MULTI; SET a 3; EXEC; WATCH a; 2> SET a 4; MULTI; SET a 5; EXEC; WATCH a; 2> EXPIRE a 100; MULTI; EXEC",
             "SET a 1; WATCH a; 2> PEXPIREAT a 1; MULTI; SET a 3; EXEC; WATCH a; 2> DEL a; MULTI; SET a 4; EXEC; WATCH a; 2> SET a 4; MULTI; GET a; EXEC",
+            "WATCH k; SET k 1; DEL k; MULTI; PING; EXEC; WATCH k; 2> SET k 1; 2> DEL k; MULTI; SET a 1; EXEC; WATCH k; 2> SET j 1; 2> DEL j; MULTI; SET a 1; EXEC",
+            "WATCH due; 2> ZADD due 1 job; ZRANGE due 0 0; 2> ZREM due job; MULTI; ZREM due job; RPUSH queue job; EXEC; LLEN queue",
+            "WATCH k; SWAPDB 0 1; FLUSHALL; MULTI; SET k 1; EXEC; WATCH k; SWAPDB 0 1; SWAPDB 0 1; MULTI; SET k 2; EXEC",
             "MULTI; SETBIT s 7 1; BITCOUNT s; LCS s s; GETRANGE s 0 -1; BITOP NOT t s; GET t; EXEC; MULTI; LCS s t LEN; MGET s t x; EXEC",
         ],
         [
-            "MULTI", "MULTI", "EXEC", "EXEC", "DISCARD", "WATCH {key} {key}", "UNWATCH", "SET {key} {int}", "INCR {key}", "GET {key}",
+            "MULTI", "MULTI", "EXEC", "EXEC", "DISCARD", "WATCH {key} {key}", "UNWATCH", "SET {key} {int}", "INCR {key}", "GET {key}", "DEL {key}",
             "HSET {key} {field} {int}", "HGET {key} {field}", "MGET {key} {key}", "PING", "ECHO {text}", "SELECT {database}", "APPEND {key} {text}",
         ]);
 }

@@ -52,7 +52,7 @@ public sealed class TransactionTests : IDisposable
     [InlineData("GET k")]
     [InlineData("SET other 1")]
     [InlineData("SELECT 1;SET k 1;SELECT 0")]
-    [InlineData("SET x 1;DEL x")]
+    [InlineData("SET other 1;DEL other")]
     public void AWatchNoticesNothingElse(string change)
     {
         using var watcher = _node.Connect();

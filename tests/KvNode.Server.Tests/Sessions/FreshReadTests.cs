@@ -1,11 +1,11 @@
 using System.Diagnostics;
 using KvNode.Raft;
 using Xunit;
+using static KvNode.Server.Tests.Shorthand;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>A follower that is behind, and a cluster whose state's clock is behind. Commands are divided by bars, and the lines of replies by
-/// blanks.</summary>
+/// <summary>A follower that is behind, and a cluster whose state's clock is behind.</summary>
 public sealed class FreshReadTests : IDisposable
 {
     private const long LaterMs = 1_000_000;
@@ -48,9 +48,20 @@ public sealed class FreshReadTests : IDisposable
     public async Task ABlockedClientIsServedByTheFirstKeyThatGetsSomething()
     {
         using var giver = _node.Connect();
-        var reply = _client.Begin(Commands("BLPOP high low 0"));
+        var reply = _client.Begin(Pipeline("BLPOP high low 0"));
         AwaitBlocked(giver);
-        _ = giver.Ask(Commands("MULTI|RPUSH low 1|RPUSH high 2|EXEC"));
+        _ = giver.Ask(Pipeline("MULTI|RPUSH low 1|RPUSH high 2|EXEC"));
+        Assert.Equal("*2 low 1", Words(await reply));
+    }
+
+    /// <summary>The look that is due for another reason sees the writes too.</summary>
+    [Fact]
+    public async Task ALookAtAllKeysKeepsTheOrderOfTheWrites()
+    {
+        using var giver = _node.Connect();
+        var reply = _client.Begin(Pipeline("BLPOP high low 0"));
+        AwaitBlocked(giver);
+        _ = giver.Ask(Pipeline("MULTI|FLUSHDB|RPUSH low 1|RPUSH high 2|EXEC"));
         Assert.Equal("*2 low 1", Words(await reply));
     }
 
@@ -61,7 +72,7 @@ public sealed class FreshReadTests : IDisposable
     {
         using var other = _node.Connect();
         var clock = Stopwatch.StartNew();
-        var reply = _client.Begin(Commands(command));
+        var reply = _client.Begin(Pipeline(command));
         Assert.True(SpinWait.SpinUntil(() => !_node.Services.Waiting.IsIdle || reply.IsCompleted, TimeSpan.FromMinutes(1)));
         _ = other.Ask("PING");
         _node.Miss(missed);
@@ -95,9 +106,9 @@ public sealed class FreshReadTests : IDisposable
         foreach (var node in (LoneNode[])[_node, alone])
         {
             using var client = node.Connect();
-            _ = client.Ask(Commands("RPUSH list 1|SET w1 5 PX 100"));
+            _ = client.Ask(Pipeline("RPUSH list 1|SET w1 5 PX 100"));
             node.PresentMs = node.TimeMs = LaterMs;
-            Assert.Equal(expected, Words(client.Ask(Commands(commands))));
+            Assert.Equal(expected, Words(client.Ask(Pipeline(commands))));
         }
     }
 
@@ -141,6 +152,32 @@ public sealed class FreshReadTests : IDisposable
         Assert.Equal("1 $-1 $-1 1 +OK +PONG", Ask("GET b|GET k|GET a|GET b|SELECT 0|PING"));
     }
 
+    [Theory]
+    [InlineData("GET k", "$-1")]
+    [InlineData("SET k new", "+OK")]
+    public async Task AnExpiredKeyIsGoneInAPipelineThatArrivesInPieces(string next, string expected)
+    {
+        _node.Miss("SET k old PX 100");
+        _node.PresentMs = _node.TimeMs = LaterMs;
+        using var other = _node.Connect();
+        var replies = new TaskCompletionSource<Task<string>>();
+        _node.AfterNextSeal = () =>
+        {
+            replies.SetResult(_client.Begin(Pipeline(next)));
+            _ = other.Ask("PING");
+        };
+        await _client.SendAsync(Pipeline("GET k"));
+        Assert.Equal($"$-1 {expected}", Words(await await replies.Task));
+    }
+
+    [Fact]
+    public void AnExpiredKeyIsGoneBehindRepliesThatWerePutAside()
+    {
+        _node.Miss("SET k old PX 100", $"SET long {new string('v', Limits.HeldReplyBytes)}");
+        _node.PresentMs = _node.TimeMs = LaterMs;
+        Assert.EndsWith("v $-1", Ask("GET long|GET k"), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void AReadDoesNotRunAgainAfterALaterWriteOfItsConnection()
     {
@@ -179,7 +216,19 @@ public sealed class FreshReadTests : IDisposable
     {
         Assert.Equal("+OK", Ask("ACL SETUSER ann on >old +@all"));
         _node.Barrier = ProposalStatus.NoLeader;
+        _node.Follow(leader: 0, static () => null);
         Assert.Equal("+OK *2 maxmemory 0 +PONG", Ask("AUTH ann old|CONFIG GET maxmemory|PING"));
+    }
+
+    [Theory]
+    [InlineData("CONFIG GET maxmemory")]
+    [InlineData("SAVE")]
+    [InlineData("CLUSTER COUNTKEYSINSLOT 1")]
+    public void ANodeThatLagsBehindItsLeaderDoesNotAnswerByItsOwnState(string command)
+    {
+        _node.Barrier = ProposalStatus.Behind;
+        _node.Follow(leader: 2, static () => null);
+        Assert.StartsWith("-LOADING", Ask(command), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -196,14 +245,7 @@ public sealed class FreshReadTests : IDisposable
         Assert.Equal(expected, Ask("GET k"));
     }
 
-    private static byte[][] Commands(string commands) =>
-        [.. commands.Split('|').Select(static command => Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw)];
-
-    /// <summary>The lines of replies, without the lengths of strings.</summary>
-    private static string Words(string replies) =>
-        string.Join(' ', replies.Split("\r\n", StringSplitOptions.RemoveEmptyEntries).Where(static line => line[0] != '$' || line == "$-1"));
-
-    private string Ask(string commands) => Words(_client.Ask(Commands(commands)));
+    private string Ask(string commands) => Words(_client.Ask(Pipeline(commands)));
 
     /// <summary>One thread serves both clients, so the other's turn is over when this one has a reply.</summary>
     private void AwaitBlocked(LoneNode.LoneClient other)

@@ -4,13 +4,10 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
-using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
-using KvNode.Storage;
-using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -26,17 +23,10 @@ public sealed class SessionPassTests : IDisposable
     private readonly Pipe _commands = Inline(long.MaxValue);
     private readonly Pipe _replies = Inline(PauseBytes);
     private readonly ServerStats _stats = new();
-    private readonly TempDirectory _directory = new("pass");
-    private readonly Store _store;
+    private readonly LoneNode _node = new();
     private string? _aborted;
 
-    public SessionPassTests() => _store = Store.Open(_directory.Sub("data"), new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static e => Assert.Fail(e.ToString()) });
-
-    public void Dispose()
-    {
-        _store.Dispose();
-        _directory.Dispose();
-    }
+    public void Dispose() => _node.Dispose();
 
     [Theory]
     [InlineData("COMMAND\r\n", 200)]
@@ -292,8 +282,8 @@ public sealed class SessionPassTests : IDisposable
     {
         var services = new SessionServices(
             CommandTable.Default,
-            _store,
-            Engine: null!,
+            _node.Store,
+            _node.Services.Engine,
             new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)),
             new Executor(CommandTable.Default, _stats),
             new FakeNode(),

@@ -24,6 +24,7 @@ public static class LinearizabilityChecker
         List<StepGroup> groups;
         try
         {
+            WatchChecker.Check(history);
             groups = HistoryCompiler.Compile(history);
         }
         catch (ImpossibleResultException impossible)

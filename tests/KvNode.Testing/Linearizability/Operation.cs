@@ -91,6 +91,9 @@ public sealed class Operation
     /// nothing. Null for a script, which takes any.</summary>
     public string?[]? Expected { get; init; }
 
+    /// <summary>When its WATCH returned. It does nothing after a later write of its keys, even if they hold the same again.</summary>
+    public long WatchedAt { get; init; } = Never;
+
     public required long CalledAt { get; init; }
 
     public long ReturnedAt { get; private set; } = Never;

@@ -1,0 +1,45 @@
+using KvNode.Server.Sessions;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>A write that returns a long value runs only when the node has the memory for its reply.</summary>
+public sealed class ReplyRoomTests
+{
+    private const int Bytes = 3 * Limits.ReservedReplyBytesMin;
+
+    [Theory]
+    [InlineData("SET k", "GETDEL k")]
+    [InlineData("SET k", "GETSET k 1")]
+    [InlineData("SET k", "SET k 1 GET")]
+    [InlineData("SET k", "MULTI|GET k|DEL k|EXEC")]
+    [InlineData("RPUSH k", "RPOP k")]
+    [InlineData("RPUSH k", "LMPOP 1 k LEFT")]
+    [InlineData("HSET k f", "HGETDEL k FIELDS 1 f")]
+    public async Task WithoutRoomItFailsAndKeepsTheValue(string store, string take)
+    {
+        using var node = new LoneNode();
+        var room = new ReplyRoom(Bytes, TimeSpan.Zero);
+        using var client = node.Connect(node.Services with { ReplyRoom = room });
+        _ = client.Run($"{store} {new string('v', Bytes)}");
+        Assert.True(await room.TryReserveAsync(1, CancellationToken.None));
+        Assert.Contains("-TRYAGAIN", client.Run(take), StringComparison.Ordinal);
+        room.Release(1);
+        Assert.Contains("vvv", client.Run(take), StringComparison.Ordinal);
+        Assert.True(await room.TryReserveAsync(Bytes, CancellationToken.None));
+    }
+
+    [Fact]
+    public async Task WritesGetRoomInTheirOrder()
+    {
+        var room = new ReplyRoom(10, Timeout.InfiniteTimeSpan);
+        Assert.True(await room.TryReserveAsync(5, CancellationToken.None));
+        var large = room.TryReserveAsync(20, CancellationToken.None);
+        var small = room.TryReserveAsync(1, CancellationToken.None);
+        room.Release(5);
+        Assert.True(await large);
+        Assert.False(small.IsCompleted);
+        room.Release(20);
+        Assert.True(await small);
+    }
+}
