@@ -116,7 +116,7 @@ public sealed class UserTests
         first.Start(cluster.List);
         cluster.Nodes[1].Start(cluster.List);
         last.Arguments = [.. first.Arguments, "--requirepass", "pw", "--maxmemory", "64mb"];
-        RequireJudgedByCluster(first, () => last.Spawn(cluster.List));
+        RequireJudgedByCluster(cluster, first, () => last.Spawn(cluster.List));
         last.Arguments = first.Arguments;
         foreach (var node in cluster.Nodes)
         {
@@ -124,12 +124,12 @@ public sealed class UserTests
             node.Wipe();
             cluster.Links.Partition([node.Index], cluster.Others(node.Index));
             node.Start(cluster.List);
-            RequireJudgedByCluster(node, cluster.Heal);
+            RequireJudgedByCluster(cluster, node, cluster.Heal);
             _ = node.Process.LogWith("is a voter of cluster");
         }
     }
 
-    private static void RequireJudgedByCluster(ClusterNode node, Action connect)
+    private static void RequireJudgedByCluster(Harness.Cluster cluster, ClusterNode node, Action connect)
     {
         using var stranger = Harness.Cluster.Connect(node, TimeSpan.FromMinutes(2));
         using var user = Harness.Cluster.Connect(node, TimeSpan.FromMinutes(2));
@@ -143,7 +143,13 @@ public sealed class UserTests
         user.Flush();
         Assert.Equal("+PONG", Harness.Cluster.Ask(node, "PING").ToString());
         connect();
-        Assert.All([stranger.Read(), stranger.Read(), stranger.Read()], static reply => Assert.StartsWith("-NOAUTH", reply.ToString(), StringComparison.Ordinal));
+        var logs = cluster.Nodes.Select(static each => each.AllLog());
+        for (var i = 0; i < 3; i++)
+        {
+            var reply = stranger.Read().ToString();
+            Assert.True(reply.StartsWith("-NOAUTH", StringComparison.Ordinal), $"{reply}\n{string.Concat(logs)}");
+        }
+
         Assert.Equal("+OK [\"maxmemory\", \"67108864\"] +OK", $"{user.Read()} {user.Read()} {user.Read()}");
         Assert.Equal(":0", user.Text("EXISTS", "stolen"));
     }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 
@@ -12,6 +13,9 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     private static readonly byte[] Question = "first-writes"u8.ToArray();
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
+
+    // The links between the first voters may come up after the first election.
+    private static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(3);
 
     private readonly CancellationTokenSource _stop = new();
     private volatile bool _hasStored;
@@ -62,7 +66,8 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
 
             await settings.FirstStored.WaitAsync(_stop.Token);
             _hasStored = true;
-            while (engine.IsFounding && !(await HaveOthersStoredAsync() && await engine.TryCatchUpAsync(ReadLevel.Linearizable)))
+            var clock = Stopwatch.StartNew();
+            while (engine.IsFounding && !(await HaveOthersStoredAsync(needsAll: clock.Elapsed < ConnectTime) && await engine.TryCatchUpAsync(ReadLevel.Linearizable)))
             {
                 await Task.Delay(Pause, _stop.Token);
             }
@@ -78,7 +83,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     private static bool IsMember(NodeStatus status) => status.Members.Any(member => member.Id == status.NodeId);
 
     /// <summary>The first voters may have different flags. A quorum must have stored theirs, and so must each one that is connected.</summary>
-    private async Task<bool> HaveOthersStoredAsync()
+    private async Task<bool> HaveOthersStoredAsync(bool needsAll)
     {
         var status = engine.Status;
         var voters = status.Members.Where(static member => member.Voter).ToList();
@@ -93,6 +98,6 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
             done++;
         }
 
-        return 2 * done > voters.Count;
+        return needsAll ? done == voters.Count : 2 * done > voters.Count;
     }
 }
