@@ -221,7 +221,10 @@ internal static class Limits
     /// <summary>A write that may return so much reserves the memory for its reply first.</summary>
     public const int ReservedReplyBytesMin = 1 * MiB;
 
-    /// <summary>It fails if no other client finishes such a reply for so long.</summary>
+    /// <summary>Behind so many outstanding operations, the session estimates the reply of each shorter pop too.</summary>
+    public const int UncountedPopsMax = 32;
+
+    /// <summary>A write that waits for that memory fails if no other client finishes its reply for so long.</summary>
     public static readonly TimeSpan ReplyRoomPatience = TimeSpan.FromSeconds(30);
 
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>

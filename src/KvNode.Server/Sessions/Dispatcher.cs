@@ -64,7 +64,7 @@ internal ref struct Dispatcher
         if (_pass.Outstanding == 0)
         {
             _session.Sink.LongestWriteBytes = 0;
-            _session.Sink.AddedBytes = _session.Sink.WrittenBytes = 0;
+            _session.Sink.AddedBytes = _session.Sink.WrittenBytes = _session.Sink.PoppedBytes = 0;
             _session.Sink.LastReads = null;
         }
         else if (!_pass.TryFollowReads())

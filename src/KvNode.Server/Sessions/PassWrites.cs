@@ -10,10 +10,28 @@ namespace KvNode.Server.Sessions;
 /// <summary>Adds a write or a script of a pass to the batch, with its estimated cost. One that has no room now is deferred.</summary>
 internal static class PassWrites
 {
-    // The bytes of a large one take a way of their own, on which it could pass the writes before it.
-    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, in WriteCost cost) =>
-        pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct) ? pass.Defer(spec, args)
-            : Add(ref pass, spec, args.Raw, cost);
+    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, in WriteCost cost)
+    {
+        // The bytes of a large one take a way of their own, on which it could pass the writes before it.
+        if (pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct)
+            || (ReplyRoom.IsPop(spec) && !TryCountPop(ref pass, spec, args)))
+        {
+            return pass.Defer(spec, args);
+        }
+
+        return Add(ref pass, spec, args.Raw, cost);
+    }
+
+    /// <returns>False: the client must take its replies first. Beyond its output buffer it would be cut off, and lose what it has popped.</returns>
+    private static bool TryCountPop(ref Pass pass, CommandSpec spec, CommandArgs args)
+    {
+        if (pass.Outstanding >= Limits.UncountedPopsMax)
+        {
+            pass.Sink.PoppedBytes += ReplyRoom.Estimate(spec, args, pass.Estimates());
+        }
+
+        return pass.Sink.PoppedBytes <= pass.Services.Options.OutputBufferBytesMax / 4;
+    }
 
     private static Turn Add(ref Pass pass, CommandSpec spec, ReadOnlySpan<byte> raw, in WriteCost cost)
     {

@@ -20,11 +20,14 @@ internal sealed class ReplyRoom(long bytesMax, TimeSpan patience)
 
     public static ReadOnlySpan<byte> Refusal => "TRYAGAIN The command was not executed: other clients have not read their long replies, which fill the node's memory"u8;
 
+    /// <summary>Its reply may be the only copy of what it removes.</summary>
+    public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops;
+
     /// <summary>The stored bytes that a write may return, by its largest key.</summary>
     public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         var returnsString = spec.Group.Values == GroupValues.Strings && spec.KeyAccess.HasFlag(KeyAccess.Access) && spec.Cost.Parts is null;
-        var returnsItems = spec.Group.Values == GroupValues.Collections && (spec.KeyAccess & Pops) == Pops;
+        var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
         if (!(returnsString || returnsItems) || spec.Cost.IsBlind?.Invoke(args) == true)
         {
             return 0;

@@ -39,6 +39,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     /// <summary>About what all writes since then add to the size of the data. The session's thread.</summary>
     public long WrittenBytes { get; set; }
 
+    /// <summary>About what the pops since then return. The session's thread.</summary>
+    public long PoppedBytes { get; set; }
+
     /// <summary>The batch of the last outstanding operation, if that is a read. The session's thread.</summary>
     public CommandBatch? LastReads { get; set; }
 

@@ -30,6 +30,19 @@ public sealed class ReplyRoomTests
     }
 
     [Fact]
+    public async Task APipelineOfPopsStaysWithinTheOutputBuffer()
+    {
+        const int Elements = 300;
+        using var node = new LoneNode();
+        using var client = node.Connect(node.Services.Options with { OutputBufferBytesMax = Limits.OutputBufferBytes.Min });
+        _ = client.Run("RPUSH k" + string.Concat(Enumerable.Repeat(" " + new string('v', 20_000), Elements)));
+        node.HoldBatches();
+        var replies = client.Begin(Shorthand.Pipeline(string.Concat(Enumerable.Repeat("LPOP k|", Elements)) + "LLEN k"));
+        node.ReleaseBatches();
+        Assert.EndsWith("v\r\n:0\r\n", await replies, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task WritesGetRoomInTheirOrder()
     {
         var room = new ReplyRoom(10, Timeout.InfiniteTimeSpan);
