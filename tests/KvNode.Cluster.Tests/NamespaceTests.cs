@@ -1,3 +1,4 @@
+using System.Net;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -48,32 +49,36 @@ public sealed class NamespaceTests
     {
         using var network = NetworkNamespaces.Require(1);
         using var directory = new TempDirectory("protected");
+        var named = $"{network.AddressOf(0)}:{NetworkNamespaces.Port + 2}";
+        var endPoint = new IPEndPoint(network.AddressOf(0), NetworkNamespaces.Port);
         var http = $"{network.AddressOf(0)}:{NetworkNamespaces.Port + 1}";
         using var node = NodeProcess.Spawn(
             new NodeOptions
             {
                 DataDirectory = directory.Sub("data"),
-                Address = network.AddressOf(0),
+                Address = IPAddress.Any,
                 Launcher = network.LauncherOf(0),
-                Arguments = ["--protected-mode", "true", "--http", http],
+                Arguments = ["--protected-mode", "true", "--http", $":{NetworkNamespaces.Port + 1}", "--sync-http", named],
             },
             NetworkNamespaces.Port);
         _ = node.LogWith("Listening on");
-        using var client = node.Connect();
+        using var client = new RespClient(endPoint);
         var reply = client.Text("GET", "k");
         Assert.StartsWith("-DENIED KvNode is in protected mode", reply, StringComparison.Ordinal);
         Assert.Contains("CONFIG SET requirepass", reply, StringComparison.Ordinal);
 
-        // A proxy on the node's machine calls from the node's own address. The node listens on no loopback address, and its tools still get in.
+        // A proxy on the node's machine calls from the node's own address. The node's tools still get in, and so do callers of a port without loopback.
         var (program, arguments) = (network.LauncherOf(0)[0], network.LauncherOf(0)[1..]);
         var address = $"{network.AddressOf(0)}:{NetworkNamespaces.Port}";
         Assert.StartsWith("DENIED", Tool.Run(program, [.. arguments, "redis-cli", "-u", $"redis://{address}", "PING"]).Text, StringComparison.Ordinal);
-        _ = node.LogWith(http);
+        _ = node.LogWith($":{NetworkNamespaces.Port + 1}");
+        _ = node.LogWith(named);
+        _ = Tool.RunOk(program, [.. arguments, "curl", "-sf", "--noproxy", "*", $"http://{named}/syncer/status"]);
         Assert.Contains("a login is needed", Tool.RunOk(program, [.. arguments, "curl", "-s", "--noproxy", "*", $"http://{http}/PING"]).Text, StringComparison.Ordinal);
         Assert.StartsWith("DENIED", Tool.Run(Repository.NodeBinary, ["cli", address, "PING"]).Errors, StringComparison.Ordinal);
         _ = Tool.RunOk(program, [.. arguments, Repository.NodeBinary, "backup", address, directory.Sub("backup.bin")]);
         Assert.Equal("OK", Tool.RunOk(program, [.. arguments, Repository.NodeBinary, "cli", address, "CONFIG", "SET", "requirepass", "pw"]).Text.Trim());
-        using var welcome = node.Connect();
+        using var welcome = new RespClient(endPoint);
         Assert.Equal("+OK", welcome.Text("AUTH", "pw"));
     }
 

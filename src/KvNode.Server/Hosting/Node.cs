@@ -334,6 +334,7 @@ internal sealed class Node : IAsyncDisposable
                 _options.Security.IsProtected, _options.HangsUp)
             {
                 Loops = _options.Threads,
+                PortsOfOneAddress = _options.PortsOfOneAddress(),
                 HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),
             },
             _answers)

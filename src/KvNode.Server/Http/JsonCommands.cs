@@ -30,14 +30,11 @@ internal sealed class JsonCommands(HttpSettings settings)
         }
     }
 
-    /// <summary>Whether the body of a request to this path has several commands.</summary>
-    public static bool IsList(string path) => path.EndsWith("/multi-exec", StringComparison.Ordinal) || path.EndsWith("/pipeline", StringComparison.Ordinal);
-
     public async Task AnswerAsync(HttpContext context, HttpCaller caller, ReadOnlyMemory<byte> body)
     {
         var path = context.Request.Path.Value ?? "";
         var isTransaction = path.EndsWith("/multi-exec", StringComparison.Ordinal);
-        var isList = IsList(path);
+        var isList = isTransaction || path.EndsWith("/pipeline", StringComparison.Ordinal);
         using var text = new RespWriter();
         if (TryTranslate(WithoutMark(body.Span), isList, context, text, out var count) is { } problem)
         {

@@ -92,7 +92,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         caller.Hold(0);
     }
 
-    /// <summary>If the path names a command, or has arguments behind a mistyped one, the body is a value and must never run. Otherwise the body is the command.</summary>
+    /// <summary>If the path names a command, the body is a value, and it must never run as a command. Otherwise the body is the command.</summary>
     private Task PostAsync(HttpContext context, HttpCaller caller, ReadOnlyMemory<byte> body)
     {
         // A base address that ends in a slash doubles it.
@@ -103,18 +103,8 @@ internal sealed class WebdisRoutes(HttpSettings settings)
             return RunAsync(context, caller, path, Subscription.IsAskedFor(context.Request) ? 0 : body.Length, new ReadOnlySequence<byte>(body));
         }
 
-        if (UpstashCommand.IsNamedBy(path))
-        {
-            return _json.AnswerAsync(context, caller, path, body);
-        }
-
-        if (path.Count > 1 && context.Request.Path.Value is [.., not '/'] text && !JsonCommands.IsList(text))
-        {
-            const string Reason = "ERR unknown command in the path. A path that has its command in the body ends with a slash, or is the setting path_prefix";
-            return HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, Reason);
-        }
-
-        return JsonCommands.IsJson(body.Span) ? _json.AnswerAsync(context, caller, body)
+        return UpstashCommand.IsNamedBy(path) ? _json.AnswerAsync(context, caller, path, body)
+            : JsonCommands.IsJson(body.Span) ? _json.AnswerAsync(context, caller, body)
             : RunAsync(context, caller, CommandPath.Parse(body.Span.StartsWith("/"u8) ? body[1..] : body));
     }
 

@@ -235,7 +235,11 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     /// <summary>Protected mode: nobody has set a password, and the client does not call from the loopback address.</summary>
     public bool IsLockedOut(ConnectionContext connection) =>
         services.Options.IsProtected && services.Executor.State.Users.Default.Rights.HasNoPassword
-        && !IsOverLoopback(connection.RemoteEndPoint, connection.LocalEndPoint);
+        && !IsOverLoopback(connection.RemoteEndPoint, connection.LocalEndPoint) && !IsFromBoundAddress(connection);
+
+    private bool IsFromBoundAddress(ConnectionContext connection) =>
+        connection is { RemoteEndPoint: IPEndPoint source, LocalEndPoint: IPEndPoint target } && source.Address.Equals(target.Address)
+        && Array.IndexOf(services.Options.PortsOfOneAddress, target.Port) >= 0;
 
     /// <summary>The machine's other addresses do not count: a proxy that brings strangers calls from there. Istio's calls them from 127.0.0.6.</summary>
     public static bool IsOverLoopback(EndPoint? remote, EndPoint? local)

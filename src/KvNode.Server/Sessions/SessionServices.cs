@@ -67,6 +67,9 @@ internal sealed record SessionSettings(
     /// <summary>So many socket loops share the connections: <c>--threads</c>.</summary>
     public int Loops { get; init; } = 1;
 
+    /// <summary>Ports that are bound to one address. Local clients can call only that one, so protected mode takes it for the loopback address.</summary>
+    public int[] PortsOfOneAddress { get; init; } = [];
+
     /// <summary>So long a command waits for the hand-over of slots.</summary>
     public TimeSpan HandOverWait { get; init; } = TimeSpan.FromMilliseconds(Limits.LeaderWaitMilliseconds.Default);
 }

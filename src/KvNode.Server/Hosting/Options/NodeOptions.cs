@@ -62,6 +62,13 @@ internal sealed record NodeOptions
     /// <summary><c>--sync-http</c>; null: none.</summary>
     public ListenAddress? SyncHttp { get; init; }
 
+    /// <inheritdoc cref="Sessions.SessionSettings.PortsOfOneAddress"/>
+    public int[] PortsOfOneAddress() =>
+    [
+        .. new[] { Listen, Http, SyncHttp }.OfType<ListenAddress>().Concat(ListenToo).GroupBy(static address => address.Port)
+            .Where(static port => port.Count() == 1 && !port.First().IsEveryAddress).Select(static port => port.Key),
+    ];
+
     /// <summary><c>--sentinel-addr</c> and what belongs to it.</summary>
     public SentinelOptions Sentinel { get; init; } = new();
 
