@@ -97,7 +97,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
         finally
         {
             connection?.Dispose();
-            await batch.KeepAsync();
+            await batch.KeepAsync(mayBeCopied: connection is not null);
         }
     }
 

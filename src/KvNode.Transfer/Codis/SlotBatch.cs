@@ -99,11 +99,12 @@ internal sealed class SlotBatch(AsyncContext cx, long number, long slotKeys, lon
     public ValueTask<(long Moved, long Changed, byte[]? Error)> DeleteAsync() => EndAsync("1"u8.ToArray());
 
     /// <summary>The rest of the batch stays here, if there is any.</summary>
-    public async ValueTask KeepAsync()
+    /// <param name="mayBeCopied">The proxy may find its keys at the other server too.</param>
+    public async ValueTask KeepAsync(bool mayBeCopied = false)
     {
         try
         {
-            _ = _isOver ? default : await EndAsync("0"u8.ToArray());
+            _ = _isOver ? default : await EndAsync(mayBeCopied ? SlotBatchCommands.Copied.ToArray() : "0"u8.ToArray());
         }
         catch (OperationCanceledException)
         {

@@ -19,6 +19,9 @@ internal static class SlotBatchCommands
     // SLOTS.BEGIN: milliseconds, tags, then SLOTS first last count, or KEYS and keys.
     private const int KindAt = 3;
 
+    /// <summary>PERSISTED. The last word of SLOTS.END for keys that stay, and of which the other server may have copies.</summary>
+    public static ReadOnlySpan<byte> Copied => "2"u8;
+
     public static CommandSpec[] Table { get; } =
     [
         new ReadCommand("SLOTS.HAS", 3, KeySpec.None, CommandFlags.None, Group, "Tells whether a key, or one with its tag, exists.", Has),
@@ -57,6 +60,7 @@ internal static class SlotBatchCommands
         if (moving.Batch != 0)
         {
             // Its node has gone. Its keys never left.
+            NoteCopies(cx, moving);
             moving.Clear();
         }
 
@@ -199,6 +203,10 @@ internal static class SlotBatchCommands
             {
                 changed = moving.TakeUnchanged(leaving);
             }
+            else if (cx.Args[2].SequenceEqual(Copied))
+            {
+                NoteCopies(cx, moving);
+            }
 
             if (changed == 0)
             {
@@ -207,6 +215,7 @@ internal static class SlotBatchCommands
         }
 
         cx.State.Slots.LookForBatches(cx.Db);
+        StrayCopies.Remove(cx.Db, leaving);
         var moved = 0L;
         foreach (var key in leaving)
         {
@@ -216,6 +225,17 @@ internal static class SlotBatchCommands
         cx.Reply.ArrayHeader(2);
         cx.Reply.Integer(moved);
         cx.Reply.Integer(changed);
+    }
+
+    private static void NoteCopies(in WriteContext cx, in MovingKeys moving)
+    {
+        if (cx.Level >= ClusterLevel.Fourth)
+        {
+            var keys = new List<byte[]>();
+            moving.Find(keys);
+            using var selected = new SelectedDatabase(cx.Db, moving.Database);
+            StrayCopies.Add(cx.Db, keys);
+        }
     }
 
     private static bool IsYes(ReadOnlySpan<byte> word) => word.SequenceEqual("1"u8);

@@ -52,7 +52,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         finally
         {
             connection?.Dispose();
-            await batch.KeepAsync();
+            await batch.KeepAsync(mayBeCopied: connection is not null);
         }
     }
 

@@ -49,7 +49,7 @@ internal static class WrapperCommands
     private static void Run(ref WriteContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Level, cx.Reply))
         {
             return;
         }
@@ -73,7 +73,7 @@ internal static class WrapperCommands
     private static void Read(ref ReadContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Level, cx.Reply))
         {
             return;
         }
@@ -119,16 +119,21 @@ internal static class WrapperCommands
         CommandTable.Default.TryFindAtLevel(args, level, out var spec) && spec.Group.Name != "codis" ? spec : null;
 
     /// <summary>False after the answer has been written.</summary>
-    private static bool IsHere(KeyspaceView view, ReadOnlySpan<byte> key, bool mayWrite, RespWriter reply)
+    private static bool IsHere(KeyspaceView view, ReadOnlySpan<byte> key, bool mayWrite, int level, RespWriter reply)
     {
         var exists = view.Exists(key);
+        var fearsCopy = exists && mayWrite && level >= ClusterLevel.Fourth;
         bool isMoving;
         using (var moving = new MovingKeys(view))
         {
+            // A batch whose node has gone may have left copies.
+            var hasBatch = fearsCopy ? moving.Batch != 0 : moving.IsUnderWay;
+
             // A key that somebody has deleted since the batch began is still at the other server, for a moment.
-            isMoving = moving.IsUnderWay && moving.Covers(key, out var hasChanged) && (exists ? mayWrite : hasChanged);
+            isMoving = hasBatch && moving.Covers(key, out var hasChanged) && (exists ? mayWrite : hasChanged);
         }
 
+        isMoving |= fearsCopy && StrayCopies.Has(view, key);
         if (isMoving)
         {
             Answer(reply, IsMoving);

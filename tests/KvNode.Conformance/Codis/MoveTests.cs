@@ -57,6 +57,10 @@ public sealed class MoveTests(NodeFixture fixture) : IClassFixture<NodeFixture>
             }
 
             Assert.Equal("\"v\"", client.Text("GET", "k"));
+
+            // After a deletion here the proxy would find the target's copy.
+            Assert.Equal("[:1, -ERR the specified key is being migrated]", client.Text("SLOTSMGRT-EXEC-WRAPPER", "k", "DEL", "k"));
+            Assert.Equal("[:2, \"v\"]", client.Text("SLOTSMGRT-EXEC-WRAPPER", "k", "GET", "k"));
             Assert.Equal("+OK", client.Text("SET", "k", "w"));
             using var better = new FakeTarget(FakeTarget.TakeAll).Start();
             Assert.Equal(":1", client.Text(Move(command, better.Port)));
