@@ -108,6 +108,12 @@ internal static partial class TransferLog
     [LoggerMessage(2622, LogLevel.Warning, "Keys with the prefix {Prefix}: {Count} more were changed here and at site {Site}, and one value stays")]
     public static partial void MirrorConflicts(ILogger logger, string prefix, long count, string site);
 
+    [LoggerMessage(6480, LogLevel.Warning, "Keys with the prefix {Prefix}: {Count} more differ from site {Site}, because one of the sites cannot store their values")]
+    public static partial void MirrorSetAside(ILogger logger, string prefix, long count, string site);
+
+    [LoggerMessage(6481, LogLevel.Warning, "Keys with the prefix {Prefix}: the Redis has a key of more than {Bytes} bytes, which this site cannot store")]
+    public static partial void MirrorLongKey(ILogger logger, string prefix, int bytes);
+
     [LoggerMessage(2623, LogLevel.Warning, "Site {Site} has lost what it knew of the other one's keys with the prefix {Prefix}: all of them are compared again")]
     public static partial void MirrorBeginsAnew(ILogger logger, string prefix, string site);
 

@@ -18,11 +18,13 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
     private volatile MirrorProgress _progress = new();
     private Backoff _backoff = new(minMs: 100, maxMs: 10_000);
     private long _conflicts;
+    private long _setAside;
     private long _loggedAtMs;
 
     protected MirrorLink(IFeatureHost host, Mirror mirror)
     {
         (Host, _mirror, _conflicts) = (host, mirror, mirror.Here.Conflicts + mirror.There.Conflicts);
+        _setAside = mirror.Here.SetAside + mirror.There.SetAside;
         Client = new MirrorHttpClient(MirrorAddress.Parse(mirror.Url)!, host.Tls, mirror.IsRedis ? StoreLimits.ValueBytesMax : host.ValueBytesMax);
     }
 
@@ -86,14 +88,26 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
         _progress = _progress with { IsConnected = true, Problem = "", ClockDifferenceMs = clockDifferenceMs };
     }
 
-    /// <summary>Says how many conflicts there were, at most once a second.</summary>
-    protected void SayConflicts(Mirror mirror)
+    /// <summary>Says how many conflicts there were, and how many changes were set aside, at most once a second.</summary>
+    protected void SayLosses(Mirror mirror)
     {
+        if (Environment.TickCount64 - _loggedAtMs < 1000)
+        {
+            return;
+        }
+
         var conflicts = mirror.Here.Conflicts + mirror.There.Conflicts;
-        if (conflicts > _conflicts && Environment.TickCount64 - _loggedAtMs >= 1000)
+        if (conflicts > _conflicts)
         {
             TransferLog.MirrorConflicts(Host.Logger, KeyText.Show(Prefix), conflicts - _conflicts, mirror.OtherSite);
             (_conflicts, _loggedAtMs) = (conflicts, Environment.TickCount64);
+        }
+
+        var setAside = mirror.Here.SetAside + mirror.There.SetAside;
+        if (setAside > _setAside)
+        {
+            TransferLog.MirrorSetAside(Host.Logger, KeyText.Show(Prefix), setAside - _setAside, mirror.OtherSite);
+            (_setAside, _loggedAtMs) = (setAside, Environment.TickCount64);
         }
     }
 

@@ -28,6 +28,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
 
     // The run_id of the Redis since this connection began.
     private byte[]? _run;
+    private bool _hasSaidLongKey;
 
     protected override async Task RunConnectionAsync()
     {
@@ -77,7 +78,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
                 var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
                 (isWalking, last) = (mirror.Walk != MirrorWalk.None, _changes.Offsets(view).Last);
                 changes = isWalking ? [] : Next(view);
-                SayConflicts(mirror);
+                SayLosses(mirror);
             }
 
             if (isWalking)
@@ -178,6 +179,12 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         {
             var page = await AskAsync(RedisScripts.Scan, [cursor, PatternOf(Prefix), CommandNumbers.Text(KeysOfStep)]);
             cursor = page[0];
+            if (!_hasSaidLongKey && Array.Exists(page, static key => key.Length > CommandLimits.KeyBytesMax))
+            {
+                _hasSaidLongKey = true;
+                TransferLog.MirrorLongKey(Host.Logger, KeyText.Show(Prefix), CommandLimits.KeyBytesMax);
+            }
+
             var found = new List<(byte[], byte[])>();
             using (var view = Host.OpenView())
             {

@@ -22,7 +22,7 @@ internal static class RedisScripts
         """;
 
     /// <summary>Arguments: a key, its known state, its new value and its time of expiry again and again. Answers for each key its new state, or
-    /// "?" if it was changed meanwhile, or "!" if Redis does not take the value.</summary>
+    /// "?" if it was changed meanwhile, or "!" if Redis does not take the value. An error that can pass, such as OOM, fails the script.</summary>
     public const string Store = Functions + """
         local out = {}
         for i = 1, #ARGV, 4 do
@@ -36,6 +36,7 @@ internal static class RedisScripts
             else
               local reply = redis.pcall('RESTORE', key, ARGV[i + 3], value, 'REPLACE', 'ABSTTL')
               done = not (type(reply) == 'table' and reply.err)
+              if not done and (reply.err:sub(1, 4) ~= 'ERR ' or reply.err:find('The user executing')) then return reply end
             end
             add(out, done and stateOf(key, redis.call('DUMP', key)) or '!')
           end

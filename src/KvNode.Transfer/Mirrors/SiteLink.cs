@@ -119,7 +119,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
             var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
             isNews = header.Readiness == MirrorReadiness.Ready && mirror.IsNews(view, header, words.Length);
             isBehind = header.Readiness == MirrorReadiness.Busy || new MirrorChanges(Prefix).Offsets(view).Last > header.Known;
-            SayConflicts(mirror);
+            SayLosses(mirror);
         }
 
         if (isNews)

@@ -103,10 +103,28 @@ public sealed class RedisMirrorTests : IDisposable
         var longKey = "ns*:" + new string('k', 1 << 16);
         _ = redis.Text("MSET", longKey, "1", "ns*:n", "\0\r\n\xff");
         Until(() => client.Text("EXISTS", "ns*:n") == ":1");
+        Until(() => _node.ErrorText.Contains("has a key of more than", StringComparison.Ordinal));
         _ = redis.Text("DEL", longKey);
         _ = client.Text("FLUSHALL");
         Until(() => redis.Text("KEYS", "*") == "[\"ns:other\"]");
         Assert.Equal("1", Figure("conflicts"));
+    }
+
+    [Fact]
+    public void AValueWaitsForAFullRedisAndOneThatItCannotStoreIsLogged()
+    {
+        using var client = _node.Connect();
+        using var redis = _redis.Connect();
+        Assert.Equal("+OK", client.Text("RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{_port}", "k:"));
+        Assert.Equal("+OK", redis.Text("CONFIG", "SET", "maxmemory", "1"));
+        _ = client.Text("SET", "k:1", "1");
+        Until(() => Figure("set_aside") != "0" || Figure("problem").Contains("OOM", StringComparison.Ordinal));
+        Assert.Equal("0", Figure("set_aside"));
+        Assert.Equal("+OK", redis.Text("CONFIG", "SET", "maxmemory", "0"));
+        Until(() => redis.Text("GET", "k:1") == "\"1\"");
+
+        Assert.Equal("+OK", client.Text("JSON.SET", "k:2", "$", "1"));
+        Until(() => _node.ErrorText.Contains("1 more differ", StringComparison.Ordinal));
     }
 
     /// <summary>A Redis has the keys of its last file after a restart, or none.</summary>
