@@ -51,9 +51,9 @@ internal sealed class RedisServers : IDisposable
     }
 
     /// <returns>The program's output.</returns>
-    public static string SyncOnce(RedisProcess source, RedisProcess target, int exitCode = 0)
+    public static string SyncOnce(RedisProcess source, RedisProcess target, int exitCode = 0, params string[] flags)
     {
-        var result = Tool.Run(Repository.NodeBinary, ["sync", Address(source), Address(target), "--once"], timeout: Patience);
+        var result = Tool.Run(Repository.NodeBinary, ["sync", Address(source), Address(target), "--once", .. flags], timeout: Patience);
         Assert.True(exitCode == result.ExitCode, $"{result.ExitCode}: {result.Text}{result.Errors}");
         return result.Text + result.Errors;
     }

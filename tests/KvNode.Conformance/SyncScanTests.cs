@@ -89,15 +89,15 @@ public sealed class SyncScanTests : IDisposable
 
     /// <summary>The source loses two keys between SCAN and the first question about them.</summary>
     [Fact]
-    public void KeysThatVanishMeanwhileAreLeftOut()
+    public void KeysThatVanishMeanwhileFailTheCopy()
     {
         var (source, target) = (_servers.Start(Renames), _servers.Start());
         using var relay = new HoldingRelay(source.Port, "MEMORY");
         Run(source.Port, "SET gone 1; SET stays 1; SETRANGE long 600000 x");
         using var sync = new ChildProcess(new ChildStart { Program = Repository.NodeBinary, Arguments = ["sync", $"127.0.0.1:{relay.Port}", Address(target), "--once"] });
         relay.WhileHeld(() => Run(source.Port, "DEL gone long"));
-        Assert.Equal(0, sync.WaitForExit(Patience));
-        Assert.Contains("2 keys expired or were deleted at the source before their turn\nthe source has counted 2 changes", sync.OutputText, StringComparison.Ordinal);
+        Assert.Equal(74, sync.WaitForExit(Patience));
+        Assert.Contains("2 keys expired or were deleted at the source before their turn\nconcurrent writes: the source has counted 2 changes", sync.OutputText, StringComparison.Ordinal);
         Assert.Equal("[\"stays\"]", Do(target, "KEYS *"));
     }
 

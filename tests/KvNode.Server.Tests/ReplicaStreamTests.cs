@@ -99,6 +99,29 @@ public sealed class ReplicaStreamTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData(ClusterLevel.Third, false)]
+    [InlineData(ClusterLevel.Fourth, true)]
+    public void TheFlagsOfSyncPairsDependOnTheLevel(int level, bool isTaken)
+    {
+        using var node = new MachineNode(_directory.Sub("flags"));
+        node.Machine.Apply([Entry(1, 1000, level, ["CONFIG SET sync-pairs a:1\tc:1\t--keep-extra"])], "x"u8);
+        using var view = node.Store.OpenView();
+        Assert.Equal(isTaken, ClusterSettings.In(view).SyncPairs.Length > 0);
+    }
+
+    [Theory]
+    [InlineData(ClusterLevel.Third, false)]
+    [InlineData(ClusterLevel.Fourth, true)]
+    public void AProxyDeletesNoKeyOfAnAbandonedBatch(int level, bool stays)
+    {
+        using var node = new MachineNode(_directory.Sub("batch"));
+        node.Machine.Apply([Entry(1, 1000, level, ["MSET a 1 b 1 c 1", "SLOTS.BEGIN 5000 0 KEYS a b"])], "x"u8);
+        node.Machine.Apply([Entry(2, 7000, level, ["SLOTSMGRT-EXEC-WRAPPER a DEL a", "SLOTS.BEGIN 5000 0 KEYS c", "SLOTSMGRT-EXEC-WRAPPER b DEL b"])], "x"u8);
+        using var view = node.Store.OpenView();
+        Assert.Equal((stays, stays), (view.Exists("a"u8), view.Exists("b"u8)));
+    }
+
     /// <summary>Most of the keys have no tombstone of their own.</summary>
     [Fact]
     public void ReplicasGetEachKeyOfALargePdel()

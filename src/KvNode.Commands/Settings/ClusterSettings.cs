@@ -173,7 +173,7 @@ internal sealed record ClusterSettings
             static settings => settings.SyncPairs,
             static (settings, text) => SyncPair.TryParseAll(text, out _) is { } problem ? (null, problem) : (settings with { SyncPairs = text }, ""))
         {
-            Check = SyncPair.ProblemOfAddresses,
+            Check = SyncPair.ProblemAtLevel,
         },
         new ClusterSetting(
             "sync-orders", "Orders that `--sync-http` got for these jobs, such as a pause. It writes them itself.",

@@ -25,6 +25,12 @@ internal sealed record SyncPair(string Source, string Target)
     /// <summary>The target loses all its keys before a copy.</summary>
     public bool Flushes { get; init; }
 
+    /// <summary>The target loses the keys that the source lacks, as far as the rules cover them.</summary>
+    public bool DeletesExtra { get; init; }
+
+    /// <summary>The target keeps such keys, and they are no fault.</summary>
+    public bool KeepsExtra { get; init; }
+
     /// <summary>Leaves out what the target does not know.</summary>
     public bool SkipsUnknown { get; init; }
 
@@ -43,20 +49,20 @@ internal sealed record SyncPair(string Source, string Target)
 
     /// <summary>Reads pairs with <c>;</c> between them.</summary>
     /// <inheritdoc cref="TryParse"/>
-    public static string? TryParseAll(string text, out IReadOnlyList<SyncPair> pairs)
+    public static string? TryParseAll(string text, out IReadOnlyList<SyncPair> pairs, int level = ClusterLevel.OfThisProgram)
     {
         var all = new List<SyncPair>();
         pairs = all;
         foreach (var words in PairsIn(text))
         {
-            if (TryParse(WordsOf(words), out var pair) is { } problem)
+            if (TryParse(WordsOf(words), out var pair, level) is { } problem)
             {
                 return problem;
             }
 
             if (pair.Scans)
             {
-                return "sync: '--scan' is no flag of it, or lacks its value";
+                return NoFlag("--scan");
             }
 
             if (ServerAddress.Parse(pair.Source) is not { } source || ServerAddress.Parse(pair.Target) is null)
@@ -75,17 +81,21 @@ internal sealed record SyncPair(string Source, string Target)
         return null;
     }
 
+    /// <summary>Checks a new value of the setting.</summary>
+    /// <returns>The first problem; null: there is none.</returns>
+    public static string? ProblemAtLevel(string text, int level) => ProblemOfAddresses(text, level) ?? TryParseAll(text, out _, level);
+
     /// <summary>Checks the addresses of a new value of the setting. Older nodes read fewer forms, and do not look for mistakes in a login.</summary>
     /// <returns>The first problem; null: there is none.</returns>
-    public static string? ProblemOfAddresses(string text, int level) => PairsIn(text)
-        .SelectMany(static words => TryParse(WordsOf(words), out var pair) is null ? (string[])[pair.Source, pair.Target] : [])
+    private static string? ProblemOfAddresses(string text, int level) => PairsIn(text)
+        .SelectMany(words => TryParse(WordsOf(words), out var pair, level) is null ? (string[])[pair.Source, pair.Target] : [])
         .Select(address => level >= ClusterLevel.Third ? ServerAddress.ProblemOf(address)
             : ServerAddress.Parse(address) is null || ServerAddress.HasFirstForm(address) ? null
             : $"an address with /0 or valkey:// needs cluster level {ClusterLevel.Third}")
         .FirstOrDefault(static problem => problem is not null);
 
     /// <returns>Null when the words are sound; otherwise what is wrong.</returns>
-    public static string? TryParse(IReadOnlyList<string> words, out SyncPair pair)
+    public static string? TryParse(IReadOnlyList<string> words, out SyncPair pair, int level = ClusterLevel.OfThisProgram)
     {
         pair = new SyncPair("", "");
         for (var i = 0; i < words.Count; i++)
@@ -94,20 +104,27 @@ internal sealed record SyncPair(string Source, string Target)
                 ? (words[i][..at], words[i][(at + 1)..]) : (words[i], null);
             var takesValue = word is "--only" or "--except" or "--rename" or "--database";
             value = takesValue && value is null && i + 1 < words.Count ? words[++i] : value;
-            if ((takesValue ? value is null or "" : value is not null) || !pair.TryAdd(word, value ?? "", out pair))
+            if ((takesValue ? value is null or "" : value is not null) || !pair.TryAdd(word, value ?? "", level, out pair))
             {
-                return $"sync: '{Passwords.Hide(words[i])}' is no flag of it, or lacks its value";
+                return NoFlag(Passwords.Hide(words[i]));
             }
+        }
+
+        if (pair is { DeletesExtra: true, KeepsExtra: true })
+        {
+            return "sync: --delete-extra and --keep-extra exclude each other";
         }
 
         return pair.Target.Length == 0 ? "sync needs a source and a target: kvnode sync SOURCE TARGET" : null;
     }
 
+    private static string NoFlag(string word) => $"sync: '{word}' is no flag of it, or lacks its value";
+
     private static string[] PairsIn(string text) => text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
     private static string[] WordsOf(string pair) => pair.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 
-    private bool TryAdd(string word, string value, out SyncPair changed)
+    private bool TryAdd(string word, string value, int level, out SyncPair changed)
     {
         var parts = value.Split('=', 2);
         var numbers = parts.Select(static part => int.TryParse(part, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : -1).ToArray();
@@ -118,6 +135,8 @@ internal sealed record SyncPair(string Source, string Target)
             "--rename" when parts.Length == 2 => this with { Renames = [.. Renames, (parts[0], parts[1])] },
             "--database" when numbers is [>= 0, >= 0] && Databases.All(pair => pair.Source != numbers[0]) => this with { Databases = [.. Databases, (numbers[0], numbers[1])] },
             "--flush" => this with { Flushes = true },
+            "--delete-extra" when level >= ClusterLevel.Fourth => this with { DeletesExtra = true },
+            "--keep-extra" when level >= ClusterLevel.Fourth => this with { KeepsExtra = true },
             "--skip-unknown" => this with { SkipsUnknown = true },
             "--scan" => this with { Scans = true },
             "--once" => this with { IsOnce = true },

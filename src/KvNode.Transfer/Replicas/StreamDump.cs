@@ -22,8 +22,8 @@ internal static class StreamDump
     private const int ReplyBytes = 4 << 20;
 
     public static CommandSpec Row { get; } = new AsyncCommand("RAFT|DUMP", -3, KeySpec.None, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoMulti, "raft",
-        "Returns the payloads of keys in database 0 together with this node's replication offset, for kvnode sync.",
-        static async cx => await Task.Run(() => Write(cx.Node.Store, cx.Args.AsSpan(FirstKey), cx.Reply), cx.Gone))
+        "Returns the payloads of keys together with this node's replication offset, for kvnode sync.",
+        static async cx => await Task.Run(() => Write(cx.Node.Store, cx.Client.Database, cx.Args.AsSpan(FirstKey), cx.Reply), cx.Gone))
     {
         Syntax = "name [name ...]",
         Complexity = "O(N) where N is the size of the values.",
@@ -31,12 +31,13 @@ internal static class StreamDump
         Reach = new() { NeedsAllKeys = static _ => true },
     };
 
-    private static void Write(Store store, ReadOnlySpan<byte[]> keys, RespWriter reply)
+    private static void Write(Store store, int database, ReadOnlySpan<byte[]> keys, RespWriter reply)
     {
         // The stream says when a key goes, so the view has the log's clock.
         using var view = store.OpenView(out _);
         reply.ArrayHeader(1 + keys.Length);
         reply.Integer(ReplicationPosition.In(view).Offset);
+        view.Database = database;
         foreach (var key in keys)
         {
             if (reply.Length >= ReplyBytes || view.Hides(key))

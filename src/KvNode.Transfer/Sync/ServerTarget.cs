@@ -254,7 +254,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             throw Surprise(checkpoint);
         }
 
-        _sent.Judge(result.Items, SyncCheckpoint.Read(_nextCheckpoint!)!, refusals, forgetCheckpoint: () => Ask("SET", key, ""));
+        _sent.Judge(result.Items, SyncCheckpoint.Read(_nextCheckpoint!)!, refusals, forgetCheckpoint: () => Ask("SET", key, SyncCheckpoint.Forgotten));
         return true;
     }
 

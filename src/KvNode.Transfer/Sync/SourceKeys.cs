@@ -33,7 +33,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     private readonly Dictionary<ServerAddress, Peer> _peers = [];
     private readonly KeyHome _home = new(address);
+    private readonly Dictionary<int, bool> _databases = new() { [0] = true };
     private bool _knowsMoments;
+    private bool _hasExists;
 
     public bool IsKvNode { get; private set; }
 
@@ -41,6 +43,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     /// <summary>It is a KvNode that has met other shards. Set it before <see cref="Open"/> if the stream says so: the shard may have left since.</summary>
     public bool IsShard { get; set; }
+
+    /// <summary>Other masters or shards may have the rest of the keys.</summary>
+    public bool IsPart => IsCluster || IsShard;
 
     /// <summary>The user may call all that <see cref="Locate"/> and <see cref="Dump"/> need.</summary>
     public bool IsReadable { get; private set; }
@@ -70,7 +75,11 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
         IsKvNode = info.Field("kvnode_version") is not null;
         IsShard = IsKvNode && (IsShard || info.Field("shard_id") is not null);
-        IsCluster = IsKvNode ? IsShard && NumberOf(info.Field("raft_cluster_level")) >= ClusterLevel.Third : info.Field("cluster_enabled") == "1";
+        var level = NumberOf(info.Field("raft_cluster_level"));
+        IsCluster = IsKvNode ? IsShard && level >= ClusterLevel.Third : info.Field("cluster_enabled") == "1";
+
+        // HELLO needs no permission.
+        IsCluster |= info.IsForbidden && connection.Ask("HELLO", "2").ValueOf("mode") == "cluster";
         Offset = NumberOf(info.Field("master_repl_offset"));
         if (IsKvNode && info.Field("master_sync_in_progress") is not null)
         {
@@ -78,10 +87,12 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
             Offset = NumberOf(connection.Ask("ROLE").Items.LastOrDefault(static item => item.Type == ':')?.ToString());
         }
 
-        // KvNode's INFO is not of the same moment as the other commands of its transaction, so a shard has a command of its own.
-        IsReadable = Offset is not null && (IsKvNode
-            ? IsCluster && Has("EXISTS", SyncKeys.OwnPrefix) && Has("RAFT", "DUMP", SyncKeys.OwnPrefix) && Has("CLUSTER", "MYSHARDID")
-            : Has("EXISTS", SyncKeys.OwnPrefix) && Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
+        // KvNode's INFO is not of the same moment as the other commands of its transaction, so it has a command of its own.
+        // Below cluster level 4 a node may answer it from database 0, whatever is selected.
+        _hasExists = Has("EXISTS", SyncKeys.OwnPrefix);
+        IsReadable = Offset is not null && _hasExists && (IsKvNode
+            ? (IsCluster ? Has("CLUSTER", "MYSHARDID") : level >= ClusterLevel.Fourth) && Has("RAFT", "DUMP", SyncKeys.OwnPrefix)
+            : Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
                 && (!IsCluster || (Has("CLUSTER", "MYID") && Has("ASKING"))) && Has("MULTI") && Has("EXEC"));
         _knowsMoments = IsReadable && !IsKvNode && Has("PEXPIRETIME", SyncKeys.OwnPrefix);
         Dispose();
@@ -111,6 +122,14 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
     /// <summary>Asks the cluster where keys are now.</summary>
     public KeyHome[] Locate(IReadOnlyList<SourceKey> keys) => IsCluster ? Twice(() => LocateOnce(keys)) : [.. keys.Select(_ => _home)];
 
+    /// <summary>Asks where keys are now, and whether they exist. It leaves out those about which the source cannot be asked.</summary>
+    public Dictionary<SourceKey, KeyHome> Find(IEnumerable<SourceKey> keys)
+    {
+        var mayAsk = IsPart ? IsReadable : _hasExists;
+        var asked = keys.Where(key => mayAsk && HasDatabase(key.Database)).Distinct().ToList();
+        return asked.Zip(Twice(() => LocateOnce(asked))).ToDictionary();
+    }
+
     /// <summary>Asks the present masters of slots for their keys, one slot at a time. Only Redis needs it, whose cluster has one database.</summary>
     public IEnumerable<SourceKey> KeysIn(IReadOnlyList<SlotRange> slots)
     {
@@ -129,7 +148,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     /// <summary>Reads keys of the source's own shard. It leaves out one that has moved meanwhile.</summary>
     /// <param name="id">The history of the stream that the caller reads.</param>
-    public List<KeyImage> Dump(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys, string id) => keys.Count > 0 && IsKvNode ? Twice(() => DumpAtShard(keys)) : Twice(() =>
+    public List<KeyImage> Dump(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys, string id) => IsKvNode ? Twice(() => DumpAtNode(keys)) : Twice(() =>
     {
         var preambles = keys.Select(wanted => SendDump(wanted.Key, wanted.Home)).ToArray();
         return keys.Select((wanted, i) => ReadDump(wanted.Key, PeerAt(wanted.Home.Node), preambles[i], id)).OfType<KeyImage>().OrderBy(static image => image.Offset).ToList();
@@ -151,13 +170,28 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         }
     }
 
-    /// <summary>Asks the node whose stream the caller reads, so no value is older than what that stream has brought.</summary>
-    private List<KeyImage> DumpAtShard(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys)
+    private bool HasDatabase(int database)
     {
-        var reply = PeerAt(address).Connection.Require(["RAFT", "DUMP", .. keys.Select(static wanted => wanted.Key.Name)]);
+        if (!_databases.TryGetValue(database, out var exists))
+        {
+            using var connection = RespClient.Open(address);
+            exists = ServerDatabases.Select(connection, database) is null;
+            _databases.Add(database, exists);
+        }
+
+        return exists;
+    }
+
+    private List<KeyImage> DumpAtNode(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys) =>
+        [.. keys.Select(static wanted => wanted.Key).GroupBy(static key => key.Database).SelectMany(group => DumpAtNode(group.Key, [.. group]))];
+
+    private List<KeyImage> DumpAtNode(int database, List<SourceKey> keys)
+    {
+        var peer = PeerAt(address);
+        var reply = peer.Read(peer.Send(database, isAsked: false, ["RAFT", "DUMP", .. keys.Select(static key => key.Name)]));
         var offset = reply.Items.Length == 1 + keys.Count && NumberOf(reply.Items[0].ToString()) is { } number ? number : throw new IOException($"the source: {reply}");
         var images = new List<KeyImage>();
-        foreach (var ((key, _), item) in keys.Zip(reply.Items.Skip(1)))
+        foreach (var (key, item) in keys.Zip(reply.Items.Skip(1)))
         {
             if (item.IsError)
             {
@@ -210,9 +244,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
                 {
                     throw new IOException($"the source: {reply}");
                 }
-                else if (shard?.Contains(peer.Id) == false)
+                else
                 {
-                    homes[i] = homes[i] with { Stranger = peer.Id, HasKey = reply.Text is [(byte)'1'] };
+                    homes[i] = homes[i] with { Stranger = shard?.Contains(peer.Id) == false ? peer.Id : null, HasKey = reply.Text is [(byte)'1'] };
                 }
             }
         }

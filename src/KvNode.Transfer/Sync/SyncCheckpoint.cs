@@ -9,12 +9,35 @@ namespace KvNode.Transfer.Sync;
 /// <param name="Database">The one that the stream speaks of at this offset.</param>
 internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset, int Database)
 {
+    /// <summary>The text that makes the next start copy all keys anew. Unlike an empty one, it shows that the target has keys of this sync.</summary>
+    public const string Forgotten = "- - 0 0";
+
     private const string None = "-";
     private const string Held = "held";
+    private const string Shared = "shared";
+    private const string Extra = "extra";
+    private const string Expired = "expired";
     private const string Importing = "import=";
 
     /// <summary>Some keys of the target have no real times of expiry yet, see <see cref="SuspendedTtls"/>.</summary>
     public bool HoldsTimes { get; init; }
+
+    /// <summary>The full sync has found <see cref="ExtraKeys"/>, or could not look for them.</summary>
+    public bool IsShared { get; init; }
+
+    /// <summary>They may be keys that the source has deleted since an earlier full sync.</summary>
+    public bool MayHaveDeleted { get; init; }
+
+    /// <summary>A key may have expired at the target only, and could not be read anew.</summary>
+    public bool MayHaveExpired { get; init; }
+
+    /// <summary>For people: why the target may differ from the source at this offset; empty: it does not.</summary>
+    public string Doubt => this switch
+    {
+        { MayHaveDeleted: true } => "the target may have keys that the source has deleted; --delete-extra deletes all keys that the source lacks, and --keep-extra keeps them",
+        { MayHaveExpired: true } => "keys may have expired at the target only, and the source does not let them be read anew; a restart of the sync copies all keys",
+        _ => "",
+    };
 
     /// <summary>Counts the further batches at this offset, so that no two batches have the same checkpoint.</summary>
     public int Step { get; init; }
@@ -39,6 +62,9 @@ internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset,
             ? new SyncCheckpoint(fullSyncId, id == None ? "" : id, position, number)
             {
                 HoldsTimes = rest is [Held, ..],
+                IsShared = rest.Contains(Shared),
+                MayHaveDeleted = rest.Contains(Extra),
+                MayHaveExpired = rest.Contains(Expired),
                 Imports = Array.Find(rest, static word => word.StartsWith(Importing, StringComparison.Ordinal))?[Importing.Length..] ?? "",
                 Step = rest is [.., var last] && int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var step) ? step : 0,
             }
@@ -46,5 +72,6 @@ internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset,
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
         $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}"
+        + $"{(IsShared ? " " + Shared : "")}{(MayHaveDeleted ? " " + Extra : "")}{(MayHaveExpired ? " " + Expired : "")}"
         + $"{(Imports.Length > 0 ? " " + Importing + Imports : "")}{(Step > 0 ? $" {Step}" : "")}");
 }

@@ -20,6 +20,9 @@ internal sealed class SyncCopy(
     private bool _holds;
     private bool _hasNamedStreams;
 
+    /// <summary>Hears of each key that is copied.</summary>
+    public ExtraKeys? Extra { get; init; }
+
     public void Dispose()
     {
         _payload.Dispose();
@@ -115,6 +118,7 @@ internal sealed class SyncCopy(
         else
         {
             progress.Keys++;
+            Extra?.Add(file.Database, file.Key);
             if (_items.NeedsCommands(file.Value))
             {
                 AddByCommands(database, key, file.Value);

@@ -24,8 +24,6 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     /// <summary>Hears the slots of a source in a Redis Cluster whenever its stream begins; null: the source does not say them.</summary>
     public Action<SlotSet?>? SourceHasSlots { get; init; }
 
-    private string Leftovers => options.Pair.Flushes ? "" : "; the target may keep keys that the source has deleted since";
-
     /// <summary>Goes on until it is enough, also when a server is away for a while.</summary>
     /// <exception cref="SyncException">Somebody has to do something first.</exception>
     /// <exception cref="IOException">One of the servers cannot be reached, and never could.</exception>
@@ -54,7 +52,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             }
             catch (KeyExpiredException e)
             {
-                progress.Note(e.Message + Leftovers);
+                progress.Note(e.Message);
             }
             catch (Exception e) when (e is IOException or ObjectDisposedException && (_hasWorked || phase != SyncPhase.Connect))
             {
@@ -106,7 +104,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private void RunOnce()
     {
         using var target = OpenTarget(options, _targets, refusals, progress);
-        var checkpoint = SyncCheckpoint.Parse(progress.WhileBusy(target.Open)) is { } known && known.IsOf(options.Number) ? known : null;
+        var checkpoint = Resumable(SyncCheckpoint.Parse(progress.WhileBusy(target.Open)));
         using var connection = Connect(checkpoint, out var start);
         var (isFullSync, id, offset) = start;
         (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => connection.Waiting);
@@ -118,6 +116,17 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             : checkpoint! with { Id = id };
         Follow(connection, target, checkpoint, isFullSync);
     }
+
+    /// <returns>Null: a full sync is due.</returns>
+    private SyncCheckpoint? Resumable(SyncCheckpoint? checkpoint) => checkpoint switch
+    {
+        _ when checkpoint?.IsOf(options.Number) != true => null,
+        { MayHaveExpired: true } when options.Pair.IsOnce || progress.Phase == SyncPhase.Connect => null,
+        { IsShared: true } when options.Pair.DeletesExtra => null,
+        { MayHaveDeleted: true } when options.Pair.Flushes => null,
+        { MayHaveDeleted: true } when options.Pair.KeepsExtra => checkpoint with { MayHaveDeleted = false },
+        _ => checkpoint,
+    };
 
     /// <summary>Connects as a replica. A proxy hangs up at a command that it does not know, and that is a refusal too.</summary>
     private PsyncConnection Connect(SyncCheckpoint? checkpoint, out (bool IsFullSync, string Id, long Offset) start)
@@ -156,7 +165,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         if (isFurther)
         {
-            progress.Say("the source does not have all of its writes since the last time any more, so all keys are copied anew" + Leftovers);
+            progress.Say("the source does not have all of its writes since the last time any more, so all keys are copied anew");
         }
 
         var file = new SourceFile(connection);
@@ -171,10 +180,14 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true, RefusesImport = true };
-        using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied);
-        var checkpoint = copy.Run(file, options.Pair.Flushes, holds: true);
+        using var source = OpenSource();
+        var isRepeated = target.Ask("GET", SyncKeys.OwnPrefix + options.Name).ToString().Length > 0;
+        using var extra = new ExtraKeys(target, source, options, progress, isRepeated);
+        using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied) { Extra = extra };
+        extra.Begin(directory);
+        _ = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;
-        return checkpoint;
+        return extra.Finish(copy);
     }
 
     private void Follow(PsyncConnection connection, ISyncTarget target, SyncCheckpoint checkpoint, bool isFullSync)
@@ -188,7 +201,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
 
         _hasSlotNotes |= checkpoint.Imports.Length > 0;
         using var source = OpenSource();
-        if (source.IsShard || source.IsCluster)
+        if (source.IsPart)
         {
             SourceHasSlots?.Invoke(source.ReadSlots());
         }
@@ -196,16 +209,19 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var sourceOffset = source.Offset ?? (options.Pair.IsOnce ? throw new IOException("the source does not say how much it has written") : 0);
         var shift = checkpoint.Offset - connection.Input.Taken;
         (progress.Offset, progress.Waiting) = (checkpoint.Offset, () => Math.Max(sourceOffset, connection.Received + shift) - progress.Offset);
+        progress.Doubt = checkpoint.Doubt;
         progress.BeginStream();
         using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, checkpoint, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
             Repairs = repairs,
+            Flushes = new SourceFlushes(target, source, repairs, options),
+            IsFresh = isFullSync,
             CheckSource = source.Ping,
             SourceOffset = sourceOffset,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
-        if (source.IsKvNode && repairs is not null)
+        if (source is { IsKvNode: true, IsCluster: true } && repairs is not null)
         {
             (refusals.Mend, repairs.IsImporting) = (repairs.Mend, writes.Imports.IsShardImporting);
         }
@@ -218,6 +234,15 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         };
         stream.Run();
         Close(target, forgets: false, progress);
+        if (writes.Checkpoint.MayHaveExpired)
+        {
+            throw new KeyExpiredException();
+        }
+
+        if (writes.Checkpoint.MayHaveDeleted)
+        {
+            throw new SyncException("the target has all keys of the source, but it may differ from it");
+        }
     }
 
     /// <summary>The next attempt goes on at the checkpoint before this note.</summary>
@@ -236,26 +261,35 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         try
         {
             source.Open();
+            RequireMovesFollowed(source);
         }
-        catch (IOException)
+        catch (Exception e) when (e is IOException or SyncException)
         {
             source.Dispose();
             throw;
         }
 
         _isSourceKvNode = source.IsKvNode;
-        if (source is { IsCluster: true, IsReadable: false })
+        return source;
+    }
+
+    /// <summary>The stream shows a key's move as a deletion, and only the cluster can tell the two apart.</summary>
+    private void RequireMovesFollowed(SourceKeys source)
+    {
+        if (!source.IsPart || source.IsReadable)
         {
-            var needed = source.IsKvNode ? "EXISTS, RAFT DUMP and CLUSTER MYSHARDID" : "EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID";
-            progress.Say($"the target loses the keys of a slot that moves, because the source's user lacks one of {needed}");
-        }
-        else if (source is { IsShard: true, IsCluster: false })
-        {
-            progress.Say(
-                "the target loses the keys of a slot that moves, because the source is a shard below cluster level 3: upgrade it, or move no slots until the copy has ended");
+            return;
         }
 
-        return source;
+        var needed = source.IsKvNode ? "EXISTS, RAFT DUMP and CLUSTER MYSHARDID" : "INFO, EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID";
+        var cause = source.IsCluster ? $"the source's user lacks one of {needed}" : "the source is a shard below cluster level 3";
+        var text = $"the target would lose the keys of a slot that moves, because {cause}";
+        if (!options.Pair.SkipsUnknown)
+        {
+            throw new SyncException($"{text}; if no slot will move, --skip-unknown copies all the same");
+        }
+
+        progress.Say(text);
     }
 
     /// <summary>Tells the source each second how far the target is. Until all keys are copied, it only hears that somebody is there.</summary>

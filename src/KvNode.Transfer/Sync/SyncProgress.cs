@@ -74,6 +74,24 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     /// <summary>Why the sync is stalled for now; empty: it is not.</summary>
     public string Trouble { get; private set; } = "";
 
+    /// <inheritdoc cref="SyncCheckpoint.Doubt"/>
+    public string Doubt
+    {
+        get;
+        set
+        {
+            if (value.Length > 0 && value != field)
+            {
+                say(value);
+            }
+
+            field = value;
+        }
+    } = "";
+
+    /// <summary>The reason why nobody may rely on the target now; empty: there is none.</summary>
+    public string Error => Trouble.Length > 0 ? Trouble : Doubt;
+
     /// <summary>Single keys are being copied anew, see <see cref="SyncRepairs"/>.</summary>
     public bool IsRepairing { get; set; }
 

@@ -53,6 +53,9 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
 
     public void Dispose() => _items.Dispose();
 
+    /// <summary>This key of a sync is one of the sets.</summary>
+    public static bool IsSet(string key) => key.EndsWith(":repair", StringComparison.Ordinal) || key.EndsWith(":imported", StringComparison.Ordinal);
+
     /// <summary>False: a key may still wait to be read anew when the stream is at this offset.</summary>
     public bool IsSettledAt(long offset) => offset >= _settledAt;
 
@@ -107,9 +110,10 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     }
 
     /// <summary>Reads the next keys at the source. The target must have all that was added.</summary>
+    /// <param name="offset">The stream is here.</param>
     /// <param name="isLast">The sync is about to end.</param>
     /// <returns>False: no request is open.</returns>
-    public bool Fetch(bool isLast)
+    public bool Fetch(long offset, bool isLast)
     {
         if (RequestWrong())
         {
@@ -134,7 +138,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
 
         var requests = _hasRequests ? SomeOf(_ownSet) : [];
         _hasRequests = requests.Length > 0;
-        var settledAt = _hasRequests ? Fetch(Array.ConvertAll(requests, KeyOf)) : 0;
+        var settledAt = _hasRequests ? Fetch(Array.ConvertAll(requests, KeyOf), offset) : 0;
         _settledAt = requests.Length < TransferLimits.SyncRepairKeys && !IsImporting ? settledAt : long.MaxValue;
         return _hasRequests;
     }
@@ -209,7 +213,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     }
 
     /// <returns>The offset at which the target will have them all; <see cref="long.MaxValue"/>: some could not be read.</returns>
-    private long Fetch(SourceKey[] keys)
+    private long Fetch(SourceKey[] keys, long offset)
     {
         var own = new List<(SourceKey, KeyHome)>();
         foreach (var (key, home) in keys.Zip(source.Locate(keys)))
@@ -226,6 +230,9 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
         }
 
         var images = source.Dump(own, progress.Id);
+
+        // A load balancer may have led to a member that is behind the stream.
+        _ = images.RemoveAll(image => source.IsKvNode && image.Offset < offset);
         foreach (var image in images)
         {
             _images.Enqueue(image);

@@ -21,6 +21,15 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>Null: the source cannot be asked for single keys.</summary>
     public SyncRepairs? Repairs { get; init; }
 
+    /// <summary>Null: the source is a file.</summary>
+    public SourceFlushes? Flushes { get; init; }
+
+    /// <summary>The target has not caught up since its full sync, so another one would be no better.</summary>
+    public bool IsFresh { get; set; } = true;
+
+    /// <summary>The one that was sent last, with the doubts since.</summary>
+    public SyncCheckpoint Checkpoint => _checkpoint;
+
     /// <summary>Makes sure that a silent source is still there.</summary>
     public Action? CheckSource { get; init; }
 
@@ -59,11 +68,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
         progress.Commands++;
         _ = AddRepairs(offset, database);
-        if (Repairs is not null && MayHaveExpired(args, offset))
-        {
-            Repairs.Request(new SourceKey(database, Encoding.Latin1.GetString(args[1])), stranger: null, offset);
-        }
-
+        RequestIfExpired(args, database, offset);
         _rewritten.Reset();
         if (SuspendedTtls.TryReplace(args, _checkpoint.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
         {
@@ -77,9 +82,10 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             return;
         }
 
-        if (spec is null || Refusal(spec, args) is not null)
+        var refusal = spec is null ? "nobody knows its keys" : Refusal(spec, args);
+        if (spec is null || refusal is not null)
         {
-            refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), spec is null ? "nobody knows its keys" : Refusal(spec, args)!);
+            refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), refusal!);
             return;
         }
 
@@ -90,7 +96,11 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             return;
         }
 
-        if (spec.Flags.HasFlag(CommandFlags.AnyKey) || spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal))
+        if (spec.Name is "FLUSHALL" or "FLUSHDB" && Flushes is { AreBySlot: true })
+        {
+            FlushOwnSlots(Flushes, isAll: spec.Name == "FLUSHALL", databaseOfSource, offset);
+        }
+        else if (spec.Flags.HasFlag(CommandFlags.AnyKey) || spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal))
         {
             if (target is { IsCluster: true, Count: > 0 })
             {
@@ -143,6 +153,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
         if (offset >= SourceOffset)
         {
+            IsFresh = false;
             ReleaseTimes();
             Repair(offset, database, isLast: offset >= goal);
         }
@@ -164,6 +175,26 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         }
     }
 
+    private void FlushOwnSlots(SourceFlushes flushes, bool isAll, int database, long offset)
+    {
+        Send(offset, database);
+        target.Wait();
+        flushes.DeleteOwn(isAll ? null : database, offset, SendIfFull);
+    }
+
+    private void RequestIfExpired(CommandArgs args, int database, long offset)
+    {
+        if (Repairs is not null && MayHaveExpired(args, offset))
+        {
+            Repairs.Request(new SourceKey(database, Encoding.Latin1.GetString(args[1])), stranger: null, offset);
+        }
+        else if (Repairs is null && !IsFresh && MayHaveExpired(args, offset))
+        {
+            _checkpoint = _checkpoint with { MayHaveExpired = true };
+            progress.Doubt = _checkpoint.Doubt;
+        }
+    }
+
     /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
     /// reply tells that from a key that is new at the source too. A stream's times of hash fields are not held.</summary>
     private bool MayHaveExpired(CommandArgs args, long offset) =>
@@ -173,7 +204,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
     private void Repair(long offset, int database, bool isLast)
     {
-        while ((progress.IsRepairing = Repairs?.Fetch(isLast) == true) && (AddRepairs(offset, database) || target.Count > 0))
+        while ((progress.IsRepairing = Repairs?.Fetch(offset, isLast) == true) && (AddRepairs(offset, database) || target.Count > 0))
         {
             Send(offset, database);
             target.Wait();
@@ -213,6 +244,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         "EVAL" or "EVALSHA" when !NewerStreamChanges.IsOne(args) => "a script may do something else at the target",
         "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
         "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
+        "FLUSHALL" or "FLUSHDB" or "SWAPDB" when Flushes?.Refusal(_checkpoint) is { } reason => reason,
         _ => rules.Databases.Count > 0 && spec.Reach.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
     };
 

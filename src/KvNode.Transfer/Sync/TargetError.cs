@@ -46,7 +46,7 @@ internal static class TargetError
 }
 
 /// <summary>The target has deleted a key by its clock that the source then let live on. That happens when a sync goes on after a pause.</summary>
-internal sealed class KeyExpiredException() : Exception("a key that lives on at the source has expired at the target meanwhile, so all keys are copied anew");
+internal sealed class KeyExpiredException() : Exception("a key that lives on at the source may have expired at the target meanwhile, so all keys are copied anew");
 
 /// <summary>The target has another checkpoint than the one that was written last: it was emptied, or it is a replica that had not got all.</summary>
 internal sealed class CheckpointLostException() : IOException("the target has lost what was written last");

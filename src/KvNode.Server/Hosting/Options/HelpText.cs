@@ -45,7 +45,7 @@ internal static class HelpText
               kvnode move-slots SOURCE TARGET   move all keys of a codis-server or a kvnode, HOST:PORT, to another one
                                                 while clients use them; REDISCLI_AUTH is the password of the source
               kvnode sync SOURCE TARGET [--only PREFIX] [--except PREFIX] [--rename OLD=NEW] [--database FROM=TO]
-                          [--flush] [--skip-unknown] [--once] [--scan]
+                          [--flush] [--delete-extra | --keep-extra] [--skip-unknown] [--once] [--scan]
                                                 copy a running Redis to another server and keep it up to date, or
                                                 load an RDB or append-only file (- is standard input); see docs/sync.md
 

@@ -150,7 +150,7 @@ internal static class SyncText
         json.WriteNumber("CopyPercent", run.Progress.CopyPercent);
         json.WriteNumber("Keys", run.Progress.Keys);
         json.WriteString("Skipped", run.Skipped);
-        json.WriteString("Error", run.Problem.Length > 0 ? run.Problem : run.Progress.Trouble);
+        json.WriteString("Error", run.Problem.Length > 0 ? run.Problem : run.Progress.Error);
     }
 
     private static (string Name, List<string> Addresses)[] Sides(IReadOnlyCollection<SyncInput> inputs) =>

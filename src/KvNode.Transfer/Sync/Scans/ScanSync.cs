@@ -4,7 +4,8 @@ using KvNode.Protocol.Rdb;
 namespace KvNode.Transfer.Sync.Scans;
 
 /// <summary>Copies a source without PSYNC, as a client reads it. No moment holds for all keys, so its writers must rest.</summary>
-internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncRefusals refusals)
+/// <param name="directory">For what does not fit into memory.</param>
+internal sealed class ScanSync(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
     private readonly Pipeline _pipeline = new();
 
@@ -29,6 +30,8 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
         using var keys = new ScanCopy(source, target, copy, options.Rules, refusals, progress);
         var (payload, sources) = ReadLibraries(source);
         progress.KeysInAll = databases.Sum(database => source.TrySelect(database) ? source.EstimateKeys() : 0);
+        using var extra = new ExtraKeys(target, source: null, options, progress, isRepeated: false);
+        extra.Begin(directory);
         (HasWritten, progress.Phase) = (true, SyncPhase.Copy);
         copy.Begin(options.Pair.Flushes);
         Array.ForEach(sources, copy.AddLibrary);
@@ -41,18 +44,25 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
         {
             foreach (var page in source.TrySelect(database) ? source.Scan() : throw new IOException($"{source} has keys in database {database}, and refuses SELECT"))
             {
+                Array.ForEach(page, key => extra.Add(database, Encoding.Latin1.GetBytes(key)));
                 _pipeline.Run(page, key => keys.AddAsync(database, key));
             }
         }
 
         _ = copy.Finish();
+        var haveSlotsMoved = source.HaveSlotsMoved();
+        if (!haveSlotsMoved)
+        {
+            _ = extra.Finish(copy);
+        }
+
         SyncJob.Close(target, forgets: true, progress);
-        if (source.HaveSlotsMoved())
+        if (haveSlotsMoved)
         {
             throw new SyncException("slots of the source have moved meanwhile, so keys may be missing; copy again");
         }
 
-        SayChanges(keys.Vanished, WritesOf(source) - writes);
+        CheckChanges(source, keys.Vanished, WritesOf(source) - writes);
     }
 
     /// <summary>A snapshot of the source sets this number back, so it can only prove that somebody has written.</summary>
@@ -101,16 +111,27 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
         return (null, [.. libraries.Masters.Take(1).SelectMany(static master => master.Values).Select(Encoding.Latin1.GetBytes)]);
     }
 
-    private void SayChanges(long vanished, long? writes)
+    private void CheckChanges(ScannedServer source, long vanished, long? writes)
     {
         if (vanished > 0)
         {
             progress.Say($"{vanished} keys expired or were deleted at the source before their turn");
         }
 
-        if (writes > 0)
+        if (writes is null or <= 0)
         {
-            progress.Say($"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush");
+            return;
+        }
+
+        var text = $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush or --delete-extra";
+        if (source.Ask(key: null, "INFO").Field("kvnode_version") is null)
+        {
+            refusals.Add("concurrent writes", text);
+        }
+        else
+        {
+            // KvNode counts log entries, and it has some without any writer.
+            progress.Say(text);
         }
     }
 }

@@ -23,6 +23,11 @@ internal sealed class SyncCommand(Func<string, string?> environment)
         var target = Login(pair.Target, "TARGET");
         if (FileSet.Exists(pair.Source))
         {
+            if (pair.DeletesExtra)
+            {
+                return (null, $"--delete-extra needs a server as the source, and '{pair.Source}' is a file");
+            }
+
             return pair.Scans ? (null, $"--scan needs a server as the source, and '{pair.Source}' is a file") : (SyncOptions.Of(pair, source: null, target), "");
         }
 

@@ -89,7 +89,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             return;
         }
 
-        _scan = new ScanSync(options, progress, _refusals);
+        _scan = new ScanSync(options, Path.GetTempPath(), progress, _refusals);
         _scan.Run();
     }
 
@@ -187,6 +187,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private static string LagText(SyncProgress progress) => progress switch
     {
         { Trouble: [_, ..] and var trouble } => string.Create(CultureInfo.InvariantCulture, $"stalled for {progress.Lag.TotalSeconds:f0} s: {trouble}"),
+        { Doubt: [_, ..] and var doubt } => $"not ready for cutover: {doubt}",
         { IsRepairing: true } => "copying single keys anew",
         _ => string.Create(CultureInfo.InvariantCulture, $"{Size(progress.Behind)} or {progress.Lag.TotalSeconds:f0} s behind"),
     };

@@ -1,0 +1,104 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Sync;
+
+/// <summary>Finds the keys of the target that a full sync would have brought if the source had them. One thread.</summary>
+/// <remarks>Such a key may be one that the source has deleted, or somebody else's. Nothing tells them apart, so only a flag deletes it.</remarks>
+/// <param name="source">Null: the copy has the keys of all masters, and no stream follows.</param>
+/// <param name="isRepeated">The target has keys of an earlier full sync.</param>
+internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOptions options, SyncProgress progress, bool isRepeated) : IDisposable
+{
+    // Null: there is nothing to compare.
+    private CopiedKeys? _copied;
+    private bool _hasAny;
+
+    public void Dispose() => _copied?.Dispose();
+
+    /// <summary>Looks at the target before the copy. An empty one needs no further work.</summary>
+    public void Begin(string directory)
+    {
+        if (!options.Pair.Flushes && HasKeys())
+        {
+            _copied = new CopiedKeys(directory);
+        }
+    }
+
+    /// <summary>Notes a key of the full sync, as the source calls it.</summary>
+    public void Add(int database, ReadOnlySpan<byte> key) => _copied?.Add(database, key);
+
+    /// <summary>Compares the target with the complete copy.</summary>
+    /// <returns>The checkpoint of the last step, which says what was found.</returns>
+    public SyncCheckpoint Finish(SyncCopy copy)
+    {
+        var deleted = 0L;
+        foreach (var (key, isAtSource) in _copied is null ? [] : FindUncopied(_copied))
+        {
+            // The stream makes a key from nothing if the source has created it since its snapshot.
+            if (options.Pair.DeletesExtra || (isAtSource && isRepeated))
+            {
+                target.Delete(key, long.MaxValue);
+                copy.CommitIfFull();
+                deleted += isAtSource ? 0 : 1;
+            }
+            else if (!isAtSource && !_hasAny)
+            {
+                _hasAny = true;
+                progress.Say($"the target keeps keys that the source lacks, such as {KeyText.Show(key.Name)} in database {key.Database}");
+                if (!isRepeated)
+                {
+                    break;
+                }
+            }
+        }
+
+        var checkpoint = copy.Finish();
+        if (deleted > 0)
+        {
+            progress.Say($"{deleted} keys that the source lacks were deleted at the target");
+        }
+
+        return checkpoint with { IsShared = _hasAny, MayHaveDeleted = _hasAny && isRepeated && !options.Pair.KeepsExtra };
+    }
+
+    private bool HasKeys()
+    {
+        try
+        {
+            return target.Scan().Any(static page => Array.Exists(page, static key => !SyncKeys.IsNote(key.Name)));
+        }
+        catch (IOException e) when (!options.Pair.DeletesExtra)
+        {
+            // A user without SCAN can still copy.
+            _hasAny = true;
+            progress.Say($"the target may have keys that the source lacks: {e.Message}");
+            return false;
+        }
+    }
+
+    /// <summary>Leaves out the keys of a cluster's other masters.</summary>
+    private IEnumerable<(TargetKey Key, bool IsAtSource)> FindUncopied(CopiedKeys copied)
+    {
+        var slots = source is { IsCluster: true } ? source.ReadSlots() : null;
+        foreach (var page in target.Scan())
+        {
+            progress.Pause(TimeSpan.Zero);
+            var uncopied = page.Select(key => (Key: key, Sources: options.Rules.SourcesOf(key).ToList()))
+                .Where(pair => pair.Sources.Exists(IsInSlots) && !pair.Sources.Exists(IsCopied)).ToList();
+            var homes = source?.Find(uncopied.SelectMany(static pair => pair.Sources)) ?? [];
+            foreach (var (key, sources) in uncopied)
+            {
+                var known = sources.Where(homes.ContainsKey).Select(name => homes[name]).ToList();
+                var isElsewhere = known.Exists(static home => home is { Stranger: not null, HasKey: true });
+                if (source is not { IsPart: true } || (!isElsewhere && known.Exists(static home => home.Stranger is null)))
+                {
+                    yield return (key, known.Exists(static home => home.HasKey));
+                }
+            }
+        }
+
+        bool IsInSlots(SourceKey key) => slots?.ContainsKey(Encoding.Latin1.GetBytes(key.Name)) != false;
+
+        bool IsCopied(SourceKey key) => copied.Contains(key.Database, Encoding.Latin1.GetBytes(key.Name));
+    }
+}
