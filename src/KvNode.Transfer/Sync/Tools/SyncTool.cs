@@ -28,6 +28,9 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private long _bytesAtBegin;
     private bool _isLineOpen;
 
+    // The timer must write no status line behind the result.
+    private volatile bool _isOver;
+
     // For people: the slots of a source that is one shard of several.
     private string? _slots;
 
@@ -59,6 +62,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             }
 
             Report();
+            _isOver = true;
             var result = file is { IsOneOfSeveral: true } ? "the target has this one file of the directory"
                 : _scan is not null ? "the target has each key as it was read"
                 : _slots is not null ? $"the target has the keys of this one shard ({_slots})"
@@ -68,6 +72,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         }
         catch (Exception e) when (Explain(e) is { } failure)
         {
+            _isOver = true;
             Say(failure.Message);
             if ((file?.HasWritten ?? _scan?.HasWritten) is { } hasWritten)
             {
@@ -155,6 +160,11 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         var progress = _progress!;
         lock (_lock)
         {
+            if (_isOver)
+            {
+                return;
+            }
+
             var now = _clock.Elapsed;
             if (progress.Phase != _phase)
             {
