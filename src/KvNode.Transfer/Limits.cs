@@ -179,8 +179,11 @@ internal static class TransferLimits
     /// <summary>An empty node in cluster mode waits so long for such a call before it serves clients.</summary>
     public const int StrayWaitMilliseconds = 1_500;
 
-    /// <summary>A node of a shard asks so many others at its start whether it was replaced, and waits as long at most.</summary>
-    public const int ShardsAskedAtStart = 3;
+    /// <summary>A node of a shard asks so many others at a time whether it was replaced.</summary>
+    public const int ShardsAskedAtStart = 8;
+
+    /// <summary>For so long after the start, one shard's confirmation waits for the answers of the others.</summary>
+    public const int StartDenialMilliseconds = 1_500;
 
     /// <summary>Members of removed shards for which a repeated CLUSTER FORGET answers OK.</summary>
     public const int ForgottenNodesMax = 256;

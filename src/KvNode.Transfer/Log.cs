@@ -125,6 +125,22 @@ internal static partial class TransferLog
     [LoggerMessage(6201, LogLevel.Warning, "CLUSTER TAKEOVER: this cluster takes the place of shard {Shard} when all other shards have answered")]
     public static partial void ShardReleased(ILogger logger, string shard);
 
+    [LoggerMessage(6400, LogLevel.Warning, "This node has started, and waits: {Reason}")]
+    public static partial void ShardUnconfirmed(ILogger logger, string reason);
+
+    [LoggerMessage(6401, LogLevel.Information, "This node serves its slots: {Witness} confirms that its shard was not replaced")]
+    public static partial void ShardConfirmed(ILogger logger, string witness);
+
+    [LoggerMessage(6402, LogLevel.Warning, "This empty node waits: {Reason}")]
+    public static partial void EmptyNodeWaits(ILogger logger, string reason);
+
+    [LoggerMessage(6403, LogLevel.Warning, "This member of a shard has neither --meet nor --backup-to. After the loss of its shard's disks it could start as a "
+        + "standalone cluster, and accept writes for all slots. Add --meet wait")]
+    public static partial void ShardWithoutMeet(ILogger logger);
+
+    [LoggerMessage(6404, LogLevel.Information, "{Caller} misses a member of shard {Shard} at this empty node's address")]
+    public static partial void ShardMissedHere(ILogger logger, string caller, string shard);
+
     [LoggerMessage(6202, LogLevel.Warning, "CLUSTER DETACH: this copy of shard {Shard} is a cluster of its own now")]
     public static partial void ShardDetached(ILogger logger, string shard);
 

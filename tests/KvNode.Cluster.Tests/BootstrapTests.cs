@@ -86,20 +86,30 @@ public sealed class BootstrapTests
         cluster.WaitForVoters(3);
     }
 
-    /// <summary>After the first cluster has answered, the node waits only briefly for the second one.</summary>
     [Fact]
-    public void AnEmptyNodeJoinsNeitherOfTwoClusters() => KnownFault.Retry("an empty node joins one of two clusters if the other answers late", static () =>
+    public void AnEmptyNodeJoinsNeitherOfTwoClusters()
     {
         using var cluster = Plan(3, Quick);
-        var empty = cluster.Nodes[2];
+        var (late, empty) = (cluster.Nodes[1], cluster.Nodes[2]);
         cluster.Nodes[0].Start();
-        cluster.Nodes[1].Start();
+        late.Start();
+        late.Pause();
         empty.Start(cluster.List);
-        cluster.WaitUntil(() => Says("are in different clusters") || Says("enters cluster"), "it neither waits nor joins");
-        return Says("are in different clusters");
+        ExpectToWait("may have another cluster");
+        cluster.Links[late.Index, empty.Index].DelayMilliseconds = 400;
+        late.Resume();
+        ExpectToWait("are in different clusters");
+        late.Kill9();
+        _ = empty.Process.LogWith("enters cluster");
 
         bool Says(string text) => empty.AllLog().Contains(text, StringComparison.Ordinal);
-    });
+
+        void ExpectToWait(string reason)
+        {
+            cluster.WaitUntil(() => Says(reason) || Says("enters cluster"), "it neither waits nor joins");
+            Assert.False(Says("enters cluster"));
+        }
+    }
 
     [Fact]
     public void ADiskThatIsLostBeforeTheFirstLeaderMakesTheListBeginAgain()
@@ -141,29 +151,21 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void AListOfOneBeginsAClusterUnlessMembersCallItsAddress()
+    public void AListOfOneBeginsAClusterAndAnEmptyNodeJoinsUnlistedMembersThatCallIt()
     {
         using var cluster = Form(1);
         var first = cluster.Nodes[0];
         Write(cluster, first, "key");
-        _ = (cluster.Join(), cluster.Join());
+        ClusterNode[] members = [cluster.Join(), cluster.Join()];
         first.Kill9();
         first.Wipe();
 
-        // It listens for two seconds, which a busy machine can miss.
-        KnownFault.Retry("an empty node begins a second cluster if the members call it late", () =>
-        {
-            first.Start(first.Advertised);
-            _ = first.Process.LogWith("is a voter of cluster");
-            var hasJoined = first.TryInfo()!.Members == 3;
-            if (!hasJoined)
-            {
-                first.Kill9();
-                first.Wipe();
-            }
-
-            return hasJoined;
-        });
+        // The second seed never starts, so the node waits for as long as the members are frozen.
+        var absent = cluster.Add();
+        Array.ForEach(members, static node => node.Pause());
+        first.Start($"{first.Advertised},{absent.Advertised}");
+        _ = first.Process.LogWith($"it waits for {absent.Advertised}");
+        Array.ForEach(members, static node => node.Resume());
         cluster.WaitUntil(() => Ask(first, "GET", "key").ToString() == "\"x\"", "the key does not come");
     }
 

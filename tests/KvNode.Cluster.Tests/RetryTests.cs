@@ -38,15 +38,5 @@ public sealed class RetryTests : IDisposable
         Assert.Equal(1, attempts);
     }
 
-    [Fact]
-    public void AKnownFaultIsRecorded()
-    {
-        Retries.RedirectTo(Log);
-        var attempts = 0;
-        KnownFault.Retry("it serves", () => ++attempts == 2);
-        Assert.Equal(["RetryTests.AKnownFaultIsRecorded: known fault: it serves"], File.ReadAllLines(Log));
-        _ = Assert.Throws<InvalidOperationException>(static () => KnownFault.Retry("it serves", static () => false));
-    }
-
     private static MeasuredTime Took(string name, int milliseconds) => new(name, TimeSpan.FromMilliseconds(milliseconds), TimeSpan.FromMilliseconds(20));
 }

@@ -125,25 +125,29 @@ public sealed partial class ShardMemberTests : IDisposable
         Until(() => Voters(first) == 3 && ShardWith(lone, "0-16383").Count == 3, "the shard has no three voters");
         Assert.Equal("+OK", Ask(first, "SET", "foo", "kept").ToString());
 
-        KnownFault.Retry("an empty node serves a slot if the members of its shard call it late", () =>
-        {
-            var id = IdOf(first);
-            first = LoseDisk(first);
-            RespValue? reply = null;
-            Until(() => (reply = Ask(first, "EXISTS", "foo")) is not null, "the empty node does not answer");
-            Until(() => IdOf(first) != id && Voters(first) == 3 && ShardWith(lone, "0-16383").Count == 3, "the first node has not come back");
-            return reply!.ToString() != ":0";
-        });
+        // Nobody calls the empty node, so only its flag tells it that it is no standalone cluster.
+        var id = IdOf(first);
+        _flags = ["--meet", "wait"];
+        Array.ForEach(nodes[1..], static node => node.Freeze());
+        first = LoseDisk(first);
+        Assert.StartsWith("CLUSTERDOWN", Ask(first, "EXISTS", "foo").Text, StringComparison.Ordinal);
+        Assert.StartsWith("CLUSTERDOWN", Ask(first, "SET", "foo", "lost").Text, StringComparison.Ordinal);
+        Array.ForEach(nodes[1..], static node => node.Process.Signal(Posix.SignalContinue));
+        Until(() => HasReplaced(first, id), "the first node has not come back");
+
+        _flags = [];
+        id = IdOf(first);
+        first = LoseDisk(first);
+        Until(() => HasReplaced(first, id), "the first node has not come back without the flag");
         Until(() => Tool.RunOk("redis-cli", ["-c", "-p", $"{first.Port}", "GET", "foo"]).Text == "kept\n", "the key is lost");
 
         // A shard of one has no member to join. It stays without slots until its operator speaks.
-        KnownFault.Retry("an empty node takes a write if the other shard calls it late", () =>
-        {
-            lone = LoseDisk(lone);
-            return Ask(lone, "SET", "bar", "lost").Text.StartsWith("CLUSTERDOWN", StringComparison.Ordinal);
-        });
-        Assert.Equal(("+OK", "+OK"), (Ask(lone, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString(), Ask(lone, "SET", "bar", "own").ToString()));
+        lone = LoseDisk(lone);
         _ = lone.LogWith("so a disk is lost");
+        Assert.StartsWith("CLUSTERDOWN", Ask(lone, "SET", "bar", "lost").Text, StringComparison.Ordinal);
+        Assert.Equal(("+OK", "+OK"), (Ask(lone, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString(), Ask(lone, "SET", "bar", "own").ToString()));
+
+        bool HasReplaced(NodeProcess node, string former) => IdOf(node) != former && Voters(node) == 3 && ShardWith(lone, "0-16383").Count == 3;
     }
 
     [Fact]
@@ -154,17 +158,36 @@ public sealed partial class ShardMemberTests : IDisposable
         var nodes = Start(1, 1);
         Assert.Equal("+OK", Meet(nodes[1], nodes[0]));
         Until(() => Directory.GetFiles(archive, "shard", SearchOption.AllDirectories).Length > 0, "the archive names no shard");
-        var empty = Start(1)[0];
+        var (empty, lost) = (Start(1)[0], IdOf(nodes[0]));
         Until(() => Ask(empty, "GET", "foo").ToString().Contains("has a shard's history", StringComparison.Ordinal), "the empty node serves");
         Assert.Equal(("+OK", "+OK"), (Ask(empty, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString(), Ask(empty, "SET", "foo", "own").ToString()));
 
-        KnownFault.Retry("an empty node begins a cluster if the other shard calls it late", () =>
-        {
-            _flags = ["--join", AddressOf(nodes[0])];
-            var listed = nodes[0] = LoseDisk(nodes[0]);
-            Until(() => listed.ErrorText.Contains("Restore that shard", StringComparison.Ordinal) || Voters(listed) > 0, "the empty node says nothing");
-            return Voters(listed) == 0;
-        });
+        // The list is complete only when the shard that has called is frozen.
+        _flags = ["--join", $"{AddressOf(nodes[0])},{AddressOf(empty)}"];
+        empty.Kill9();
+        var listed = LoseDisk(nodes[0]);
+        _ = listed.LogWith("misses a member of shard");
+        nodes[1].Freeze();
+        _ = StartEmptyAt(empty);
+        _ = listed.LogWith("Restore that shard");
+        Assert.Equal(0, Voters(listed));
+        nodes[1].Process.Signal(Posix.SignalContinue);
+        Until(() => !Ask(nodes[1], "CLUSTER", "FORGET", lost).IsError, "the lost shard is not forgotten");
+        Until(() => Voters(listed) == 2, "the list does not bootstrap");
+    }
+
+    [Fact]
+    public void AnEmptyNodeWaitsWhileItCannotReadItsArchive()
+    {
+        // A link to itself cannot be read.
+        var archive = Directory.CreateDirectory(_directory.Sub("archive")).FullName;
+        var note = Path.Combine(Directory.CreateDirectory(Path.Combine(archive, "00000000000000aa-1")).FullName, "shard");
+        _ = File.CreateSymbolicLink(note, note);
+        _flags = ["--backup-to", archive];
+        var empty = Start(1)[0];
+        Assert.StartsWith("CLUSTERDOWN", Ask(empty, "SET", "foo", "early").Text, StringComparison.Ordinal);
+        File.Delete(note);
+        Until(() => !Ask(empty, "SET", "foo", "own").IsError, "the node does not look again");
     }
 
     [Fact]
@@ -280,6 +303,11 @@ public sealed partial class ShardMemberTests : IDisposable
     private NodeProcess LoseDisk(NodeProcess node)
     {
         node.Kill9();
+        return StartEmptyAt(node);
+    }
+
+    private NodeProcess StartEmptyAt(NodeProcess node)
+    {
         var empty = Add(NodeProcess.Spawn(NewOptions(node.Options.Address), node.Port));
         Until(() => !Ask(empty, "PING").IsError, "the empty node does not answer");
         return empty;

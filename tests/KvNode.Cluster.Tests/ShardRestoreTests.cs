@@ -9,6 +9,8 @@ namespace KvNode.Cluster.Tests;
 /// <summary>A recovered or restored shard is the same shard, and never a second owner of a slot. The slot of foo is 12182, and that of bar 5061.</summary>
 public sealed class ShardRestoreTests
 {
+    private static ClusterOptions Impatient => Options with { Arguments = [.. Options.Arguments, ClusterOptions.LeaderWaitFlag, "300"] };
+
     [Fact]
     public void AShardThatIsRestoredToBeforeAMoveWaitsForTheOthersAndGivesUpTheirSlots()
     {
@@ -115,19 +117,80 @@ public sealed class ShardRestoreTests
     }
 
     [Fact]
-    public void AReplacedShardThatStartsAgainAcknowledgesNoWrite() => KnownFault.Retry("a replaced shard takes a write if the other shard answers late", static () =>
+    public void AReplacedShardThatStartsAgainAcknowledgesNoWrite()
     {
-        using var sharded = Start([1, 1]);
+        using var sharded = Start([1, 1], Impatient);
         var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
         var backup = BackUp(a);
         a.Kill9();
         WaitUntilServed(sharded, Restore(sharded[0], backup), "bar");
-
-        // Its leader hears the news late.
-        sharded.Links[a.Index, b.Index].DelayMilliseconds = 50;
+        b.Pause();
         a.Start();
-        return Ask(a, "SET", "bar", "lost").IsError;
-    });
+        ExpectWaiting(sharded, a, "no answer within");
+
+        // A refused connection is no answer either.
+        b.Kill9();
+        a.RestartWith();
+        ExpectWaiting(sharded, a, "no leader of shard");
+        b.Start();
+        sharded.WaitUntil(() => Refuses(a).Contains("Hash slot not served", StringComparison.Ordinal), "the replaced cluster does not leave");
+    }
+
+    [Fact]
+    public void AShardThatRestartsServesOnTheWordOfAWaitingShardAMemberOrTheOperator()
+    {
+        using var sharded = Start([2, 1], Impatient);
+        var (a, fellow, b) = (sharded[0].Nodes[0], sharded[0].Nodes[1], sharded[1].Nodes[0]);
+        Array.ForEach([a, fellow, b], static node => node.Kill9());
+
+        // A member without its quorum confirms nothing.
+        Array.ForEach([b, a], static node => node.Start());
+        _ = a.Process.LogWith("confirms that its shard was not replaced");
+        ExpectWaiting(sharded, b, "has no leader");
+        fellow.Start();
+        sharded.WaitUntil(() => !sharded.AskFollowing(b, "SET", "bar", "kept").IsError, "the shards wait for each other");
+
+        b.Pause();
+        a.RestartWith();
+        _ = a.Process.LogWith($"its member {fellow.Advertised} confirms");
+
+        Array.ForEach([a, fellow], static node => node.Kill9());
+        Array.ForEach([a, fellow], static node => node.Start());
+        ExpectWaiting(sharded, a, "no answer within");
+        Assert.Equal("+OK", Text(fellow, "CLUSTER", "TAKEOVER"));
+        sharded.WaitUntil(() => sharded.AskFollowing(a, "GET", "bar").Text == "kept", "the operator's word does not reach all members");
+    }
+
+    [Fact]
+    public void AFrozenShardIsNeitherReplacedNorForgotten()
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        var (backup, id) = (BackUp(a), IdOf(a));
+        a.Pause();
+        var copy = Restore(sharded[0], backup);
+        sharded.WaitUntil(() => Refuses(copy) != "" && copy.AllLog().Contains("does not answer, and may still run", StringComparison.Ordinal), "the copy does not say why it waits");
+        Assert.Contains("may be frozen", Text(copy, "CLUSTER", "TAKEOVER"), StringComparison.Ordinal);
+        Assert.Contains("may be frozen", Text(b, "CLUSTER", "FORGET", id), StringComparison.Ordinal);
+        Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
+        a.Kill9();
+        WaitUntilServed(sharded, copy, "bar");
+    }
+
+    [Fact]
+    public void AnEmptyNodeServesNothingWhileAShardThatHasCalledItIsSilent()
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        a.Kill9();
+        a.Wipe();
+        b.Proxy.Door.IsCut = true;
+        a.Start();
+        WaitForLog(sharded, a, "has expected a member at this address");
+        _ = Refuses(a);
+        b.Proxy.Heal();
+        sharded.WaitUntil(() => Refuses(a).Contains("Hash slot not served", StringComparison.Ordinal), "it does not release the slots");
+    }
 
     [Fact]
     public void OneRestoreBringsBackAllShardsOfAnArchive()
@@ -210,19 +273,10 @@ public sealed class ShardRestoreTests
             () => Directory.GetFiles(archive, "*.bin", SearchOption.AllDirectories).Length == 2 && Directory.GetFiles(archive, "shard", SearchOption.AllDirectories).Length == 2,
             "the archive does not have both shards");
 
-        // A busy machine may delay an upload beyond the tool's patience.
-        sharded.WaitUntil(() =>
-        {
-            Directory.Delete(copy.Data, recursive: true);
-            var isOnHold = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--history", shard, "--data", copy.Data, ClusterOptions.AdvertiseFlag, copy.Advertised])
-                .Text.Contains("begins on hold", StringComparison.Ordinal);
-            if (!isOnHold)
-            {
-                Retries.Note("known fault: a restore takes a living shard for dead if its upload is late");
-            }
-
-            return isOnHold;
-        }, "the tool does not hear of the original");
+        // A frozen original uploads nothing.
+        ExpectRestoreOnHold();
+        a.Pause();
+        ExpectRestoreOnHold();
         a.Kill9();
         copy.Start();
         WaitForLog(sharded, copy, $"is on hold, because the original had a running member at {a.Advertised}");
@@ -233,6 +287,13 @@ public sealed class ShardRestoreTests
         Assert.DoesNotMatch("on hold|is suspended", View());
 
         string View() => Tool.Run(Repository.NodeBinary, ["shards", copy.Advertised]).Text;
+
+        void ExpectRestoreOnHold()
+        {
+            Directory.Delete(copy.Data, recursive: true);
+            var said = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--history", shard, "--data", copy.Data, ClusterOptions.AdvertiseFlag, copy.Advertised]);
+            Assert.Contains("begins on hold", said.Text, StringComparison.Ordinal);
+        }
     }
 
     [Fact]
@@ -305,6 +366,23 @@ public sealed class ShardRestoreTests
     }
 
     private static string Text(ClusterNode node, params ReadOnlySpan<RespArgument> words) => Ask(node, words).ToString();
+
+    /// <returns>The error for a write.</returns>
+    private static string Refuses(ClusterNode node)
+    {
+        var reply = Text(node, "SET", "bar", "lost");
+        Assert.StartsWith("-CLUSTERDOWN", reply, StringComparison.Ordinal);
+        return reply;
+    }
+
+    private static void ExpectWaiting(ShardedCluster sharded, ClusterNode node, string problem)
+    {
+        sharded.WaitUntil(() => Refuses(node).Contains(problem, StringComparison.Ordinal), $"{node} does not say '{problem}'");
+        _ = node.Process.LogWith("until another one confirms that it was not replaced, or until CLUSTER TAKEOVER");
+        Assert.All((RespArgument[][])[["GET", "bar"], ["KEYS", "*"], ["BLPOP", "bar", "1"], ["FLUSHALL"]], words =>
+            Assert.StartsWith("-CLUSTERDOWN this shard serves no keys", Text(node, words), StringComparison.Ordinal));
+        Assert.Contains("cluster_state:fail", Ask(node, "CLUSTER", "INFO").Text, StringComparison.Ordinal);
+    }
 
     /// <summary>Opens the two directions of a link in turn. The way back opens only while the source cannot have sent TAKE.</summary>
     private static void StepUntilSealed(ShardedCluster sharded, ClusterNode source, ClusterNode target) => sharded.WaitUntil(

@@ -130,14 +130,15 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         return failure is not null ? $"it cannot tell whether {_target.Location} has a history: {failure}" : objection;
     }
 
-    /// <returns>The history of a shard that has not left its Redis Cluster; null: there is none, or the target does not answer.</returns>
+    /// <returns>The history of a shard that has not left its Redis Cluster; null: there is none.</returns>
+    /// <exception cref="IOException">The target cannot be read.</exception>
     public async Task<string?> FindShardAsync()
     {
         var store = new KeyedStore(_target, options.Keys);
-        string? found = null;
-        await RunOnThread("archive-look", () => _ = Attempt(() => found = Histories.In(store)
+        string? found = null, failure = null;
+        await RunOnThread("archive-look", () => failure = Attempt(() => found = Histories.In(store)
             .Where(id => ShardNote.TryRead(store, id) is { HasLeft: false }).Select(id => $"{_target.Location}/{id}").FirstOrDefault()));
-        return found;
+        return failure is null ? found : throw new IOException($"it cannot tell whether {_target.Location} has a shard's history: {failure}");
     }
 
     /// <summary>For the start of a node without <c>--backup-to</c>. The flag may have got lost.</summary>

@@ -39,6 +39,7 @@ internal static class TransferFeatures
         Feature.Of<CopyFeature>(),
         Feature.Of<ScriptRuleFeature>(),
         Feature.Of<NewShardFeature>(),
+        Feature.Of<StartCheckFeature>(),
         Feature.Of<LeadersFeature>(),
         Feature.Of<OverviewFeature>(),
     ];

@@ -9,7 +9,8 @@ internal static class Health
 {
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
     /// <remarks>The first cluster of <c>--meet</c> may be an empty one that gets the flag node by node. Nobody can meet it before that restart has ended.</remarks>
-    public static string? Problem(INodeControl node) => Problem(node.Status) ?? (node.State.NewShard is { IsFirst: false } cluster ? cluster.Waiting : null);
+    public static string? Problem(INodeControl node) => Problem(node.Status) ?? node.State.StartCheck?.Waiting
+        ?? (node.State.NewShard is { IsFirst: false } cluster ? cluster.Waiting : null);
 
     public static Task AnswerAsync(HttpResponse response, string? problem)
     {

@@ -164,6 +164,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return reply.Refuse(error);
     }
 
+    private static bool RejectAsDown(CommandSpec spec, RespWriter reply, string reason) =>
+        Reject(spec, reply, Encoding.UTF8.GetBytes($"CLUSTERDOWN {reason.ReplaceLineEndings(" ")}"));
+
     private bool DeclaresNoWrites(CommandSpec spec, CommandArgs args)
     {
         using var view = services.Store.OpenView();
@@ -244,6 +247,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return false;
         }
 
+        if (services.Executor.State.StartCheck is { } check && !AdmitsAtStart(check, spec, args, reply))
+        {
+            return false;
+        }
+
         if (_slots.Passes(spec, args, out var table))
         {
             return true;
@@ -267,7 +275,31 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         spec is LocalCommand or AsyncCommand or TransactionCommand or { Name: "DBSIZE" or "TIME" }
         || (spec.Keys.First == 0 && spec.Name.Contains('|', StringComparison.Ordinal))
         || cluster.Waiting is not { } reason
-        || (!TryHoldRefused(args) && Reject(spec, reply, Encoding.UTF8.GetBytes($"CLUSTERDOWN {reason.ReplaceLineEndings(" ")}")));
+        || (!TryHoldRefused(args) && RejectAsDown(spec, reply, reason));
+
+    /// <summary>A shard that may have been replaced reads no key and takes no write. The operator's commands pass.</summary>
+    private bool AdmitsAtStart(IStartCheck check, CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        var isAdministrative = spec is LocalCommand or AsyncCommand or TransactionCommand || (spec is not WriteCommand && spec.Name.Contains('|', StringComparison.Ordinal));
+        if (isAdministrative && !spec.HasKeys && !spec.Reach.HasUnnamedKeys)
+        {
+            return true;
+        }
+
+        if (check.Waiting is not { } reason)
+        {
+            // The rest of the log may show that this cluster is a shard.
+            return !TryHoldRefused(args);
+        }
+
+        if (!_slots.TryWaitFor(check))
+        {
+            return RejectAsDown(spec, reply, reason);
+        }
+
+        held.Hold(args, HoldReason.CatchUp);
+        return false;
+    }
 
     /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>

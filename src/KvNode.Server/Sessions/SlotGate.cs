@@ -25,6 +25,9 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     // The command that was not admitted; null: none since the last wait.
     private ShardCheck? _stopped;
 
+    // The check that the held command waits for, and since when.
+    private (Task Passed, long Since)? _start;
+
     // A wait has ended without success since the client's last bytes came. The rest of a pipeline does not wait as long again.
     private bool _hasGivenUp;
 
@@ -116,9 +119,22 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         }
     }
 
-    /// <summary>Waits for the end of the hand-over that holds up the command, if there is one.</summary>
+    /// <returns>True: the command waits for the check in <see cref="WaitAsync"/>.</returns>
+    public bool TryWaitFor(IStartCheck check)
+    {
+        _start = !_hasGivenUp && client.WantsReplies ? (check.Passed, Stopwatch.GetTimestamp()) : null;
+        return _start is not null;
+    }
+
+    /// <summary>Waits for the end of the hand-over or the start check that holds up the command, if there is one.</summary>
     public async ValueTask WaitAsync()
     {
+        if (_start is { } start)
+        {
+            _start = null;
+            await WaitForAsync(start.Passed, start.Since);
+        }
+
         await WaitWhileAsync(MustWait);
         _stopped = null;
     }
@@ -132,10 +148,15 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         var began = Stopwatch.GetTimestamp();
         for (var changed = services.Executor.Slots.Changed; !_hasGivenUp && waits(SlotTable.Of(services.Store)); changed = services.Executor.Slots.Changed)
         {
-            var left = services.Options.HandOverWait - Stopwatch.GetElapsedTime(began);
-            await changed.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, client.Info.Ended).ConfigureAwait(
-                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-            _hasGivenUp = !changed.IsCompleted;
+            await WaitForAsync(changed, began);
         }
+    }
+
+    private async ValueTask WaitForAsync(Task change, long began)
+    {
+        var left = services.Options.HandOverWait - Stopwatch.GetElapsedTime(began);
+        await change.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, client.Info.Ended).ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _hasGivenUp = !change.IsCompleted;
     }
 }

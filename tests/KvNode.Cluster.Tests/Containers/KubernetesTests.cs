@@ -61,6 +61,7 @@ public sealed partial class KubernetesTests
         release.Install("shards=2,members=1,tls.enabled=true,stopDelaySeconds=0");
         ExpectShards(release, 8192, 8192);
         WriteKeys(release);
+        RestartBothShards(release);
         var first = release.Pod(0);
         release.Upgrade("shards=3");
         Assert.Equal(KeysOfShards, ExpectShards(release, 5461, 5461, 5462));
@@ -242,6 +243,18 @@ public sealed partial class KubernetesTests
             return code == 0 && isCalm && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
         });
         return rows.Sum(static row => int.Parse(row[3]));
+    }
+
+    /// <summary>No pod is ready before another shard has answered it, so pods that are not ready must reach each other.</summary>
+    private static void RestartBothShards(Release release)
+    {
+        var (first, second) = (release.Pod(0), release.Kubelet["kvnode-s1-0"]);
+        second.IsHeld = true;
+        second.Crash();
+        first.Crash();
+        release.Until("the first shard waits", () => first.Log.Contains("until another one confirms", StringComparison.Ordinal) && !first.IsReady && !second.IsReady);
+        second.IsHeld = false;
+        release.Until("both shards are ready", () => first.IsReady && second.IsReady);
     }
 
     /// <summary>Each key goes to the pods behind the Service in turn, until one takes it.</summary>

@@ -73,7 +73,7 @@ public sealed class RestoreShardsTests : LetterArchive
         Assert.Equal(ExitCodes.Ok, new RestoreTool(options, output) { Time = time }.Run());
         Assert.Matches($"WARNING: shard {Source:x16} .* begins on hold.*CLUSTER TAKEOVER.*--detach", output.ToString());
         using MachineNode source = Open(options, Source), target = Open(options, Target);
-        Assert.Equal(($"h:{Source}", null), (source.State.Shards.HeldBy, target.State.Shards.HeldBy));
+        Assert.Equal(($"h{Source}:0", null), (source.State.Shards.HeldBy, target.State.Shards.HeldBy));
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class RestoreShardsTests : LetterArchive
     private static byte[] Command(string words) => CopyNode.Encode(words.Split(' '));
 
     private static byte[] RecordOf(ulong shard) =>
-        new ShardRecord(shard, Cluster: shard) { Leader = shard, Members = [new ShardMember(shard, $"h:{shard}", IsReachable: true)] }.Encode();
+        new ShardRecord(shard, Cluster: shard) { Leader = shard, Members = [new ShardMember(shard, $"h{shard}:0", IsReachable: true)] }.Encode();
 
     private static byte[] Admit(ulong own, ulong other) => CommandArgs.Encode(Wire.Bytes("SHARD.ADMIT"), RecordOf(own), RecordOf(other));
 

@@ -89,6 +89,9 @@ internal sealed class ClusterState
     /// <summary>Of this node alone. Null without <c>--meet</c>, and once the cluster serves keys.</summary>
     public INewShard? NewShard { get; set; }
 
+    /// <summary>Of this node alone. Null without <c>--cluster-mode</c>, and once it has passed.</summary>
+    public IStartCheck? StartCheck { get; set; }
+
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
 

@@ -1,6 +1,6 @@
 namespace KvNode.Commands.Table.Shards;
 
-/// <summary>A cluster that serves no keys yet, whatever its slot table says: an empty one that is meant to become a shard, or a replaced shard. Any thread.</summary>
+/// <summary>An empty cluster that serves no keys yet, because it may be meant to become a shard. Any thread.</summary>
 internal interface INewShard
 {
     /// <summary>Says why it serves no keys; null: it does.</summary>
@@ -11,5 +11,5 @@ internal interface INewShard
 }
 
 /// <summary>The archive of <c>--backup-to</c>, as a part of the node.</summary>
-/// <param name="FindShardAsync">Names the history of a shard in it; null: none is found.</param>
+/// <param name="FindShardAsync">Names the history of a shard in it; null: it has none. It throws an <see cref="IOException"/> if it cannot tell.</param>
 internal sealed record SharedArchive(Func<Task<string?>> FindShardAsync);

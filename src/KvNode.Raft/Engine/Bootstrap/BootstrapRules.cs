@@ -39,11 +39,16 @@ internal static class BootstrapRules
     public static BootstrapStep Decide(SeedStatus own, IReadOnlyList<SeedReport> list, SeedReport? caller, bool isFirstVoter, ulong newCluster)
     {
         var (isListed, isFirst) = (list.Any(report => report.Status?.Node == own.Node), list[0].Status?.Node == own.Node);
-        var begun = list.Append(caller).OfType<SeedReport>()
-            .Where(report => report.Status is { HasBegun: true } other && other.Node != own.Node && (own.Cluster == 0 || other.Cluster == own.Cluster)).ToList();
+        var all = list.Append(caller).OfType<SeedReport>().ToList();
+        var begun = all.FindAll(report => report.Status is { HasBegun: true } other && other.Node != own.Node && (own.Cluster == 0 || other.Cluster == own.Cluster));
         if (begun.Count > 0)
         {
-            return Choose(begun);
+            return Choose(begun, all.Where(report => report.IsStalled && begun.TrueForAll(found => MustHear(report.Address, own, found.Status!))));
+        }
+
+        if (own.Cluster == 0 && caller is { IsStalled: true })
+        {
+            return new BootstrapStep.Wait($"it waits for {caller.Address}, which has called it as a member: {caller.Problem}");
         }
 
         var entry = own.Stored ?? list.Select(static report => report.Status?.Stored)
@@ -64,13 +69,22 @@ internal static class BootstrapRules
             : new BootstrapStep.Wait(isListed ? $"it waits for {list[0].Address} to begin the cluster" : "it is not on its list, and no node of the list has a cluster yet");
     }
 
-    private static BootstrapStep Choose(List<SeedReport> begun)
+    /// <summary>The address may have a second cluster, and nothing shows that the empty node belongs to the one that it has found.</summary>
+    public static bool MustHear(string address, SeedStatus own, SeedStatus found) =>
+        own.Cluster == 0 && !found.Members.Addresses.Values.Any(member => member == address || member == own.Address);
+
+    private static BootstrapStep Choose(List<SeedReport> begun, IEnumerable<SeedReport> unheard)
     {
         // The one without a leader may be the one with the data.
         var (address, cluster) = (begun[0].Address, begun[0].Status!.Cluster);
         if (begun.Find(report => report.Status!.Cluster != cluster) is { } other)
         {
             return new BootstrapStep.Wait($"{address} and {other.Address} are in different clusters. Stop the nodes of the wrong one");
+        }
+
+        if (WaitsFor(unheard) is { } silent)
+        {
+            return new BootstrapStep.Wait($"{silent}. That address accepts connections, and may have another cluster than {address}");
         }
 
         return begun.FindAll(static report => report.Status!.HasLeader) is { Count: > 0 } led

@@ -71,4 +71,8 @@ internal sealed record SeedStatus(ulong Node, string Address, int Level, string 
 /// <summary>The result of asking one address.</summary>
 /// <param name="Status">Null: there is no answer, and <paramref name="Problem"/> says why.</param>
 /// <param name="IsOfOtherCluster">It does not answer because it and the asking node are in different clusters.</param>
-internal sealed record SeedReport(string Address, SeedStatus? Status, string Problem = "", bool IsOfOtherCluster = false);
+internal sealed record SeedReport(string Address, SeedStatus? Status, string Problem = "", bool IsOfOtherCluster = false)
+{
+    /// <summary>It has accepted the connection, and has not answered in time.</summary>
+    public bool IsStalled { get; init; }
+}

@@ -8,7 +8,7 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    // After one node has told of a cluster, the others get this long.
+    // After one node has told of a cluster, the addresses that it need not wait for get this long.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
     /// <returns>The reports of the list, and that of <see cref="IPeerTransport.LastCaller"/>.</returns>
@@ -17,12 +17,20 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
         using var time = CancellationTokenSource.CreateLinkedTokenSource(end);
         time.CancelAfter(Timeout);
         var caller = links.LastCaller is { } address && !list.Contains(address, StringComparer.Ordinal) ? address : null;
+        var found = new TaskCompletionSource<SeedStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
         var reports = await Task.WhenAll(list.Append(caller).OfType<string>().Select(async one =>
         {
-            var report = await AskAsync(one, time.Token);
-            if (report.Status is { HasBegun: true, HasLeader: true })
+            using var patience = CancellationTokenSource.CreateLinkedTokenSource(time.Token);
+            var asking = AskAsync(one, patience.Token);
+            if (await Task.WhenAny(asking, found.Task) != asking && !BootstrapRules.MustHear(one, own(), await found.Task))
             {
-                time.CancelAfter(Grace);
+                patience.CancelAfter(Grace);
+            }
+
+            var report = await asking;
+            if (report.Status is { HasBegun: true, HasLeader: true } status)
+            {
+                _ = found.TrySetResult(status);
             }
 
             return report;
@@ -52,11 +60,11 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
         catch (TransportException e)
         {
             var cause = e.InnerException is IOException inner ? inner : e;
-            return new SeedReport(address, null, cause.Message, cause is PeerRefusedException { Refusal: PeerRefusal.Cluster });
+            return new SeedReport(address, null, cause.Message, cause is PeerRefusedException { Refusal: PeerRefusal.Cluster }) { IsStalled = PeerSilence.IsStalled(e) };
         }
         catch (Exception e) when (e is OperationCanceledException or FormatException)
         {
-            return new SeedReport(address, null, e is FormatException ? $"its answer has {e.Message}" : "it does not answer in time");
+            return new SeedReport(address, null, e is FormatException ? $"its answer has {e.Message}" : "it does not answer in time") { IsStalled = PeerSilence.IsStalled(e) };
         }
     }
 }

@@ -65,10 +65,16 @@ internal sealed class PeerDialer(TransportOptions options)
         catch (Exception failure)
         {
             channel?.Close();
+            if (reached is not null && cancellation.IsCancellationRequested)
+            {
+                throw new PeerStalledException(failure, cancellation);
+            }
+
             cancellation.ThrowIfCancellationRequested();
             if (reached is not null && failure is OperationCanceledException)
             {
                 _mute[address] = reached;
+                failure = new PeerStalledException(failure, shaking.Token);
             }
 
             throw failure switch

@@ -139,6 +139,17 @@ internal static class PeerHandshake
         return called;
     }
 
+    /// <summary>Sends a hello, and reads the cluster's id from the challenge. Neither end proves anything.</summary>
+    /// <exception cref="IOException">No node answers.</exception>
+    public static async Task<ulong> AskClusterAsync(Stream stream, CancellationToken cancellation)
+    {
+        await stream.WriteAsync(Encode(new PeerHello(new PeerIdentity(0, 0, 0, ""), PeerPurpose.Control, Expected: 0)), cancellation);
+        var challenge = new byte[ChallengeBytes];
+        await stream.ReadExactlyAsync(challenge, cancellation);
+        RequireChallenge(challenge);
+        return BinaryPrimitives.ReadUInt64LittleEndian(challenge.AsSpan(16));
+    }
+
     /// <summary>The called end: lets the caller in, or tells it why not and throws.</summary>
     /// <param name="onHello">Called when the caller's hello has come and is sound.</param>
     /// <param name="admit">Asked last, when the caller has proven itself; what is not <see cref="PeerRefusal.None"/> refuses.</param>
@@ -331,14 +342,18 @@ internal static class PeerHandshake
     private static uint ChallengeCrc(ReadOnlySpan<byte> bytes) =>
         Crc32C.Of(bytes[16..]) ^ Crc32C.Of(bytes[..12]);
 
-    private static PeerIdentity DecodeChallenge(ReadOnlySpan<byte> bytes, PeerHello hello, TransportSecurity security)
+    private static void RequireChallenge(ReadOnlySpan<byte> bytes)
     {
         if (!bytes.StartsWith(PeerMagic.Value)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes[12..]) != ChallengeCrc(bytes))
         {
             throw new PeerProtocolException("no node of ours answers there");
         }
+    }
 
+    private static PeerIdentity DecodeChallenge(ReadOnlySpan<byte> bytes, PeerHello hello, TransportSecurity security)
+    {
+        RequireChallenge(bytes);
         Check((PeerRefusal)bytes[10]);
         var called = new PeerIdentity(
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]),

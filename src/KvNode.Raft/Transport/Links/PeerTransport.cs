@@ -173,6 +173,10 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
             {
                 return await ControlExchange.AskAsync(channel, peer, request, either.Token);
             }
+            catch (OperationCanceledException e)
+            {
+                throw new PeerStalledException(e, e.CancellationToken);
+            }
             finally
             {
                 channel.Close();

@@ -21,7 +21,7 @@ internal sealed class MembersFeature : IFeature, IShardService, IDisposable
 
     public Task Admission => _strays?.Admission ?? Task.CompletedTask;
 
-    public Task<string?> ObjectToBootstrapAsync() => Task.FromResult(_strays?.BootstrapObjection);
+    public Task<string?> ObjectToBootstrapAsync() => _strays?.ObjectToBootstrapAsync() ?? Task.FromResult<string?>(null);
 
     public void Start(IFeatureHost host, TimeProvider time)
     {

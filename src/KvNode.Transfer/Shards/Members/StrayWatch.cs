@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
@@ -28,7 +27,9 @@ internal sealed class StrayWatch : IDisposable
     private readonly Lock _lock = new();
     private Task _checking = Task.CompletedTask;
     private Task _calling = Task.CompletedTask;
-    private (string Text, long At)? _missed;
+
+    // A caller that misses a shard at this address, or has not said whether it does. Only an answer ends that.
+    private (string Caller, string Text)? _missed;
 
     public StrayWatch(IFeatureHost host)
     {
@@ -43,29 +44,41 @@ internal sealed class StrayWatch : IDisposable
     /// <summary>An empty node gives others the time to call it before it acknowledges a write.</summary>
     public Task Admission { get; }
 
+    private bool MayBeStray => !_host.State.Shards.HasOthers;
+
+    private bool WaitsToMeet => _host.State.NewShard is not UnansweredCall and { Waiting: not null };
+
     /// <inheritdoc cref="IFeature.ObjectToBootstrapAsync"/>
-    public string? BootstrapObjection
+    public async Task<string?> ObjectToBootstrapAsync()
     {
-        get
+        if (WaitsToMeet)
         {
-            lock (_lock)
+            return null;
+        }
+
+        // A shard that has forgotten the lost one calls no more.
+        lock (_lock)
+        {
+            if (_missed is { } missed)
             {
-                return _host.State.NewShard is not null ? null
-                    : _missed is { } missed && Stopwatch.GetElapsedTime(missed.At).TotalMilliseconds < TransferLimits.ShardChangeMilliseconds ? missed.Text
-                    : _checking.IsCompleted ? null : "it asks a cluster that has called it";
+                BeginCheck(missed.Caller);
             }
         }
-    }
 
-    private bool MayBeStray => !_host.State.Shards.HasOthers;
+        await Volatile.Read(ref _checking);
+        lock (_lock)
+        {
+            return _missed?.Text;
+        }
+    }
 
     public void NoteCall(PeerIdentity caller)
     {
         lock (_lock)
         {
-            if (_checking.IsCompleted && !_stop.IsCancellationRequested && caller.ClusterId != _host.ClusterId && (_host.IsLeader || _host.ClusterId == 0) && MayBeStray)
+            if (caller.ClusterId != _host.ClusterId && (_host.IsLeader || _host.ClusterId == 0) && MayBeStray)
             {
-                _checking = RunAsync(() => CheckAsync(caller.Address));
+                BeginCheck(caller.Address);
             }
         }
     }
@@ -158,16 +171,62 @@ internal sealed class StrayWatch : IDisposable
         }
     }
 
+    // Under the lock.
+    private void BeginCheck(string caller)
+    {
+        if (_checking.IsCompleted && !_stop.IsCancellationRequested)
+        {
+            _checking = RunAsync(() => CheckAsync(caller));
+        }
+    }
+
     private async Task CheckAsync(string caller)
     {
-        using var other = await ShardConnection.OpenAsync(_host, caller, shard: 0, _stop.Token);
-        var records = Array.ConvertAll(ShardWords.In(await other.RequireAsync([ShardWords.Of(Roster.Name)], _stop.Token)), static record => ShardRecord.Parse(record));
+        var hasCluster = _host.ClusterId != 0;
+        ShardRecord[] records;
+        try
+        {
+            using var other = await ShardConnection.OpenAsync(_host, caller, shard: 0, _stop.Token);
+            records = Array.ConvertAll(ShardWords.In(await other.RequireAsync([ShardWords.Of(Roster.Name)], _stop.Token)), static record => ShardRecord.Parse(record));
+        }
+        catch (IOException e) when (e is not ShardErrorException { Code: "ERR" })
+        {
+            NoteUnanswered(caller, hasCluster);
+            return;
+        }
+
         if (_host.ClusterId == 0)
         {
             NoteIfMissed(caller, records);
             return;
         }
 
+        await YieldIfMissedAsync(caller, records);
+        if (_host.State.NewShard is UnansweredCall)
+        {
+            _host.State.NewShard = null;
+        }
+    }
+
+    private void NoteUnanswered(string caller, bool hasCluster)
+    {
+        var reason = $"{caller} has expected a member at this address, and does not answer";
+        if (!hasCluster)
+        {
+            lock (_lock)
+            {
+                _missed ??= (caller, reason);
+            }
+        }
+        else if (_host.State.NewShard is null && new UnansweredCall(_host, reason) is { Waiting: { } waiting } call)
+        {
+            _host.State.NewShard = call;
+            TransferLog.EmptyNodeWaits(_host.Logger, waiting);
+        }
+    }
+
+    private async Task YieldIfMissedAsync(string caller, ShardRecord[] records)
+    {
         await _host.CatchUpAsync();
         var status = _host.RaftStatus;
 
@@ -180,7 +239,7 @@ internal sealed class StrayWatch : IDisposable
         }
 
         // With --meet it serves nothing anyway, and becomes a new shard unless it has a cluster to join.
-        await (_host.State.NewShard?.Waiting is null ? YieldAsync(caller, own.Cluster) : Task.CompletedTask);
+        await (WaitsToMeet ? Task.CompletedTask : YieldAsync(caller, own.Cluster));
         if (status.Members.Count == 1 && await ShardConnection.FindRunningAsync(_host, own, _stop.Token) is { } fellow)
         {
             await YieldAsync(caller, own.Cluster);
@@ -194,12 +253,16 @@ internal sealed class StrayWatch : IDisposable
     private void NoteIfMissed(string caller, ShardRecord[] records)
     {
         var address = _host.Setting("advertise");
-        if (Array.Find(records[1..], record => record.Members.Any(member => member.Address == address)) is { } lost)
+        var lost = Array.Find(records[1..], record => record.Members.Any(member => member.Address == address));
+        var text = lost is null ? null : $"the other shards know shard {lost.Name} at this address. Restore that shard, or send CLUSTER FORGET to another one";
+        lock (_lock)
         {
-            lock (_lock)
+            if (text is not null && text != _missed?.Text)
             {
-                _missed = ($"{caller} knows shard {lost.Name} at this address. Restore that shard, or send CLUSTER FORGET to another one", Stopwatch.GetTimestamp());
+                TransferLog.ShardMissedHere(_host.Logger, caller, lost!.Name);
             }
+
+            _missed = text is null ? null : (caller, text);
         }
     }
 

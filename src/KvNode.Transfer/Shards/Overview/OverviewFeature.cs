@@ -124,7 +124,7 @@ internal sealed class OverviewFeature : IFeature, IShardService
         var members = await Task.WhenAll(raft.Members.OrderBy(member => member.Id != raft.NodeId).ThenBy(static member => member.Address, StringComparer.Ordinal)
             .Select(member => StatusOfAsync(host, member, raft, figures)));
         var count = await keys;
-        var waiting = host.State.NewShard?.Waiting;
+        var waiting = host.State.NewShard?.Waiting ?? host.State.StartCheck?.Waiting;
         var state = SlotTable.Of(host.Store) is { IsSuspended: true } || waiting is not null ? ShardStatus.Suspended : ShardStatus.Ok;
         using var reply = new RespWriter();
         new ShardStatus(Id: "", state, members)

@@ -75,14 +75,19 @@ internal static class LostShards
         }
         catch (IOException e) when (e is not ShardErrorException)
         {
-            if (await ShardConnection.FindRunningAsync(host, record, gone) is { } address)
+            var members = await RollCall.TakeAsync(host, [record], gone);
+            if (members.Running is { } address)
             {
                 throw new IOException($"its member {address} runs, but no leader answers. Wait for one, or stop all its nodes", e);
             }
 
-            return Array.Find(await Witnesses.AskAsync(host, record.Id, gone), static sighting => sighting.Address is not null) is { } seen
-                ? throw new IOException($"its member {seen.Address} runs, and answers another shard. Mend the network, or stop all its nodes", e)
-                : true;
+            if (Array.Find(await Witnesses.AskAsync(host, record.Id, gone), static sighting => sighting.Address is not null) is { } seen)
+            {
+                throw new IOException($"its member {seen.Address} runs, and answers another shard. Mend the network, or stop all its nodes", e);
+            }
+
+            members.RequireNoneStalled();
+            return true;
         }
 
         using (other)

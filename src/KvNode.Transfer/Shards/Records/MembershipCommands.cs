@@ -47,7 +47,7 @@ internal static class MembershipCommands
     public static int SlotOf(byte[] word) =>
         CommandNumbers.TryParse(word, out var slot) && slot is >= 0 and < ClusterSlots.Count ? (int)slot : throw new IOException("Invalid or out of range slot");
 
-    private static async Task AtLeaderAsync(AsyncContext cx, byte[][] words) =>
+    public static async Task AtLeaderAsync(AsyncContext cx, byte[][] words) =>
         cx.Reply.Raw(cx.Node.Level >= ClusterLevel.Second ? await ShardConnection.AtLeaderAsync(cx.Node, words, cx.Gone)
             : throw new IOException(!cx.Node.Members.Any() ? "this node is in no cluster yet"
                 : $"shards need cluster level {ClusterLevel.Second}, and this cluster is at {cx.Node.Level}: upgrade all its nodes"));

@@ -18,8 +18,16 @@ internal sealed class OriginalWatch(IFeatureHost host)
     // The log has not taken it yet.
     private volatile string? _heard;
 
+    // The original's record at another shard. It may have members that came after the backup.
+    private volatile ShardRecord? _latest;
+
+    private volatile bool _isSilenceWaived;
+
     /// <summary>A serving shard knows this cluster as the shard, so the original has lost its place. A hold would leave the slots to nobody.</summary>
     public bool IsAccepted { get; set; }
+
+    /// <summary>Below cluster level 3 the log does not keep the original's record, and there is no CLUSTER TAKEOVER.</summary>
+    private ShardRecord[] Originals => host.State.Shards.Original is { } original && original.Cluster != host.ClusterId ? [original, _latest ?? original] : [];
 
     /// <summary>Returns if this cluster may show its record to other shards.</summary>
     /// <exception cref="IOException">It is on hold.</exception>
@@ -33,6 +41,48 @@ internal sealed class OriginalWatch(IFeatureHost host)
         if ((host.State.Shards.HeldBy ?? _heard) is { } address)
         {
             throw new IOException($"the original had a running member at {address}");
+        }
+    }
+
+    /// <summary>A silent member may be frozen or cut off, and serve again. That is no hold: the wait ends when its address refuses the call.</summary>
+    /// <param name="other">A shard that is about to see this one's record; null: none can be asked.</param>
+    /// <exception cref="IOException">A member of the original is silent.</exception>
+    public async Task RequireNoneSilentAsync(ShardConnection? other, CancellationToken cancellation)
+    {
+        if (Originals is not [var original, ..])
+        {
+            return;
+        }
+
+        if (other is not null)
+        {
+            var (_, records) = await RecordExchange.ListAsync(other, cancellation);
+            _latest = Array.Find(records, record => record.Id == original.Id && record.Cluster != host.ClusterId && record.IsNewerThan(_latest ?? original)) ?? _latest;
+        }
+
+        if (!_isSilenceWaived && (await RollCall.TakeAsync(host, Originals, cancellation)).Silent is { } address)
+        {
+            throw new IOException($"the original's member at {address} does not answer, and may still run. If all its nodes are stopped for good, send CLUSTER TAKEOVER");
+        }
+    }
+
+    /// <summary>The operator's word that the silent members are gone. It is not logged, so it ends with this process.</summary>
+    /// <inheritdoc cref="RollCall.RequireNoneStalled" path="/exception"/>
+    public async Task WaiveSilenceAsync(CancellationToken cancellation)
+    {
+        (await RollCall.TakeAsync(host, Originals, cancellation)).RequireNoneStalled();
+        _isSilenceWaived = true;
+    }
+
+    /// <summary>An original that starts while the shards accept this copy may still pass its <see cref="StartCheck"/>. Once all have accepted, none can.</summary>
+    /// <exception cref="IOException">It runs, and has not released its slots yet.</exception>
+    public async Task RequireLeftAsync(CancellationToken cancellation)
+    {
+        await RequireNoneSilentAsync(other: null, cancellation);
+        var running = await Task.WhenAll(Originals.Distinct().Select(original => CallAsync(original, cancellation)));
+        if (Array.Find(running, static address => address is not null) is { } member)
+        {
+            throw new IOException($"the original has started again at {member}, and has not released its slots: stop all its nodes");
         }
     }
 

@@ -36,7 +36,7 @@ internal sealed class OwnRecord(IFeatureHost host)
             await Task.Delay(PollMilliseconds, request.Gone);
         }
 
-        return ShardWords.Ok;
+        return host.IsLeader ? ShardWords.Ok : throw new ShardErrorException("TRYAGAIN the leader has changed");
     }
 
     /// <summary>Gives up all slots. The keys stay hidden.</summary>

@@ -144,6 +144,7 @@ internal static class RecordExchange
         if (own.IsSuspended)
         {
             await watch.RequireGoneAsync(cancellation);
+            await watch.RequireNoneSilentAsync(other, cancellation);
             await ForgottenShard.RequireUnclaimedAsync(host, other, cancellation);
 
             // Another link may have made it leave meanwhile.
@@ -175,6 +176,7 @@ internal static class RecordExchange
     {
         // The caller may give up before the old members' silence is certain.
         await AcceptAsync(request.Host, ShardRecord.Parse(request.Args[1]), CancellationToken.None);
+        await request.Host.State.Records.Watch.RequireNoneSilentAsync(other: null, request.Gone);
         var second = Task.Delay(TransferLimits.ShardPollMilliseconds, request.Gone);
         while (true)
         {

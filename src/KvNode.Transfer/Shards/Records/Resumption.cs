@@ -61,6 +61,7 @@ internal sealed class Resumption(IFeatureHost host)
             throw new IOException("a move has not ended");
         }
 
+        await host.State.Records.Watch.RequireLeftAsync(stop);
         await ForgottenShard.RequireUnclaimedAsync(host, others, stop);
         var kept = Kept(own, others);
         var (givenUp, unowned) = (own.Slots.Except(kept), others.Aggregate(SlotSet.All.Except(kept), static (rest, other) => rest.Except(other.Slots).Except(other.Pending)));

@@ -105,22 +105,8 @@ internal sealed class ShardConnection : IDisposable
 
     /// <summary>Looks for a running member of the record's cluster.</summary>
     /// <returns>Its address; null: none answers.</returns>
-    public static async Task<string?> FindRunningAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
-    {
-        var found = await Task.WhenAll(record.Members.Select(async member =>
-        {
-            try
-            {
-                using var connection = await CallAsync(host, member.Address, cancellation);
-                return connection.Peer.ClusterId == record.Cluster ? member.Address : null;
-            }
-            catch (IOException)
-            {
-                return null;
-            }
-        }));
-        return Array.Find(found, static address => address is not null);
-    }
+    public static async Task<string?> FindRunningAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation) =>
+        (await RollCall.TakeAsync(host, [record], cancellation)).Running;
 
     /// <summary>Runs a command for <see cref="ShardCaller.OwnMember"/> at the leader of the own cluster, whatever <c>--follower</c> says.</summary>
     /// <returns>The reply in RESP2, which may be an error.</returns>

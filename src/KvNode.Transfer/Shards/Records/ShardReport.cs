@@ -22,7 +22,7 @@ internal static class ShardReport
         var (slots, status) = (CountSlots(table, own), host.RaftStatus);
         map = WithOwnSilence(map, own, status);
         to.Add("shard_id", own.Name);
-        to.Add("shard_state", StateOf(map, own));
+        to.Add("shard_state", host.State.StartCheck?.Waiting is not null && status.LeaderId != 0 ? "suspended" : StateOf(map, own));
         to.Add("shards", map.Others.Count + 1);
         to.Add("shards_failed", map.All.Count(record => StateOf(map, record) != "ok"));
         to.Add("shards_with_other_users_or_functions", Differing(map, own));

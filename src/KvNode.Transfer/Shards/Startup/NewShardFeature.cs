@@ -16,9 +16,10 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
 {
     private static readonly TimeSpan RetryPeriod = TimeSpan.FromMilliseconds(500);
 
-    // Clients wait so long for a look at the archive.
+    // Clients wait so long for a look at the archive, and are then refused until it answers.
     private static readonly TimeSpan ArchivePatience = TimeSpan.FromSeconds(5);
 
+    private readonly TaskCompletionSource _hasLooked = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IFeatureHost _host = null!;
     private string[] _addresses = [];
     private ShardJob? _job;
@@ -30,7 +31,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     {
         get
         {
-            if (_host.State.NewShard is not null && IsUnused && (_addresses.Length > 0 || !SlotPlan.WantsAll(_host)))
+            if (_host.State.NewShard == this && IsUnused && (_addresses.Length > 0 || !SlotPlan.WantsAll(_host)))
             {
                 return _addresses.Length > 0 ? $"this cluster serves no keys until it has met the shards of --meet: {_obstacle}"
                     : $"this cluster serves no keys until CLUSTER MEET, or CLUSTER ADDSLOTSRANGE 0 16383, because {_obstacle}";
@@ -51,11 +52,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     {
         var list = host.Setting("meet")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [];
         (_host, _addresses) = (host, list is [RaftOptions.WaitToBeAdded] ? [] : list);
-        if (host.ShardTransport is not null && host.State.Shards is { HasOthers: true, Own: { IsSuspended: false } own } map && own.Cluster == host.ClusterId)
-        {
-            Admission = Task.Run(() => ReplacedShard.AskAsync(host, map, own));
-        }
-        else if (_addresses.Length > 0)
+        if (_addresses.Length > 0)
         {
             host.State.NewShard = this;
             _job = new ShardJob(KeepTryingAsync, host.Fail);
@@ -66,7 +63,13 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
         }
         else if (host.IsClusterMode && IsUnused && host.Part<SharedArchive>() is { } archive)
         {
-            Admission = Task.WhenAny(LookAtAsync(archive), Task.Delay(ArchivePatience, time));
+            WaitBecause("its archive has not answered whether it has a shard's history");
+            Admission = Task.WhenAny(_hasLooked.Task, Task.Delay(ArchivePatience, time));
+            _job = new ShardJob(stop => LookAtAsync(archive, stop), host.Fail);
+        }
+        else if (host.State.Shards.HasOthers && host.Part<SharedArchive>() is null)
+        {
+            TransferLog.ShardWithoutMeet(host.Logger);
         }
     }
 
@@ -90,11 +93,41 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     }
 
     /// <summary>An empty node that shares the archive of shards is a new node for them, or has lost its disk.</summary>
-    private async Task LookAtAsync(SharedArchive archive)
+    private async Task LookAtAsync(SharedArchive archive, CancellationToken stop)
     {
-        if (await archive.FindShardAsync() is { } history)
+        while (Waiting is not null && !await TryLookAtAsync(archive, stop))
         {
-            WaitBecause($"its archive has a shard's history, {history}");
+            _ = _hasLooked.TrySetResult();
+            await Task.Delay(RetryPeriod, stop);
+        }
+
+        _ = _hasLooked.TrySetResult();
+    }
+
+    private async Task<bool> TryLookAtAsync(SharedArchive archive, CancellationToken stop)
+    {
+        try
+        {
+            if (await archive.FindShardAsync().WaitAsync(stop) is { } history)
+            {
+                _obstacle = $"its archive has a shard's history, {history}";
+            }
+            else
+            {
+                _host.State.NewShard = null;
+            }
+
+            return true;
+        }
+        catch (IOException e)
+        {
+            _obstacle = e.Message;
+            if (!_hasLooked.Task.IsCompleted)
+            {
+                TransferLog.EmptyNodeWaits(_host.Logger, e.Message);
+            }
+
+            return false;
         }
     }
 

@@ -57,5 +57,5 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
 
     private HistoryId? LivingOriginal(RestorePlan plan, ShardStanding? shard) =>
         !options.Detaches && shard is not null && plan.History is { } history
-        && LivingShards.Among(history.Store, new() { [shard.Id] = history }, Time).TryGetValue(shard.Id, out var living) ? living : null;
+        && LivingShards.Among(history.Store, new() { [shard.Id] = (history, shard.Members) }, Time).TryGetValue(shard.Id, out var living) ? living : null;
 }

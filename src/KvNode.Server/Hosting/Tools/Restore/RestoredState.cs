@@ -104,7 +104,7 @@ internal sealed class RestoredState : IDisposable
         {
             var name = $"shard {shard.Id:x16} with {(slots.IsEmpty ? "no slots" : $"slots {slots}")}";
             report.WriteLine(_options.Detaches ? $"detached from {name}: it serves all slots, and calls no other shard"
-                : living is not null ? $"WARNING: {name} still writes the history {living}, so this copy begins on hold. "
+                : living is not null ? $"WARNING: {name} still runs, with the history {living}, so this copy begins on hold. "
                     + "To replace the original, stop all its nodes, and send CLUSTER TAKEOVER to the copy. For a drill or for staging use --detach, or send CLUSTER DETACH"
                 : $"it is {name}, formerly at {string.Join(' ', shard.Members)}. It takes that shard's place if no member of it runs; for a drill or for staging use --detach");
         }

@@ -36,7 +36,8 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
             RequireUnused();
             ReplayAll(histories);
             var owners = Settle(histories.TimeMs);
-            var living = options.Detaches ? [] : LivingShards.Among(store, _shards.ToDictionary(static shard => shard.Standing!.Id, static shard => shard.History), time);
+            var living = options.Detaches ? []
+                : LivingShards.Among(store, _shards.ToDictionary(static shard => shard.Standing!.Id, static shard => (shard.History, shard.Standing!.Members)), time);
             Finish(owners, living, histories.TimeMs);
             WarnOfLaterWrites(histories);
             return ExitCodes.Ok;
