@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -169,11 +171,30 @@ public sealed class ShardRestoreTests
         var (backup, id) = (BackUp(a), IdOf(a));
         a.Pause();
         var copy = Restore(sharded[0], backup);
-        sharded.WaitUntil(() => Refuses(copy) != "" && copy.AllLog().Contains("does not answer, and may still run", StringComparison.Ordinal), "the copy does not say why it waits");
+        ExpectSilentOriginal(sharded, copy);
         Assert.Contains("may be frozen", Text(copy, "CLUSTER", "TAKEOVER"), StringComparison.Ordinal);
         Assert.Contains("may be frozen", Text(b, "CLUSTER", "FORGET", id), StringComparison.Ordinal);
         Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
         a.Kill9();
+        WaitUntilServed(sharded, copy, "bar");
+    }
+
+    [Fact]
+    public void OnlyTheOperatorReplacesAShardThatIsOutOfReach()
+    {
+        using var sharded = Start([1, 1]);
+        var a = sharded[0].Nodes[0];
+        var backup = BackUp(a);
+        a.Kill9();
+        a.Proxy.Dispose();
+
+        // The kernel drops each call to a listener whose queue is full. The other shard's calls fill it.
+        using var hole = new TcpListener(IPAddress.Loopback, a.Proxy.Port);
+        hole.Start(backlog: 0);
+        sharded.WaitUntil(hole.Pending, "the other shard does not call");
+        var copy = Restore(sharded[0], backup);
+        ExpectSilentOriginal(sharded, copy);
+        Assert.Equal("+OK", Text(copy, "CLUSTER", "TAKEOVER"));
         WaitUntilServed(sharded, copy, "bar");
     }
 
@@ -374,6 +395,14 @@ public sealed class ShardRestoreTests
         Assert.StartsWith("-CLUSTERDOWN", reply, StringComparison.Ordinal);
         return reply;
     }
+
+    private static void ExpectSilentOriginal(ShardedCluster sharded, ClusterNode copy) => sharded.WaitUntil(
+        () =>
+        {
+            _ = Refuses(copy);
+            return copy.AllLog().Contains("does not answer, and may still run", StringComparison.Ordinal);
+        },
+        "the copy does not say why it waits");
 
     private static void ExpectWaiting(ShardedCluster sharded, ClusterNode node, string problem)
     {
