@@ -35,6 +35,9 @@ public sealed record RaftOptions
     /// <summary>Tells why this empty node must not help to begin a cluster; null: it may. Asked again while it objects.</summary>
     public Func<Task<string?>>? FoundingObjection { get; init; }
 
+    /// <summary>Completes when other nodes can call this one. An empty node listens for members from then on.</summary>
+    public Func<Task> WhenListening { get; init; } = static () => Task.CompletedTask;
+
     /// <summary>A leader answers a node that asks to join only when this has completed.</summary>
     public Func<Task> WhenOpenToMembers { get; init; } = static () => Task.CompletedTask;
 

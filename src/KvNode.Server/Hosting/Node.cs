@@ -55,6 +55,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
     private readonly Rejoin _rejoin;
+    private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // A node that starts hears of the leader and of its announced address at the same moment.
@@ -189,6 +190,7 @@ internal sealed class Node : IAsyncDisposable
         Condition = _condition,
         WhenOpenToMembers = WhenOpenToMembersAsync,
         FoundingObjection = async () => users.Objection ?? await ObjectToBootstrapAsync(),
+        WhenListening = () => _listening.Task,
         Durability = options.Durability,
         TakesTurnsOnLoop = options.Threads == 1,
         Follower = options.Follower switch
@@ -354,6 +356,7 @@ internal sealed class Node : IAsyncDisposable
         EachFeature(feature => feature.Start(control, TimeProvider.System));
         services = services with { Admission = _admission = Task.WhenAll(_executor.State.Features.Select(static feature => feature.Admission)) };
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+        _listening.SetResult();
         _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));

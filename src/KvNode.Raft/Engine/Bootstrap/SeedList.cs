@@ -14,13 +14,16 @@ internal sealed class SeedList
     private readonly RaftOptions _options;
     private readonly Func<SeedStatus> _own;
     private readonly SeedSurvey _survey;
-    private readonly Task _listening = Task.Delay(ListenForMembers, RunningTime.Shared);
+    private readonly Task _listening;
     private volatile string _objection = "it is starting";
     private Task _asking = Task.CompletedTask;
 
     /// <param name="own">This node's answer.</param>
-    public SeedList(RaftOptions options, IPeerTransport links, Func<SeedStatus> own) =>
+    public SeedList(RaftOptions options, IPeerTransport links, Func<SeedStatus> own)
+    {
         (_options, _own, _survey) = (options, own, new SeedSurvey(links, options.JoinList, own));
+        _listening = ListenAsync();
+    }
 
     /// <inheritdoc cref="SeedStatus.Objection"/>
     public string Objection => _objection;
@@ -36,13 +39,38 @@ internal sealed class SeedList
         }
 
         var (list, caller) = await _survey.AskAllAsync(end);
-        return _own() is { HasBegun: false } own ? BootstrapRules.Decide(own, list, caller, isFirstVoter, NodeIdentity.RandomId()) : null;
+        if (_own() is not { HasBegun: false } own)
+        {
+            return null;
+        }
+
+        var step = BootstrapRules.Decide(own, list, caller, isFirstVoter, NodeIdentity.RandomId());
+        if (step is not BootstrapStep.Store || own.Cluster != 0)
+        {
+            return step;
+        }
+
+        // The host's consent may be old: a shard may have called since, while the node waited for its list.
+        if (_objection == "")
+        {
+            await UpdateObjectionAsync().WaitAsync(end);
+        }
+
+        return _objection is { Length: > 0 } objection ? new BootstrapStep.Wait(objection) : step;
     }
+
+    private async Task ListenAsync()
+    {
+        await _options.WhenListening();
+        await Task.Delay(ListenForMembers, RunningTime.Shared);
+    }
+
+    private async Task UpdateObjectionAsync() => _objection = (_options.FoundingObjection is { } ask ? await ask() : null) ?? "";
 
     /// <summary>The answer may take long, and a node that can join a cluster does not need it.</summary>
     private async Task AskHostAsync(CancellationToken end)
     {
-        _objection = (_options.FoundingObjection is { } ask ? await ask() : null) ?? "";
+        await UpdateObjectionAsync();
         await Task.Delay(AskHostAgain, end).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }
