@@ -143,7 +143,7 @@ public sealed class ShardRestoreTests
     {
         using var sharded = Start([2, 1], Impatient);
         var (a, fellow, b) = (sharded[0].Nodes[0], sharded[0].Nodes[1], sharded[1].Nodes[0]);
-        Array.ForEach([a, fellow, b], static node => node.Kill9());
+        Assert.All([a, fellow, b], static node => Assert.Equal(0, node.Terminate()));
 
         // A member without its quorum confirms nothing.
         Array.ForEach([b, a], static node => node.Start());
@@ -152,6 +152,7 @@ public sealed class ShardRestoreTests
         fellow.Start();
         sharded.WaitUntil(() => !sharded.AskFollowing(b, "SET", "bar", "kept").IsError, "the shards wait for each other");
 
+        WaitUntilServed(sharded, fellow, "bar");
         b.Pause();
         a.RestartWith();
         _ = a.Process.LogWith($"its member {fellow.Advertised} confirms");

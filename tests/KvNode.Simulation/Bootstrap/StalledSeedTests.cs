@@ -1,3 +1,4 @@
+using KvNode.Raft;
 using KvNode.Raft.Core;
 using KvNode.Raft.Engine;
 
