@@ -65,6 +65,16 @@ internal static class ArchiveLimits
     /// <summary>It waits this long in all for entries that no leader takes over. Docker kills a container after 10 seconds by default.</summary>
     public static readonly TimeSpan LastUploadTimeout = TimeSpan.FromSeconds(8);
 
+    /// <summary>A leader that lacks unarchived entries waits this long for another member's next segment. No newer write is archived meanwhile.</summary>
+    public static readonly TimeSpan MemberUploadTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>A tool gives up when S3 has served none of its requests for this long.</summary>
+    public static readonly TimeSpan ReadRetryTimeout = TimeSpan.FromMinutes(15);
+
+    public static readonly TimeSpan ReadRetryPauseMin = TimeSpan.FromSeconds(1);
+
+    public static readonly TimeSpan ReadRetryPauseMax = TimeSpan.FromSeconds(20);
+
     public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     public static readonly TimeSpan BackupRetryPauseMax = TimeSpan.FromMinutes(5);

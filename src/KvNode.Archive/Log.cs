@@ -52,4 +52,13 @@ internal static partial class ArchiveLog
 
     [LoggerMessage(5026, LogLevel.Warning, "This node has archived to {Location}, and has no --backup-to any more. If that is meant, delete {Note}")]
     public static partial void GivenUp(ILogger logger, string location, string note);
+
+    [LoggerMessage(5200, LogLevel.Information, "The archive and this leader's log lack entry {Index}. The other members are asked to upload it")]
+    public static partial void AwaitsMembers(ILogger logger, ulong index);
+
+    [LoggerMessage(5201, LogLevel.Warning, "This member cannot upload the entries that its leader lacks: {Problem}")]
+    public static partial void NotUploadedForLeader(ILogger logger, string problem);
+
+    [LoggerMessage(5202, LogLevel.Warning, "The archive does not record this node's clean shutdown: {Problem}")]
+    public static partial void StopNotNoted(ILogger logger, string problem);
 }

@@ -120,6 +120,49 @@ public sealed class ArchiveTests : IDisposable
         RequireRestore(cluster, DigestOf(late), Target);
     }
 
+    [Fact]
+    public void MembersUploadTheEntriesThatTheirLeaderGotAsASnapshotAndNoteTheirStop()
+    {
+        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });
+        var leader = cluster.WaitForLeader();
+        var late = cluster.SomeFollower(leader);
+        late.Kill9();
+        Write(leader, mebibytes: 3);
+        WaitUntilArchived(cluster, leader);
+        Assert.False(Ask(leader, "RAFTSHRINKLOG").IsError);
+
+        // The outage keeps the former leader from uploading before the new one looks.
+        BreakTarget();
+        Write(leader, mebibytes: 0);
+        late.Start();
+        _ = DigestOf(late);
+        cluster.WaitUntil(() => late.TryInfo()?.IsLeader == true || !Ask(late, "RAFT", "TRANSFER", late.Advertised).IsError, "the node does not lead");
+        _ = late.Process.LogWith("The archive is not up to date");
+        MendTarget();
+        WaitUntilArchived(cluster, late);
+
+        Assert.Contains("does not end with a clean shutdown", Tool.RunOk(Repository.NodeBinary, ["check", Target]).Text);
+        Assert.All(cluster.Nodes, static node => Assert.Equal(0, node.Terminate()));
+        Assert.Contains("ends with a clean shutdown", Tool.RunOk(Repository.NodeBinary, ["check", Target]).Text);
+    }
+
+    [Fact]
+    public void ShardsThatStopOneAfterTheOtherAreRestoredWithAllWrites()
+    {
+        using var sharded = ShardedCluster.Start([1, 1], new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-mode", "--backup-to", Target] });
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Assert.Equal("+OK", Moves.Move(a, b));
+        Moves.WaitForEnd(sharded, a, "success");
+        sharded.WaitUntil(() => Field(a, "archive_last_backup_time") != "0" && Field(b, "archive_last_backup_time") != "0", "a shard has no full backup");
+        Assert.Equal(0, a.Terminate());
+        Moves.Fill(b, "{foo}", 100);
+        Assert.Equal(0, b.Terminate());
+
+        var report = Tool.RunOk(Repository.NodeBinary, ["restore", Target, "--all-shards", "--detach", "--data", _folder.Sub("restored")]).Text;
+        Assert.Contains("restored 100 keys", report);
+        Assert.DoesNotContain("left out", report);
+    }
+
     private static string Field(ClusterNode node, string name) => RaftInfo.Parse(Ask(node, "INFO", "persistence").Text).Fields[name];
 
     private static void WaitUntilArchived(Harness.Cluster cluster, ClusterNode node)

@@ -21,6 +21,9 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
     /// <summary>As stored; known from a listing, and after the write.</summary>
     public long Bytes { get; init; }
 
+    /// <summary>The earliest time for which it is known to have the state. A cluster has no clock before its first write.</summary>
+    public long StateMs => ClockMs > 0 ? ClockMs : TakenMs;
+
     public string Name => $"{Stem}-{Seal:x16}{Ending}";
 
     private string Stem => $"{History.FullFolder}{Position.Index:D20}-{Position.Term}-{ClockMs}-{TakenMs}";

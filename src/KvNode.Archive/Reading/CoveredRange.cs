@@ -9,10 +9,10 @@ internal sealed record CoveredRange(List<FullBackup> Backups, ulong Last, long U
 {
     public ulong First => Backups[0].Position.Index;
 
-    public long FromMs => Backups[0].ClockMs;
+    public long FromMs => Backups[0].StateMs;
 
-    /// <summary>For people. A new cluster has no clock before its first write.</summary>
-    public string Text => $"entries {First} to {Last}, {Moment.Text(FromMs == 0 ? Backups[0].TakenMs : FromMs)} to {Moment.Text(UntilMs)}";
+    /// <summary>For people.</summary>
+    public string Text => $"entries {First} to {Last}, {Moment.Text(FromMs)} to {Moment.Text(UntilMs)}";
 
     /// <param name="backups">By index.</param>
     /// <param name="segments">By first index.</param>
@@ -29,7 +29,7 @@ internal sealed record CoveredRange(List<FullBackup> Backups, ulong Last, long U
 
             var (own, last, untilMs) = ranges[^1];
             own.Add(backup);
-            untilMs = Math.Max(untilMs, backup.ClockMs);
+            untilMs = Math.Max(untilMs, backup.StateMs);
             for (; next < segments.Count && segments[next].First <= last + 1; next++)
             {
                 (last, untilMs) = (Math.Max(last, segments[next].Last), Math.Max(untilMs, segments[next].UntilMs));

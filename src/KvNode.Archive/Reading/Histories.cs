@@ -21,12 +21,16 @@ internal static class Histories
     /// <param name="timeMs">The moment that is wanted; null: the end, or an index.</param>
     /// <exception cref="FileNotFoundException">The location has no history.</exception>
     /// <exception cref="HistoryChoiceException">The person must choose. The message lists the histories.</exception>
-    public static History Choose(IObjectStore store, string? name = null, long? timeMs = null)
+    public static History Choose(IObjectStore store, string? name = null, long? timeMs = null) => ChooseWithEarlier(store, name, timeMs)[^1];
+
+    /// <summary>The histories that come before the choice of <see cref="Choose"/>, oldest first, and then that one.</summary>
+    /// <inheritdoc cref="Choose" path="/exception"/>
+    public static List<History> ChooseWithEarlier(IObjectStore store, string? name, long? timeMs)
     {
         var named = Named(store, name);
         if (named is [var only])
         {
-            return History.Load(store, only);
+            return [History.Load(store, only)];
         }
 
         var all = LoadAll(store);
@@ -34,7 +38,7 @@ internal static class Histories
         var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
         var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
             && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs && !IsDetachedFrom(earlier));
-        return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+        return isClear ? candidates[..(candidates.IndexOf(chosen) + 1)] : throw new HistoryChoiceException($"{store.Location} has several histories", all);
 
         bool IsDetachedFrom(History earlier) => earlier.Shard is { HasLeft: false } shard && chosen.Shard?.Ids.Contains(shard.Id) != true;
     }
@@ -66,6 +70,35 @@ internal static class Histories
         catch (ArchiveKeyException e) when (ids.Count > 1)
         {
             throw new ArchiveKeyException($"{e.Message}. --history reads only one of the histories {string.Join(", ", ids)}");
+        }
+    }
+
+    /// <summary>The latest time of a history and of all that restores and recoveries link to it. Their revisions are below the bound for that time.</summary>
+    public static long LatestMsOfFamily(History history)
+    {
+        var others = In(history.Store).Where(id => id != history.Id).Select(id => (id.Cluster, Seen: Look(id))).ToList();
+        var (family, latestMs) = (new HashSet<ulong> { history.Id.Cluster, history.Label?.Parent ?? 0 }, history.ActiveUntilMs);
+        while (others.FindIndex(other => family.Contains(other.Cluster) || (other.Seen.Parent != 0 && family.Contains(other.Seen.Parent))) is >= 0 and var at)
+        {
+            family.UnionWith([others[at].Cluster, others[at].Seen.Parent]);
+            latestMs = Math.Max(latestMs, others[at].Seen.UntilMs);
+            others.RemoveAt(at);
+        }
+
+        return latestMs;
+
+        (ulong Parent, long UntilMs) Look(HistoryId id)
+        {
+            try
+            {
+                var label = HistoryLabel.TryRead(history.Store, id);
+                return (label?.Parent ?? 0, Math.Max(label?.BegunMs ?? 0, LogEnd.TryRead(history.Store, id)?.UntilMs ?? 0));
+            }
+            catch (Exception e) when (e is InvalidDataException or ArchiveKeyException or UnauthorizedAccessException)
+            {
+                // Another history must not stop the restore of this one.
+                return default;
+            }
         }
     }
 

@@ -34,7 +34,7 @@ internal static class Predecessor
     {
         try
         {
-            return new Other(id, HistoryLabel.TryRead(store, id), LogEnd.TryRead(store, id)?.UntilMs ?? UntilByNames(store, id));
+            return new Other(id, HistoryLabel.TryRead(store, id), LogEnd.TryRead(store, id) is { UntilMs: > 0 } end ? end.UntilMs : UntilByNames(store, id));
         }
         catch (Exception e) when (e is InvalidDataException or ArchiveKeyException)
         {

@@ -7,12 +7,20 @@ internal sealed class ShardHistories
 {
     private readonly List<History> _shards;
 
+    // The histories that end with a clean shutdown.
+    private readonly List<History> _stopped;
+    private readonly bool _isToEnd;
+
+    // No entry of any shard is later.
+    private readonly long _endMs;
+
     /// <param name="name">The value of <c>--history</c>: any history of the Redis Cluster that is meant.</param>
-    /// <param name="timeMs">Null: the last moment that all shards with slots have.</param>
+    /// <param name="timeMs">Null: the last moment that all shards with slots have. A shard that has shut down cleanly has each later moment too.</param>
+    /// <param name="isToEnd">The value of <c>--to-end</c>.</param>
     /// <exception cref="FileNotFoundException">No history is a shard's.</exception>
     /// <exception cref="HistoryChoiceException">The location has several Redis Clusters.</exception>
     /// <exception cref="InvalidDataException">The end of a history is lost.</exception>
-    public ShardHistories(IObjectStore store, string? name, long? timeMs)
+    public ShardHistories(IObjectStore store, string? name, long? timeMs, bool isToEnd = false)
     {
         var named = Histories.Named(store, name);
         var all = Histories.LoadAll(store);
@@ -30,20 +38,33 @@ internal sealed class ShardHistories
         newest = _shards.MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))!;
         Latest = timeMs is not null ? []
             : [.. newest.Shard!.Others.Append(newest.Shard.Id).Select(id => Of(id, long.MaxValue)).OfType<History>().Where(static history => history.Shard!.Slots.Length > 0)];
-        TimeMs = timeMs ?? Latest.DefaultIfEmpty(newest).Min(static history => history.RangeAtEnd().UntilMs);
+        _stopped = _shards.FindAll(static history => CleanStop.TimeOf(history) is not null);
+        _isToEnd = isToEnd;
+        _endMs = _shards.Max(EndMsOf);
+        CommonMs = timeMs ?? Latest.DefaultIfEmpty(newest).Min(history => _stopped.Contains(history) ? _endMs : history.RangeAtEnd().UntilMs);
     }
 
-    public long TimeMs { get; }
+    /// <summary>The moment to restore.</summary>
+    public long TimeMs => _isToEnd ? _endMs : CommonMs;
+
+    /// <summary>No shard is restored to an earlier moment.</summary>
+    public long CommonMs { get; }
 
     /// <summary>The last history of each shard with slots. Empty if the moment was given.</summary>
     public List<History> Latest { get; }
 
     /// <summary>The histories that may be of a shard at the moment. The shards that have stayed come first, and among them the oldest.</summary>
     public IEnumerable<History> Candidates => _shards.Where(history => history == Of(history.Shard!.Id, TimeMs))
-        .OrderBy(static history => history.Shard!.HasLeft).ThenBy(history => history.ActiveUntilMs < TimeMs);
+        .OrderBy(static history => history.Shard!.HasLeft).ThenByDescending(history => Math.Min(history.ActiveUntilMs, TimeMs));
 
     /// <returns>Null: the location has no history of that shard.</returns>
     public History? Of(ulong shard) => Of(shard, TimeMs);
+
+    /// <returns>Null: the history's last state is the wanted one.</returns>
+    public long? TimeMsOf(History history) => _isToEnd || (_stopped.Contains(history) && EndMsOf(history) <= TimeMs && TimeMs <= _endMs) ? null : TimeMs;
+
+    /// <summary>The last entry may be a millisecond later than the time that its segment promises.</summary>
+    private static long EndMsOf(History history) => Math.Max(history.ActiveUntilMs, history.Ranges.LastOrDefault()?.UntilMs ?? 0) + 1;
 
     private static List<History> FamilyOf(History first, List<History> shards)
     {

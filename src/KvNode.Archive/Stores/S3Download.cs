@@ -17,7 +17,7 @@ internal sealed class S3Download : InputStream
     public S3Download(S3Store store, string name)
     {
         (_store, _name) = (store, name);
-        _response = store.Call(name, (client, token) => client.GetObjectAsync(store.Bucket, store.KeyOf(name), token));
+        _response = store.Read(name, (client, token) => client.GetObjectAsync(store.Bucket, store.KeyOf(name), token));
         (_version, _bytes) = (_response.ETag, _response.ContentLength);
     }
 
@@ -73,7 +73,7 @@ internal sealed class S3Download : InputStream
             EtagToMatch = _version,
             ByteRange = new ByteRange(_offset, _bytes - 1),
         };
-        var rest = _store.Call(_name, (client, token) => client.GetObjectAsync(request, token));
+        var rest = _store.Read(_name, (client, token) => client.GetObjectAsync(request, token));
         if (_offset > 0 && rest.HttpStatusCode != HttpStatusCode.PartialContent)
         {
             // Its bytes would look like damage.

@@ -26,6 +26,9 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
     /// <summary>Tests have fewer and smaller ones.</summary>
     public S3Parts Parts { get; init; } = S3Parts.Default;
 
+    /// <summary>Null for a node: it reports each failure, and its jobs retry.</summary>
+    public S3Retry? Retry { get; init; }
+
     private AmazonS3Client Client
     {
         get
@@ -58,7 +61,7 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
         };
         do
         {
-            var page = Call(folder, (client, token) => client.ListObjectsV2Async(request, token));
+            var page = Read(folder, (client, token) => client.ListObjectsV2Async(request, token));
             found.AddRange((page.S3Objects ?? []).Select(item => new StoredObject(item.Key[prefix.Length..], item.Size ?? 0)));
             found.AddRange((page.CommonPrefixes ?? []).Select(name => new StoredObject(name[prefix.Length..], 0)));
             request.ContinuationToken = NextToken(folder, page, request.ContinuationToken);
@@ -104,6 +107,9 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
     public void Dispose() => _client?.Dispose();
 
     public string KeyOf(string name) => prefix + name;
+
+    /// <summary>As <see cref="Call"/>, for a request that may be repeated.</summary>
+    public T Read<T>(string name, Func<AmazonS3Client, CancellationToken, Task<T>> request) => Retry is null ? Call(name, request) : Retry.Run(() => Call(name, request));
 
     /// <summary>Waits for one request, within its timeout.</summary>
     /// <param name="name">Of the object, for the error.</param>

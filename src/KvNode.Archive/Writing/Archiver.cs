@@ -37,6 +37,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private volatile string? _backupError;
     private volatile string? _checkError;
     private volatile bool _isStopping;
+    private volatile bool _isAskedToUpload;
     private long _leadsSince;
 
     private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks);
@@ -156,9 +157,9 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     public static byte[]? Answer(Archiver? own, ReadOnlySpan<byte> question) =>
         question.SequenceEqual(Question) ? own?.Status.Encode() ?? []
         : question.SequenceEqual(MemberSurvey.Question) ? Encoding.UTF8.GetBytes(own?._parts?.Checks.Target.Problem ?? "")
-        : !question.SequenceEqual(UploadHandOver.Question) ? null
-        : own?._parts?.Engine.Status.AppliedIndex is { } applied && !own._isStopping ? UploadHandOver.Answer(applied)
-        : [];
+        : question.SequenceEqual(UploadHandOver.Question) ? own?.AnswerHandOver() ?? []
+        : UploadRequest.IndexIn(question) is { } index ? UploadRequest.Answer(own?.TryAcceptUpload(index) == true)
+        : null;
 
     /// <summary>Once a second. It does not wait for the target.</summary>
     public void Poll(NodeStatus node)
@@ -197,9 +198,16 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         var applied = _parts?.Engine.Status.AppliedIndex ?? 0;
         var timeout = Task.Delay(ArchiveLimits.LastUploadTimeout);
         _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
-        if (_parts is { } parts && await ArchiveRestAsync(parts, applied, timeout) is { } problem)
+        if (_parts is { } parts)
         {
-            ArchiveLog.LastSegmentMissing(log, problem);
+            if (await ArchiveRestAsync(parts, applied, timeout) is { } problem)
+            {
+                ArchiveLog.LastSegmentMissing(log, problem);
+            }
+            else if (await NoteStopAsync(parts, applied, timeout) is { } failure)
+            {
+                ArchiveLog.StopNotNoted(log, failure);
+            }
         }
 
         _target.Dispose();
@@ -242,6 +250,33 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         ? new ArchiveStatus(_parts!.Keeper.NewestMs(run) ?? known.FullBackupMs, end.Last.Index, end.UntilMs, null)
         : known;
 
+    private byte[] AnswerHandOver() =>
+        _parts?.Engine.Status is { } node && !_isStopping && node.FirstLogIndex <= ArchivedIndex + 1 ? UploadHandOver.Answer(node.AppliedIndex) : [];
+
+    /// <returns>False: the log lacks that entry. A node that is still starting cannot tell yet.</returns>
+    private bool TryAcceptUpload(ulong index)
+    {
+        if (_parts?.Engine.Status is { } node && (index < node.FirstLogIndex || index > node.LastLog.Index))
+        {
+            return false;
+        }
+
+        _isAskedToUpload = true;
+        _logWake.Set();
+        return true;
+    }
+
+    private void UploadForLeader(LogUploader uploader)
+    {
+        if (Attempt(uploader.UploadRest) is { } problem)
+        {
+            ArchiveLog.NotUploadedForLeader(log, problem);
+        }
+
+        _isAskedToUpload = false;
+        uploader.Forget();
+    }
+
     private void UploadLog(Parts parts)
     {
         while (!_isStopping)
@@ -249,6 +284,10 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             if (LeadingTerm(parts.Engine) is not 0 and var term)
             {
                 Lead(parts, term);
+            }
+            else if (_isAskedToUpload)
+            {
+                UploadForLeader(parts.Uploader);
             }
             else
             {
@@ -311,6 +350,17 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         return isDone ? problem : $"{_target.Location} did not take them within {ArchiveLimits.LastUploadTimeout.TotalSeconds} s";
     }
 
+    /// <returns>Why the archive may lack the note, or null.</returns>
+    private async Task<string?> NoteStopAsync(Parts parts, ulong applied, Task timeout)
+    {
+        var node = parts.Engine.Status;
+        var members = node.Members.Select(member => (member.Id, member.Voter && node.VoterSets.Count(static voters => voters.Count > 0) <= 1));
+        var note = new StopNote(node.NodeId, applied, node.LastLog.Index, Math.Max(parts.Engine.TimeMs, _known.UntilMs), [.. members]);
+        string? problem = null;
+        var writing = RunOnThread("archive-stop", () => problem = Attempt(() => parts.Uploader.NoteStop(note)));
+        return await Task.WhenAny(writing, timeout) == writing ? problem : $"{_target.Location} does not answer";
+    }
+
     private void KeepBackups(Parts parts)
     {
         var (dueMs, pauses) = (0L, new Backoff(IdleTick, ArchiveLimits.BackupRetryPauseMax));
@@ -342,9 +392,10 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     private void Check(Parts parts)
     {
-        for (; !_isStopping; Sleep(_checkWake, _checkError is null ? IdleTick : ArchiveLimits.Interval))
+        for (var isStartNoted = false; !_isStopping; Sleep(_checkWake, _checkError is null ? IdleTick : ArchiveLimits.Interval))
         {
             var node = parts.Engine.Status;
+            isStartNoted = isStartNoted || Attempt(() => parts.Uploader.NoteStart(node.NodeId)) is null;
             var leads = node.Role == RaftRole.Leader;
             _checkError = Attempt(() => parts.Checks.Step(node.Term, leads ? parts.Uploader.Run : null, leads || node.LeaderId == 0 ? 0 : _known.Index));
         }

@@ -34,6 +34,8 @@ internal sealed class EngineSource(
 
     public List<LoggedEntry> Read(ulong first, ulong last, Memory<byte> buffer) => _log.Read(first, last, buffer);
 
+    public bool AskMembersToUpload(ulong index) => UploadRequest.SendAsync(engine, index).GetAwaiter().GetResult();
+
     public (SnapshotLease State, long ClockMs) OpenSnapshot()
     {
         var lease = new SnapshotLease(machine.OpenSnapshot, DiskRoom.Of(dataDirectory), TimeProvider.System);

@@ -31,6 +31,10 @@ internal interface IArchiveSource
     /// <inheritdoc cref="Raft.Engine.CommittedLog.Read"/>
     List<LoggedEntry> Read(ulong first, ulong last, Memory<byte> buffer);
 
+    /// <summary>Asks the other members to archive the entries from this index on. It does not wait for their uploads.</summary>
+    /// <returns>False: each one has answered that its log lacks that entry.</returns>
+    bool AskMembersToUpload(ulong index);
+
     /// <returns>The lease, whose entry is on the node's disk, and the state's clock.</returns>
     (SnapshotLease State, long ClockMs) OpenSnapshot();
 

@@ -36,6 +36,9 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     private byte[]? _buffer;
     private volatile SegmentRun? _run;
 
+    // The entry that the other members are asked to upload.
+    private (ulong Index, long SinceMs) _awaited;
+
     // The history's note, and the key with which this run has written it.
     private ShardNote? _note;
     private (bool IsKnown, ulong? Id) _noteKey;
@@ -44,10 +47,10 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     public SegmentRun? Run => _run;
 
     /// <summary>The next upload looks for the archive's end again, because another node may write there.</summary>
-    public void Forget() => (_run, _buffer) = (null, null);
+    public void Forget() => (_run, _buffer, _awaited) = (null, null, default);
 
     /// <summary>Archives all that is applied now.</summary>
-    /// <returns>False: the node could not confirm that it has all committed entries.</returns>
+    /// <returns>False: the node could not confirm that it has all committed entries, or it waits for another member's upload.</returns>
     public bool Upload() => Upload(leads: true);
 
     /// <summary>Archives all that is applied now, for a node that stops or has just stopped leading. It asks no other node.</summary>
@@ -61,9 +64,22 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         });
     }
 
-    /// <summary>Appends the applied entries that the archive lacks, for a stopping node of any role.</summary>
+    /// <summary>Appends the applied entries that the archive lacks, for a stopping node of any role, or for a member that its leader has asked.</summary>
     /// <remarks>It writes only segments, which may overlap, so it disturbs no leader. It begins no history, branch or gap: that needs a quorum.</remarks>
     public void UploadRest() => RetryIfDraftIsDeleted(AppendRest);
+
+    /// <summary>It writes nothing to a target that is not the cluster's archive. Any thread.</summary>
+    public void NoteStop(StopNote note)
+    {
+        var history = Histories.NewestOf(store, source.Cluster);
+        if (LogEnd.TryRead(store, history) is not null)
+        {
+            note.Write(store, history);
+        }
+    }
+
+    /// <summary>Any thread.</summary>
+    public void NoteStart(ulong node) => StopNote.Withdraw(store, Histories.NewestOf(store, source.Cluster), node);
 
     /// <summary>The next leader deletes all drafts. It does that once, when it resumes the archive.</summary>
     private static void RetryIfDraftIsDeleted(Action upload)
@@ -113,7 +129,19 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
             var last = source.SyncLast();
             while (run.End.Last.Index < last.Index)
             {
-                _run = run = UploadSegment(run, last, isCurrent ? nowMs : 0);
+                if (TryAppend(run.History, run.End, last, isCurrent ? nowMs : 0) is { } appended)
+                {
+                    run.End = appended;
+                }
+                else if (leads && TryPassMissing(run, last) is { } next)
+                {
+                    _run = run = next;
+                }
+                else
+                {
+                    isCurrent = false;
+                    break;
+                }
             }
 
             KeepNote(run.History);
@@ -126,7 +154,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         catch
         {
             // The write may have arrived, or the target may come back with other content.
-            _run = null;
+            (_run, _awaited) = (null, default);
             throw;
         }
     }
@@ -154,17 +182,35 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         }
     }
 
-    /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>
-    private SegmentRun UploadSegment(SegmentRun run, EntryId last, long untilMs)
+    /// <summary>The node's log lacks the run's next entry, as after a snapshot. Another member may have it.</summary>
+    /// <returns>The run that follows another member's segments, or a gap; null: those segments may still come.</returns>
+    private SegmentRun? TryPassMissing(SegmentRun run, EntryId last)
     {
-        if (TryAppend(run.History, run.End, last, untilMs) is { } end)
-        {
-            run.End = end;
-            return run;
-        }
-
         var missing = run.End.Last.Index + 1;
         Invariant.Check(missing <= source.BeforeFirst.Index);
+
+        // Before the look at the target: a member gives up its entries when it has uploaded them.
+        var mayCome = source.AskMembersToUpload(missing);
+        if (FindEnd(run.History, out _) is { } end && end.Last.Index >= missing)
+        {
+            return Conflict(end.Last, end.Digest, source.SyncLast()) is { } conflict
+                ? throw new IOException($"{store.Location}/{run.History} cannot be continued: {conflict}")
+                : new SegmentRun(run.History, end, run.FollowsGap);
+        }
+
+        if (mayCome && _awaited.Index != missing)
+        {
+            _awaited = (missing, source.TimeMs);
+            if (_logged.Add(nameof(ArchiveLog.AwaitsMembers)))
+            {
+                ArchiveLog.AwaitsMembers(log, missing);
+            }
+        }
+
+        if (mayCome && !source.HasPassed(_awaited.SinceMs, ArchiveLimits.MemberUploadTimeout))
+        {
+            return null;
+        }
 
         // The entries that are left cannot be restored without a full backup, and that will be a later one.
         if (_logged.Add(nameof(ArchiveLog.GapOpened)))
@@ -176,6 +222,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         return new SegmentRun(run.History, new LogEnd(last, Digest: 0, run.End.UntilMs), followsGap: true);
     }
 
+    /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>
     /// <returns>The end after one more segment; null: the node's log no longer has the next entry.</returns>
     private LogEnd? TryAppend(HistoryId history, LogEnd end, EntryId last, long untilMs)
     {

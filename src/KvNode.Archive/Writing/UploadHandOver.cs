@@ -4,7 +4,7 @@ using KvNode.Raft;
 namespace KvNode.Archive.Writing;
 
 /// <summary>
-/// A stopping node leaves its entries to a leader that has applied them and is not stopping. That leader follows the same rule when it stops,
+/// A stopping node leaves its entries to a leader that has them in its log and is not stopping. That leader follows the same rule when it stops,
 /// so some node uploads each acknowledged write, in whatever order the nodes stop.
 /// </summary>
 internal static class UploadHandOver

@@ -29,6 +29,8 @@ internal sealed class ModelSource : IArchiveSource
 
     public (ShardNote Note, bool IsSuspended) Shard { get; set; } = (ShardNote.OfWholeCluster, false);
 
+    public bool MembersMayUpload { get; set; }
+
     public int Verified { get; private set; }
 
     public int OpenSnapshots { get; private set; }
@@ -56,6 +58,8 @@ internal sealed class ModelSource : IArchiveSource
         var room = buffer.Length;
         return first <= BeforeFirst.Index ? [] : [.. Log[((int)first - 1)..(int)last].TakeWhile((entry, i) => (room -= entry.Payload.Length) >= 0 || i == 0)];
     }
+
+    public bool AskMembersToUpload(ulong index) => MembersMayUpload;
 
     public (SnapshotLease State, long ClockMs) OpenSnapshot() => (Lease(new DiskRoom(static () => (1, 1)), TimeProvider.System), Log[^1].TimeMs);
 

@@ -224,6 +224,70 @@ public sealed class ArchiverTests
     }
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ALeaderThatGotASnapshotWaitsForTheMemberThatHasTheEntries(bool memberUploads)
+    {
+        Lead().Work();
+        _node.Write(5);
+        var untilMs = Archived.ActiveUntilMs;
+        var late = new ModelSource { BeforeFirst = _node.Log[^1].Id, TimeMs = _node.TimeMs, MembersMayUpload = true };
+        late.Log.AddRange(_node.Log.Skip(1));
+        var leader = Lead(source: late);
+        leader.Work();
+        leader.Uploader.UploadLast();
+        Assert.Equal((1UL, untilMs), (Archived.Last, Archived.ActiveUntilMs));
+
+        if (memberUploads)
+        {
+            // The leader's retry must not delete the member's draft.
+            _store.BeforeCommit = () =>
+            {
+                _store.BeforeCommit = null;
+                leader.Work();
+                _ = Assert.Single(_store.Drafts);
+            };
+            Lead().Uploader.UploadRest();
+        }
+
+        late.TimeMs += (long)ArchiveLimits.MemberUploadTimeout.TotalMilliseconds;
+        leader.Work();
+        Assert.Equal(memberUploads ? (6, 0, 0L) : (2, 1, 1L), (RequireRightStates(Archived), Archived.Gaps.Count, _losses.Count));
+    }
+
+    /// <param name="logged">For each of three voters: the last index of its log, or a dash if it has not stopped. The archive ends at 4.</param>
+    [Theory]
+    [InlineData("555", 4, true)]
+    [InlineData("44-", 4, true)]
+    [InlineData("45-", 4, false)]
+    [InlineData("4--", 4, false)]
+    [InlineData("555", 5, false)]
+    public void AStopIsCleanOnlyIfNoMemberCanHaveAcknowledgedMore(string logged, ulong applied, bool isClean)
+    {
+        var leader = Lead();
+        _node.Write(3);
+        leader.Work();
+        Stop();
+        Assert.Equal(isClean, CleanStop.TimeOf(Archived) is not null);
+        leader.Uploader.NoteStart(0);
+        Assert.Null(CleanStop.TimeOf(Archived));
+
+        // Nodes of release 1.2.0 go on beside the notes.
+        Stop();
+        _node.TimeMs++;
+        leader.Work();
+        Assert.Null(CleanStop.TimeOf(Archived));
+
+        void Stop()
+        {
+            foreach (var (node, last) in logged.TrimEnd('-').Index())
+            {
+                leader.Uploader.NoteStop(new StopNote((ulong)node, applied, (ulong)(last - '0'), _node.TimeMs, [(0, true), (1, true), (2, true)]));
+            }
+        }
+    }
+
+    [Theory]
     [InlineData(".log", Hour)]
     [InlineData(".bin", 60_000)]
     [InlineData("", 60_000)]

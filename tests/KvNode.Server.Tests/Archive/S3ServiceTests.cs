@@ -6,6 +6,7 @@ using KvNode.Archive.Stores;
 using KvNode.Archive.Writing;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests.Archive;
@@ -144,6 +145,33 @@ public sealed class S3ServiceTests : IDisposable
     }
 
     [Fact]
+    public void AToolOutlastsMinutesOfSlowDownButNoRefusal()
+    {
+        using var notes = new StringWriter();
+        var (time, pauses) = (new FakeTimeProvider(), 0);
+        using var store = Connect(retry: new S3Retry(notes, time, _ =>
+        {
+            time.Advance(TimeSpan.FromMinutes(10));
+            _s3.Intercept = ++pauses <= 2 ? static _ => null : _s3.Intercept;
+        }));
+        var content = Put(store, "a", 10);
+        Fail(503, "SlowDown");
+        _ = Assert.Single(store.List(""));
+        Fail(503, "SlowDown");
+        Assert.Equal(content, Get(store, "a"));
+        Assert.Contains("retrying for up to 900 s", notes.ToString());
+
+        Fail(403, "AccessDenied");
+        _ = Assert.Throws<IOException>(() => store.List(""));
+        Assert.Equal(2, pauses);
+        Fail(500, "InternalError");
+        _ = Assert.Throws<IOException>(() => store.List(""));
+        Assert.Equal(4, pauses);
+
+        void Fail(int status, string code) => _s3.Intercept = _ => S3Mock.Error(status, code, "Not now.");
+    }
+
+    [Fact]
     public void AListingGoesOnThroughEmptyAndLatePages()
     {
         (_s3.PageSize, _s3.HasEmptyPages, _s3.Server.BeforePiece) = (2, true, static _ => Thread.Sleep(5));
@@ -234,7 +262,7 @@ public sealed class S3ServiceTests : IDisposable
         return read.ToArray();
     }
 
-    private S3Store Connect(S3Parts? parts = null, string? endpoint = null)
+    private S3Store Connect(S3Parts? parts = null, string? endpoint = null, S3Retry? retry = null)
     {
         Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
         return new(S3Server.Bucket, "", config =>
@@ -244,6 +272,7 @@ public sealed class S3ServiceTests : IDisposable
         })
         {
             Parts = parts ?? S3Parts.Default,
+            Retry = retry,
         };
     }
 }

@@ -171,6 +171,50 @@ public sealed class ArchiveToolTests : LetterArchive
         Assert.Contains("last segments may be missing", Said, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void LogListsTheHistoriesBeforeARestoreToo()
+    {
+        var restored = new HistoryId(0xB2, 1);
+        new HistoryLabel(TimeOf(1), 0, "here:1").Write(Store, Own);
+        new HistoryLabel(TimeOf(7), Own.Cluster, "here:1").Write(Store, restored);
+        _ = (Backup(1), Log(2, 5), Backup(7, restored), Log(8, 9, restored));
+        var all = new LogQuery(Store.Location);
+        Assert.Equal("234589", List(ExitCodes.Ok, $"{Own} does not end with a clean shutdown", all));
+        Assert.Equal("4589", List(ExitCodes.Ok, $"history {Own}", all with { SinceMs = TimeOf(4) }));
+        Assert.Equal("89", List(ExitCodes.Ok, $"--history chooses: {Own}", all with { SinceMs = TimeOf(6) }));
+        Assert.Equal("89", List(ExitCodes.Ok, $"--history chooses: {Own}", all with { History = $"{restored}" }));
+        Assert.Equal("23", List(ExitCodes.Ok, $"--history chooses: {restored}", all with { UntilMs = TimeOf(3) }));
+    }
+
+    [Fact]
+    public void LogFailsIfRetentionHasDeletedAPartOfTheWantedTime()
+    {
+        new HistoryLabel(TimeOf(-3600), 0, "here:1").Write(Store, Own);
+        _ = (Backup(2), Log(3, 4));
+        var all = new LogQuery(Store.Location);
+        Assert.Equal("34", List(ExitCodes.Ok, "commands listed: 2", all));
+        Assert.Equal("34", List(ExitCodes.NoInput, "no longer has its writes before", all with { SinceMs = FirstMs }));
+    }
+
+    [Fact]
+    public void ASecondRestoreOnAClockThatIsBehindSkipsTheRevisionsOfTheFirst()
+    {
+        const long AheadMs = 3_000_000_000_000;
+        new HistoryLabel(AheadMs, Own.Cluster, "here:1").Write(Store, new HistoryId(0xB2, 1));
+        new HistoryLabel(AheadMs + 1, 0, "stranger:1").Write(Store, new HistoryId(0xC3, 1));
+        _ = Backup(2);
+        Assert.Equal("ab", Restore(ToEnd with { History = $"{Own}" }));
+        Assert.Contains($"the bound for {KvNode.Archive.Moment.Text(AheadMs)}", Said, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void NoMessageDatesAnArchiveOfANewCluster1970()
+    {
+        _ = (Backup(1, clockMs: 0), Backup(4, clockMs: 0), Log(2, 3, new HistoryId(0xB2, 1)));
+        Check(ExitCodes.BadData, "a gap from entry 2 on");
+        Assert.DoesNotContain("1970-01", Said, StringComparison.Ordinal);
+    }
+
     private void Check(int exitCode, string message, string keyFile = "") => Run(exitCode, message, output =>
     {
         using var tool = new ArchiveCheck(new Invocation.Check(Store.Location, "") { KeyFile = keyFile }, output);

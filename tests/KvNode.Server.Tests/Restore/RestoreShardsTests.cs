@@ -55,7 +55,7 @@ public sealed class RestoreShardsTests : LetterArchive
         var options = AllShards with { Detaches = true };
         Run(options);
         Assert.Contains($"restored 2 shards to {KvNode.Archive.Moment.Text(TimeOf(14))}", Said, StringComparison.Ordinal);
-        Assert.Matches($"WARNING: .* of shard {Source:x16} ends 6.0 s later. Entries that are left out: 1\n.* with --history SHARD", Said);
+        Assert.Matches($"WARNING: .* of shard {Source:x16} ends 6.0 s later. Entries that are left out: 1, with 1 writes of clients\n.* with --to-end", Said);
         Assert.DoesNotContain($"of shard {Target:x16} ends", Said, StringComparison.Ordinal);
         using var source = Open(options, Source);
         Assert.DoesNotContain("late", source.Text(), StringComparison.Ordinal);
@@ -74,6 +74,36 @@ public sealed class RestoreShardsTests : LetterArchive
         Assert.Matches($"WARNING: shard {Source:x16} .* begins on hold.*CLUSTER TAKEOVER.*--detach", output.ToString());
         using MachineNode source = Open(options, Source), target = Open(options, Target);
         Assert.Equal(($"h{Source}:0", null), (source.State.Shards.HeldBy, target.State.Shards.HeldBy));
+    }
+
+    [Theory]
+    [InlineData(true, false, null)]
+    [InlineData(true, false, 16)]
+    [InlineData(false, true, null)]
+    public void AShardThatEndsEarlyHoldsNothingBackAfterACleanStopOrWithToEnd(bool hasStopped, bool isToEnd, int? second)
+    {
+        WriteMove(takenAt: 11, targetUntil: 14);
+        if (hasStopped)
+        {
+            new StopNote(Node: 1, Applied: 10, Logged: 10, TimeOf(14), [(1, true)]).Write(Store, new HistoryId(0xA0 + Target, 1));
+        }
+
+        var options = AllShards with { Detaches = true, IsToEnd = isToEnd, ToTimeMs = second is null ? null : TimeOf(second.Value) };
+        Run(options);
+        Assert.DoesNotContain("left out", Said, StringComparison.Ordinal);
+        using var source = Open(options, Source);
+        Assert.Contains("late", source.Text(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ToEndKeepsTheKeysOfAHandOverThatTheTargetHasNotArchived()
+    {
+        WriteMove(takenAt: null, targetUntil: 7);
+        var options = AllShards with { Detaches = true, IsToEnd = true };
+        Run(options);
+        Assert.Contains("left out: 2, with 1 writes of clients", Said, StringComparison.Ordinal);
+        using var source = Open(options, Source);
+        Assert.Contains("{h}", source.Text(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -138,7 +168,7 @@ public sealed class RestoreShardsTests : LetterArchive
     }
 
     /// <summary>The target first gets rid of all slots.</summary>
-    private void WriteMove(int takenAt, int targetUntil = 20)
+    private void WriteMove(int? takenAt, int targetUntil = 20)
     {
         WriteHistory(
             Source, new ShardNote([Source], [Target], "the rest"), until: 20,
@@ -159,7 +189,7 @@ public sealed class RestoreShardsTests : LetterArchive
             (2, Command($"MOVE.END 1 {Attempt} {(int)Decision.Taken} 0 taken")),
             (2, Command("MOVE.TRIMMED 1")),
             (6, Command($"MOVE.OPEN {Source} {Attempt} 1 {SlotNode.Slot} 0")),
-            (takenAt, Command($"MOVE.TAKE {Source} {Attempt} 0 6 1 0")));
+            (takenAt ?? 6, Command(takenAt is null ? $"MOVE.CLOSING {Source} {Attempt}" : $"MOVE.TAKE {Source} {Attempt} 0 6 1 0")));
     }
 
     /// <summary>The first entry is in the full backup.</summary>

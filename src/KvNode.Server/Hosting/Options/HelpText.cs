@@ -31,7 +31,7 @@ internal static class HelpText
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
-                          [--backup-key-file FILE [--allow-unencrypted]] [--all-shards] [--detach]
+                          [--backup-key-file FILE [--allow-unencrypted]] [--all-shards [--to-end]] [--detach]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md
               kvnode log FROM [--since TIME] [--until TIME] [--command NAME] [--key PATTERN] [--values] [--history NAME]

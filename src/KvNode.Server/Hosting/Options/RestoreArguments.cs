@@ -14,13 +14,14 @@ internal sealed class RestoreArguments
     private readonly Option<string> _history = new("--history");
     private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
     private readonly Option<bool> _allShards = new("--all-shards") { Arity = ArgumentArity.Zero };
+    private readonly Option<bool> _toEnd = new("--to-end") { Arity = ArgumentArity.Zero };
     private readonly Option<bool> _detach = new("--detach") { Arity = ArgumentArity.Zero };
     private readonly Option<string> _keyFile;
 
     public RestoreArguments(Option<string> keyFile)
     {
         _keyFile = keyFile;
-        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, _allShards, _detach, keyFile };
+        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, _allShards, _toEnd, _detach, keyFile };
     }
 
     public Command Command { get; }
@@ -33,6 +34,7 @@ internal sealed class RestoreArguments
         var problem = ValueParsers.Entry(result.GetValue(_skipEntry) ?? "", out var skipped) is { } noEntry ? $"--skip-entry: {noEntry}"
             : ObjectStore.Problem(result.GetRequiredValue(_from)) is { } noSource ? $"restore: {noSource}"
             : toTime is not null && beforeEntry is not null ? "--to-time and --before-entry each name the end of the restore: give one of them"
+            : result.GetValue(_toEnd) && (toTime ?? beforeEntry) is not null ? "--to-end leaves nothing out: give it without --to-time and --before-entry"
             : result.GetValue(_allShards) && (beforeEntry is not null || skipped != default)
                 ? "--before-entry and --skip-entry name an entry of one shard. --all-shards takes --to-time"
             : toTime is not null && TimeParser.Parse(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
@@ -48,6 +50,7 @@ internal sealed class RestoreArguments
             KeyFile = result.GetValue(_keyFile) ?? "",
             AllowsUnencrypted = result.GetValue(_allowUnencrypted),
             IsOfAllShards = result.GetValue(_allShards),
+            IsToEnd = result.GetValue(_toEnd),
             Detaches = result.GetValue(_detach),
         });
     }

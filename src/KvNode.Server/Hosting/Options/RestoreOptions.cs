@@ -27,6 +27,9 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
     /// <summary><c>--all-shards</c>: the directories get one directory for each shard.</summary>
     public bool IsOfAllShards { get; init; }
 
+    /// <summary><c>--to-end</c>: each shard gets its last state, and not that of a common moment.</summary>
+    public bool IsToEnd { get; init; }
+
     /// <summary><c>--detach</c>: a shard becomes a cluster of its own.</summary>
     public bool Detaches { get; init; }
 

@@ -27,7 +27,7 @@ internal sealed class ArchiveCheck : IDisposable
     public ArchiveCheck(Invocation.Check check, TextWriter output)
     {
         (_check, _output) = (check, output);
-        _store = new KeyedStore(ObjectStore.Open(check.DataDirectory), BackupKeyFile.Read(check.KeyFile))
+        _store = new KeyedStore(ObjectStore.Open(check.DataDirectory, output), BackupKeyFile.Read(check.KeyFile))
         {
             AllowsUnencrypted = true,
             Opened = NoteKey,
@@ -74,6 +74,7 @@ internal sealed class ArchiveCheck : IDisposable
         var inventory = Inventory.TryRead(_store, id);
         var history = History.Load(_store, id, Damage);
         _output.WriteLine($"history {Histories.Describe(history)}");
+        _output.WriteLine(CleanStop.Describe(history));
         CheckNames(history, inventory);
         var sound = history.Backups.FindAll(backup => CheckBackup(history, backup));
         CheckSegments(history);

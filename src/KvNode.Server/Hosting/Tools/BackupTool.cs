@@ -57,7 +57,7 @@ internal static class BackupTool
         }
 
         pieces.CopyTo(Stream.Null);
-        var summary = $"{keys} keys in {pieces.Bytes} bytes, after entry {snapshot.Header.Index} of {Moment.Text(snapshot.Header.ClockMs)}";
+        var summary = $"{keys} keys in {pieces.Bytes} bytes, after entry {snapshot.Header.Index} {Moment.OfState(snapshot.Header.ClockMs)}";
         return new FetchedBackup(server, summary, table, pieces.IsCurrent);
     }
 

@@ -21,6 +21,9 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
 
     public long Count { get; private set; }
 
+    /// <summary>The listed commands that are neither reads in a transaction nor steps of the nodes.</summary>
+    public long ClientWrites { get; private set; }
+
     /// <exception cref="InvalidDataException">The payload is malformed.</exception>
     public void Write(ulong index, long timeMs, ReadOnlySpan<byte> payload)
     {
@@ -54,6 +57,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
             if (IsWanted(row, args))
             {
                 Count++;
+                ClientWrites += row.IsOfNodes || row.Flags.HasFlag(CommandFlags.ReadOnly) ? 0 : 1;
                 lines.Raw(Encoding.ASCII.GetBytes($"{index}\t{Moment.Text(timeMs)}\t"));
                 Monitors.Quote(lines, Encoding.Latin1.GetBytes(user.Length == 0 ? NodeUser : user));
                 lines.Raw(Encoding.ASCII.GetBytes($"\t{database}\t{row.Name.Replace('|', ' ')}"));

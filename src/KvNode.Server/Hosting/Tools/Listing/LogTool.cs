@@ -21,7 +21,7 @@ internal sealed class LogTool : IDisposable
     private readonly TextWriter _notes;
     private readonly RespWriter _text = new() { BytesMax = int.MaxValue };
     private readonly BatchLines _lines;
-    private readonly LogBrowser _browser = new();
+    private LogBrowser _browser = new();
     private (ulong First, ulong Last) _read;
     private bool _hasListed;
     private bool _hasGap;
@@ -58,7 +58,6 @@ internal sealed class LogTool : IDisposable
             Flush();
         }
 
-        _notes.WriteLine(_read.Last == 0 ? "no entries" : $"commands listed: {_lines.Count}, of entries {_read.First} to {_read.Last}");
         return lack is null ? ExitCodes.Ok : throw new MomentNotFoundException(lack);
     }
 
@@ -73,6 +72,7 @@ internal sealed class LogTool : IDisposable
             Note($"this log does not say whether the entries after {commit} are committed");
         }
 
+        NoteCount(before: 0);
         return _hasGap ? "the list is not whole: the node has compacted entries before they were read" : null;
     }
 
@@ -80,7 +80,7 @@ internal sealed class LogTool : IDisposable
     private string? ListArchive()
     {
         var unencrypted = 0;
-        using var store = new KeyedStore(ObjectStore.Open(_query.From), BackupKeyFile.Read(_query.KeyFile))
+        using var store = new KeyedStore(ObjectStore.Open(_query.From, _notes), BackupKeyFile.Read(_query.KeyFile))
         {
             AllowsUnencrypted = true,
             Opened = (_, key) => Interlocked.Add(ref unencrypted, key is null ? 1 : 0),
@@ -92,28 +92,47 @@ internal sealed class LogTool : IDisposable
                 $"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there{Histories.HintForHistory(store)}");
         }
 
-        var history = Histories.Choose(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
-        Note($"history {Histories.Describe(history)}");
-        if (ids.Count > 1)
+        var line = Histories.ChooseWithEarlier(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
+
+        // The last entry may be a millisecond later than the time that its segment promises.
+        var wanted = line.FindAll(history => history == line[^1] || history.ActiveUntilMs + 1 >= _query.SinceMs);
+        if (ids.Count > wanted.Count)
         {
-            Note($"other histories there, which --history chooses: {string.Join(", ", ids.Where(id => id != history.Id))}");
+            Note($"other histories there, which --history chooses: {string.Join(", ", ids.Except(wanted.Select(static history => history.Id)))}");
         }
 
-        var window = new ArchiveWindow(history, _query);
+        var lacks = wanted.ConvertAll(history => ListHistory(history, isOldest: history == line[0], isNewest: history == line[^1])).OfType<string>().ToList();
+        if (unencrypted > 0 && store.KeyId is not null)
+        {
+            Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");
+        }
+
+        if (wanted is [var only] && !_hasListed && new ArchiveWindow(only, _query).Miss() is { } miss)
+        {
+            lacks.Add(miss);
+        }
+
+        return lacks.Count == 0 ? null : string.Join("; ", lacks);
+    }
+
+    /// <returns>Null, or why the list is not whole.</returns>
+    private string? ListHistory(History history, bool isOldest, bool isNewest)
+    {
+        Note($"history {Histories.Describe(history)}");
+        (_browser, _read) = (new LogBrowser(), default);
+        var (window, before) = (new ArchiveWindow(history, _query), _lines.Count);
         var first = history.Segments.Find(segment => segment.LastMs >= _query.SinceMs)?.First ?? ulong.MaxValue;
         foreach (var entry in history.Entries(first).TakeWhile(_ => _browser.ClockMs <= _query.UntilMs))
         {
             Take(entry);
         }
 
-        window.Warnings().ToList().ForEach(Note);
-        if (unencrypted > 0 && store.KeyId is not null)
-        {
-            Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");
-        }
-
-        return window.Lack(_hasListed);
+        window.Warnings(isOldest, isNewest).ToList().ForEach(Note);
+        NoteCount(before);
+        return window.Lack();
     }
+
+    private void NoteCount(long before) => Note(_read.Last == 0 ? "no entries" : $"commands listed: {_lines.Count - before}, of entries {_read.First} to {_read.Last}");
 
     private void Take(LoggedEntry entry)
     {

@@ -1,4 +1,3 @@
-using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
@@ -8,7 +7,7 @@ namespace KvNode.Server.Hosting;
 /// <summary>An archive as the source of a restore: finds the backup and the entries that lead to the wanted moment, and verifies them.</summary>
 internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) : IRestoreSource
 {
-    private readonly KeyedStore _store = new(ObjectStore.Open(options.From), BackupKeyFile.Read(options.KeyFile)) { AllowsUnencrypted = options.AllowsUnencrypted };
+    private readonly KeyedStore _store = new(ObjectStore.Open(options.From, output), BackupKeyFile.Read(options.KeyFile)) { AllowsUnencrypted = options.AllowsUnencrypted };
 
     public RestorePlan Verify()
     {
@@ -20,6 +19,11 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
             output.WriteLine($"WARNING: {_store.Location}/{LogEnd.NameIn(history.Id)} is missing, so the last segments may be missing too");
         }
 
+        if (options is { ToTimeMs: null, BeforeEntry: null })
+        {
+            output.WriteLine(CleanStop.Describe(history));
+        }
+
         var (backup, verified) = FirstSound(BackupsOf(range));
         var last = VerifyEntries(history, backup, options.BeforeEntry - 1 ?? range.Last);
         output.WriteLine($"verified the backup of entry {backup.Position} and {last - backup.Position.Index} later entries");
@@ -28,7 +32,7 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
             LastIndex = last,
             Entries = history.EntriesAfter(backup, last),
             History = history,
-            OldClusterMs = history.ActiveUntilMs,
+            OldClusterMs = Histories.LatestMsOfFamily(history),
         };
     }
 
@@ -77,14 +81,7 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
     /// <summary>The backups from which the wanted state can be reached, the nearest first.</summary>
     private List<FullBackup> BackupsOf(CoveredRange range)
     {
-        // A cluster has no clock before its first write. It did not exist at every earlier time.
-        var backups = range.Backups.FindAll(backup => backup.Position.Index < (options.BeforeEntry ?? ulong.MaxValue)
-            && (backup.ClockMs > 0 ? backup.ClockMs : backup.TakenMs) <= (options.ToTimeMs ?? long.MaxValue));
-        if (backups.Count == 0)
-        {
-            throw new MomentNotFoundException($"{_store.Location} does not have the state at {Moment.Text(options.ToTimeMs ?? 0)}. It has {range.Text}");
-        }
-
+        var backups = range.Backups.FindAll(backup => backup.Position.Index < (options.BeforeEntry ?? ulong.MaxValue) && backup.StateMs <= (options.ToTimeMs ?? long.MaxValue));
         _ = backups.RemoveAll(backup => options.SkippedEntry != default && backup.Position.Index >= options.SkippedEntry.Index);
         backups.Reverse();
         return backups.Count > 0 ? backups : throw NothingToSkip();

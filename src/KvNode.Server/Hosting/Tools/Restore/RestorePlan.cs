@@ -23,6 +23,6 @@ internal sealed record RestorePlan(VerifiedBackup Backup)
     /// <summary>Null: the source is one backup.</summary>
     public History? History { get; init; }
 
-    /// <summary>The latest time that is known of the old cluster, also beyond the restored moment.</summary>
+    /// <summary>The latest time that is known of the old cluster and of its other restores, also beyond the restored moment.</summary>
     public long OldClusterMs { get; init; } = Backup.ClockMs;
 }

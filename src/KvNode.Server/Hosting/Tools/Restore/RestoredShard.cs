@@ -11,7 +11,8 @@ internal sealed record SlotClaim(RestoredShard Shard, SlotSet Slots, ulong Epoch
 
 /// <summary>One shard of <c>kvnode restore --all-shards</c>. Its store is open only during a call, so many shards need the memory of one.</summary>
 /// <param name="options">Name its history, the moment and its directories.</param>
-internal sealed class RestoredShard(RestoreOptions options, TextWriter output) : IDisposable
+/// <param name="commonMs">No other shard is restored to an earlier moment.</param>
+internal sealed class RestoredShard(RestoreOptions options, long commonMs, TextWriter output) : IDisposable
 {
     // A move is refused between clocks that differ by more than a second.
     private const int HandOverWindowMs = 5000;
@@ -27,8 +28,8 @@ internal sealed class RestoredShard(RestoreOptions options, TextWriter output) :
     /// <summary>As it was listed for the last <see cref="Replay"/>. Its store is closed.</summary>
     public History History => _plan!.History!;
 
-    /// <summary>The entries of its history that the state lacks.</summary>
-    public ulong LaterEntries => History.Last - _plan!.LastIndex;
+    /// <summary>The last entry of the state.</summary>
+    public ulong LastIndex => _plan!.LastIndex;
 
     public SlotTable Table { get; private set; } = SlotTable.AllServed;
 
@@ -47,7 +48,7 @@ internal sealed class RestoredShard(RestoreOptions options, TextWriter output) :
         using var state = new RestoredState(options, _target, _plan.Backup, output);
         Claims.Clear();
         (Table, Standing) = (SlotTable.Of(state.Store) ?? SlotTable.AllServed, state.Standing);
-        state.Replay(_plan, entry => Follow(state, entry.Id.Index, isRecent: entry.TimeMs >= options.ToTimeMs - HandOverWindowMs));
+        state.Replay(_plan, entry => Follow(state, entry.Id.Index, isRecent: entry.TimeMs >= commonMs - HandOverWindowMs));
         state.Checkpoint();
         Standing = state.Standing;
         Claims.AddRange([new(this, Table.SlotsIn(SlotState.Served), Table.Epoch), new(this, Table.SlotsIn(SlotState.Sealed), Standing?.SealEpoch ?? 0)]);

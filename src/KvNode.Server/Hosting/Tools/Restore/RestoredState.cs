@@ -98,7 +98,7 @@ internal sealed class RestoredState : IDisposable
         }
 
         using var report = new StringWriter();
-        report.WriteLine($"restored {Store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, of {Moment.Text(lastMs)}");
+        report.WriteLine($"restored {Store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, {Moment.OfState(lastMs)}");
         switchedOff.Where(text => !_options.Detaches || text != IRestoredShard.Suspension).ToList().ForEach(text => report.WriteLine($"switched off: {text}"));
         if (shard is not null)
         {

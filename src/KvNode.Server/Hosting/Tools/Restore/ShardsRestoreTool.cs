@@ -21,9 +21,9 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     /// <returns>The process's exit code.</returns>
     public int Run()
     {
-        using var store = new KeyedStore(ObjectStore.Open(options.From), BackupKeyFile.Read(options.KeyFile));
+        using var store = new KeyedStore(ObjectStore.Open(options.From, output), BackupKeyFile.Read(options.KeyFile)) { AllowsUnencrypted = options.AllowsUnencrypted };
         var histories = Open(store);
-        output.WriteLine($"restoring all shards to {Moment.Text(histories.TimeMs)}");
+        output.WriteLine($"restoring all shards to {Describe(histories.TimeMs)}");
 
         // Root often starts this tool, and another user the nodes.
         if (Directory.Exists(options.DataDirectory))
@@ -39,7 +39,7 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
             var living = options.Detaches ? []
                 : LivingShards.Among(store, _shards.ToDictionary(static shard => shard.Standing!.Id, static shard => (shard.History, shard.Standing!.Members)), time);
             Finish(owners, living, histories.TimeMs);
-            WarnOfLaterWrites(histories);
+            WarnOfLaterWrites(store, histories);
             return ExitCodes.Ok;
         }
         catch
@@ -59,13 +59,15 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
         {
             return File.Exists(options.From) || options.From == "-"
                 ? throw new MomentNotFoundException($"'{options.From}' is one backup, and holds one shard. --all-shards needs the archive of --backup-to")
-                : new ShardHistories(store, options.History, options.ToTimeMs);
+                : new ShardHistories(store, options.History, options.ToTimeMs, options.IsToEnd);
         }
         catch (InvalidDataException e)
         {
             throw new InvalidDataException($"{e.Message}. --to-time restores an earlier moment", e);
         }
     }
+
+    private string Describe(long timeMs) => options.IsToEnd ? "their ends" : Moment.Text(timeMs);
 
     private void RequireUnused()
     {
@@ -80,7 +82,7 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     private void ReplayAll(ShardHistories histories)
     {
         List<string> problems = [];
-        if (!histories.Candidates.Any(history => TryReplay(history, shard: null, histories.TimeMs, problems)))
+        if (!histories.Candidates.Any(history => TryReplay(history, shard: null, histories, problems)))
         {
             throw new MomentNotFoundException($"{options.From} has no shard at {Moment.Text(histories.TimeMs)}: {string.Join("; ", problems)}");
         }
@@ -90,7 +92,7 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
             foreach (var id in _shards[i].Standing!.Others.Where(id => !_shards.Exists(shard => shard.Standing!.Id == id || shard.Standing.Forgotten.Contains(id))))
             {
                 problems.Clear();
-                if (_absent.Contains(id) || histories.Of(id) is not { } history || !TryReplay(history, id, histories.TimeMs, problems))
+                if (_absent.Contains(id) || histories.Of(id) is not { } history || !TryReplay(history, id, histories, problems))
                 {
                     _ = _shards[i].Table.SlotsOf(id) is not { IsEmpty: false } slots ? _absent.Add(id) : throw new MomentNotFoundException(
                         $"shard {id:x16} had the slots {slots} at {Moment.Text(histories.TimeMs)}, and "
@@ -108,17 +110,18 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     }
 
     /// <param name="shard">The id that the state must have; null: any.</param>
-    private bool TryReplay(History history, ulong? shard, long timeMs, List<string> problems)
+    private bool TryReplay(History history, ulong? shard, ShardHistories histories, List<string> problems)
     {
         var name = $"shard-{shard ?? history.Shard!.Id:x16}";
         var restored = new RestoredShard(
             options with
             {
                 History = $"{history.Id}",
-                ToTimeMs = timeMs,
+                ToTimeMs = histories.TimeMsOf(history),
                 DataDirectory = Path.Combine(options.DataDirectory, name),
                 LogDirectory = Path.Combine(options.LogDirectory, name),
             },
+            histories.CommonMs,
             output);
         _shards.Add(restored);
         try
@@ -185,7 +188,7 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
         _shards.ForEach(static shard => shard.Finish());
         reports.ForEach(output.Write);
         _absent.ToList().ForEach(id => output.WriteLine($"shard {id:x16} had no slots, and is left out"));
-        output.WriteLine($"restored {_shards.Count} shards to {Moment.Text(timeMs)}, and each slot has one owner:");
+        output.WriteLine($"restored {_shards.Count} shards to {Describe(timeMs)}, and each slot has one owner:");
         foreach (var shard in _shards)
         {
             var slots = SlotSet.Where(slot => owners[slot] == shard);
@@ -205,26 +208,29 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     }
 
     /// <summary>Nobody has chosen the moment, so the operator may expect all writes of the archive.</summary>
-    private void WarnOfLaterWrites(ShardHistories histories)
+    private void WarnOfLaterWrites(KeyedStore store, ShardHistories histories)
     {
         var isAnyLeftOut = false;
         foreach (var latest in options.ToTimeMs is null ? _shards.Select(static shard => shard.History).UnionBy(histories.Latest, static history => history.Id) : [])
         {
             var restored = _shards.Find(shard => shard.History.Id == latest.Id);
-            if (restored is not { LaterEntries: 0 })
+            if (restored?.LastIndex != latest.Last)
             {
                 isAnyLeftOut = true;
                 output.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
                     $"WARNING: the history {latest.Id} of shard {restored?.Standing!.Id ?? latest.Shard!.Id:x16} ends "
-                    + $"{(latest.ActiveUntilMs - histories.TimeMs) / 1000.0:f1} s later. "
-                    + $"Entries that are left out: {(restored is null ? "all" : $"{restored.LaterEntries}")}"));
+                    + $"{(latest.ActiveUntilMs - histories.CommonMs) / 1000.0:f1} s later. "
+                    + $"Entries that are left out: {(restored is null ? "all" : $"{latest.Last - restored.LastIndex}")}, "
+                    + $"with {LeftOutWrites.Describe(store, latest, restored?.LastIndex ?? 0)}"));
             }
         }
 
         if (isAnyLeftOut)
         {
-            output.WriteLine("those entries may hold acknowledged writes. To keep them, restore each shard to its own end with --history SHARD, without --all-shards");
+            output.WriteLine(options.IsToEnd
+                ? "those entries follow a hand-over of slots that the target's history lacks. To read them, restore their shard with --history SHARD --detach"
+                : "to keep those writes, restore again with --to-end. The shards are then not of one moment");
         }
     }
 }
