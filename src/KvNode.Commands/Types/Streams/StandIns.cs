@@ -52,7 +52,7 @@ internal static class StandIns
 
                 if (id > written)
                 {
-                    sink.BeginEntry(key, written = id, words: 2, bytes: 2)?.Pair("x"u8, "y"u8);
+                    Write(key, written = id, sink);
                 }
 
                 Advance(pending, pending.Dequeue());
@@ -63,6 +63,8 @@ internal static class StandIns
             cursors.ForEach(static cursor => cursor.Dispose());
         }
     }
+
+    public static void Write(ReadOnlySpan<byte> key, StreamId id, ICommandSink sink) => sink.BeginEntry(key, id, words: 2, bytes: 2)?.Pair("x"u8, "y"u8);
 
     /// <summary>Removes the stand-ins, and sets the counters that they have changed.</summary>
     public static void Remove(ref StreamValue stream, ReadOnlySpan<byte> key, ICommandSink sink)

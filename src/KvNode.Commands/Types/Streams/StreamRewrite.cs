@@ -46,18 +46,19 @@ internal static class StreamRewrite
         }
     }
 
-    public static void FromItems<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
+    public static void FromItems<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink, SnapshotStandIns? standIns = null)
         where T : IItemSource, allows ref struct
     {
-        var (lastId, greatestDeletedId, entriesAdded, length) = ReadMetadata(items.Metadata);
-        if (length == 0)
+        var stream = ReadMetadata(items.Metadata);
+        if (stream.Length == 0 && standIns is null)
         {
-            sink.AddEmpty(key, lastId);
+            sink.AddEmpty(key, stream.LastId);
         }
 
         var hasMore = items.MoveNext();
         for (; hasMore && items.Kind == StreamValue.EntryKind; hasMore = items.MoveNext())
         {
+            standIns?.WriteBefore(StreamId.Read(items.Name), key, sink);
             var words = ReadNumber(ref items);
             for (var command = sink.BeginEntry(key, StreamId.Read(items.Name), words, items.ValueLength); command is not null && words > 0; words--)
             {
@@ -65,8 +66,27 @@ internal static class StreamRewrite
             }
         }
 
-        sink.SetIds(key, lastId, entriesAdded, greatestDeletedId);
-        byte[] group = [], consumer = [], producer = [];
+        if (standIns is null)
+        {
+            sink.SetIds(key, stream.LastId, stream.EntriesAdded, stream.GreatestDeletedId);
+        }
+
+        standIns?.WriteBefore(entry: null, key, sink);
+        hasMore = hasMore && WriteGroupItems(key, ref items, sink, standIns);
+        standIns?.Remove(key, stream, sink);
+        for (byte[] producer = []; hasMore && items.Kind == StreamProducers.Kind && items.Name[0] <= StreamProducers.ProducerMark; hasMore = items.MoveNext())
+        {
+            var name = items.Name.ToArray();
+            WriteProducerItem(key, name, items.Read(items.ValueLength), ref producer, sink);
+        }
+    }
+
+    /// <returns>Other items follow.</returns>
+    private static bool WriteGroupItems<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink, SnapshotStandIns? standIns)
+        where T : IItemSource, allows ref struct
+    {
+        byte[] group = [], consumer = [];
+        var hasMore = true;
         var released = new ReleasedEntries();
         for (; hasMore && items.Kind == StreamValue.GroupKind; hasMore = items.MoveNext())
         {
@@ -80,7 +100,9 @@ internal static class StreamRewrite
                     group = name;
                     break;
                 case StreamValue.NumberBytes + 1:
-                    sink.AddGroup(key, group, StreamId.Read(value), entriesRead: BinaryPrimitives.ReadInt64BigEndian(value[(2 * StreamId.Bytes)..]));
+                    var (lastId, entriesRead) = (StreamId.Read(value), BinaryPrimitives.ReadInt64BigEndian(value[(2 * StreamId.Bytes)..]));
+                    sink.AddGroup(key, group, lastId, entriesRead);
+                    standIns?.NoteGroup(group, lastId, entriesRead);
                     break;
                 case 2 * StreamValue.NumberBytes:
                     consumer = value.ToArray();
@@ -103,11 +125,7 @@ internal static class StreamRewrite
         }
 
         Release(key, group, released.Take(), sink);
-        for (; hasMore && items.Kind == StreamProducers.Kind && items.Name[0] <= StreamProducers.ProducerMark; hasMore = items.MoveNext())
-        {
-            var name = items.Name.ToArray();
-            WriteProducerItem(key, name, items.Read(items.ValueLength), ref producer, sink);
-        }
+        return hasMore;
     }
 
     private static void WriteEntries(ref StreamValue stream, ReadOnlySpan<byte> key, ICommandSink sink)
@@ -176,7 +194,7 @@ internal static class StreamRewrite
         }
     }
 
-    private static (StreamId LastId, StreamId GreatestDeletedId, long EntriesAdded, long Length) ReadMetadata(ReadOnlySpan<byte> metadata) =>
+    public static (StreamId LastId, StreamId GreatestDeletedId, long EntriesAdded, long Length) ReadMetadata(ReadOnlySpan<byte> metadata) =>
         (StreamId.Read(metadata[StreamValue.LastIdAt..]), StreamId.Read(metadata[StreamValue.GreatestDeletedIdAt..]),
         BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.EntriesAddedAt..]), BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.LengthAt..]));
 

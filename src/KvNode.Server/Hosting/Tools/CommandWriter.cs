@@ -5,6 +5,7 @@ using KvNode.Commands.Scripting;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Streams;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -48,7 +49,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
     public void Dispose() => _written.Dispose();
 
     /// <summary>Writes the commands for the record in hand.</summary>
-    public void Write(ReadOnlySpan<byte> key)
+    public void Write(ReadOnlySpan<byte> key, SnapshotStandIns? standIns = null)
     {
         if (record.Database == KeyspaceView.SystemDatabase)
         {
@@ -57,7 +58,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         else if (record.Database < StoreLimits.Databases)
         {
             // The other databases are aside: a copy of another server that was not complete. No client has seen them.
-            WriteKey(key);
+            WriteKey(key, standIns);
         }
 
         _inCommand = false;
@@ -145,12 +146,20 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         }
     }
 
-    private void WriteKey(ReadOnlySpan<byte> key)
+    private void WriteKey(ReadOnlySpan<byte> key, SnapshotStandIns? standIns)
     {
         Select(record.Database);
         var (type, items) = (DataType.Of(record.Info.Kind), this);
         (_kinds, _hasString) = (type.Layout.ItemKinds, record.Info.Kind == ValueKind.String);
-        type.Rewrite(key, ref items, this);
+        if (standIns is null)
+        {
+            type.Rewrite(key, ref items, this);
+        }
+        else
+        {
+            StreamRewrite.FromItems(key, ref items, this, standIns);
+        }
+
         if (_keyItemsLeft != 0)
         {
             throw new SnapshotFormatException("corrupt: a collection has other items than its type");

@@ -4,7 +4,9 @@ using KvNode.Commands;
 using KvNode.Commands.Search;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
@@ -20,7 +22,8 @@ namespace KvNode.Server.Hosting;
 /// <para>Nothing is written before the whole input has been read once and verified, checksums and end included: so a
 /// damaged file gives no output at all, not the part before the damage. For that the input is read twice; one that
 /// cannot be read again (a pipe) is copied, still compressed, to an unnamed file in the temporary directory (TMPDIR)
-/// first. Only the definitions of search indexes stay in memory. Should the second reading fail (the file changed meanwhile), the output is cut inside a
+/// first. Only the definitions of search indexes, and the ids of pending stream entries that may be deleted, stay in memory.
+/// Should the second reading fail (the file changed meanwhile), the output is cut inside a
 /// command, which redis-cli reports as an error.</para>
 /// <para>A bitraft file whose keys all begin with <c>k</c> cannot be told from a kvnode file. Such a file is taken as
 /// kvnode's, with a note on the error stream that names the way to say otherwise.</para>
@@ -104,9 +107,10 @@ internal static class ParseSnapshot
         bool stripPrefix;
         SlotTable? table;
         List<byte[]> indexes = [];
+        Dictionary<long, SnapshotStandIns> standIns = [];
         using (var records = Open(kind, input))
         {
-            stripPrefix = Survey(records, kind, dialect, error, indexes, out table);
+            stripPrefix = Survey(records, kind, dialect, error, indexes, standIns, out table);
         }
 
         if (table is not null)
@@ -122,7 +126,7 @@ internal static class ParseSnapshot
         {
             // An index stands before the keys: database 0 is still selected, and it needs no backfill, which SKIPINITIALSCAN would leave out.
             indexes.ForEach(command => output.Write(command));
-            Emit(records, stripPrefix, slots, output);
+            Emit(records, stripPrefix, slots, standIns, output);
         }
 
         output.Flush();
@@ -153,9 +157,11 @@ internal static class ParseSnapshot
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
     /// <param name="indexes">Gets the commands that make the search indexes.</param>
+    /// <param name="standIns">Gets those of each stream, by the number of its record.</param>
     /// <param name="table">Null: the snapshot is of no shard.</param>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>
-    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, out SlotTable? table)
+    private static bool Survey(
+        ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, Dictionary<long, SnapshotStandIns> standIns, out SlotTable? table)
     {
         table = null;
         var previous = new byte[StoreLimits.KeyBytesMax + 1];
@@ -175,6 +181,10 @@ internal static class ParseSnapshot
             count++;
             table = TableAt(records) ?? table;
             NoteIndex(records, indexes);
+            if (DataType.Of(records.Info.Kind) is StreamType && SnapshotStandIns.Survey(records) is { } found)
+            {
+                standIns[count] = found;
+            }
         }
 
         var strip = kind == Kind.Gzip && (dialect == SnapshotDialect.KvNode
@@ -237,17 +247,17 @@ internal static class ParseSnapshot
         }
     }
 
-    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Stream output)
+    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Dictionary<long, SnapshotStandIns> standIns, Stream output)
     {
         using var writer = new CommandWriter(records, output);
         try
         {
-            while (records.MoveNext())
+            for (var number = 1L; records.MoveNext(); number++)
             {
                 var key = stripPrefix ? records.Key[1..] : records.Key;
                 if (slots is null || IsIn(slots, records.Database, key))
                 {
-                    writer.Write(key);
+                    writer.Write(key, standIns.GetValueOrDefault(number));
                 }
             }
         }
