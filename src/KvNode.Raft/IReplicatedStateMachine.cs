@@ -65,6 +65,9 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? WriteRefusal { get; }
 
+    /// <summary>The leader does not hand over for its <see cref="WriteRefusal"/>, because its own work will end that. Any thread.</summary>
+    bool IsMakingRoom => false;
+
     /// <summary>Why no further entry can be applied, not even a committed one; null when all is well. Any thread.</summary>
     string? EntryRefusal => null;
 

@@ -151,6 +151,9 @@ internal static partial class TransferLog
     [LoggerMessage(6250, LogLevel.Warning, "Member {Address} does not tell its free disk space, so the import of slots does not consider it")]
     public static partial void MoveRoomUnknown(ILogger logger, string address);
 
+    [LoggerMessage(5210, LogLevel.Warning, "The disk is full. {Bytes} reserved bytes are released for a move of slots: give slots to another shard, or free some space")]
+    public static partial void StoreReserveUsed(ILogger logger, long bytes);
+
     [LoggerMessage(6251, LogLevel.Warning, "The log's disk is full during a move of slots. The log gets reserved space, so that the move can end or be cancelled")]
     public static partial void MoveReserveUsed(ILogger logger);
 

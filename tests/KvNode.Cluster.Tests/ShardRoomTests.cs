@@ -34,7 +34,7 @@ public sealed class ShardRoomTests
         Assert.Equal("+OK", Text(a, "CONFIG", "SET", "slot-move-rate", "0"));
         WaitForEnd(sharded, a, "failed", $"the target is full: the disk of its member {small.Advertised} has ");
         sharded.WaitUntil(() => Stored(small) == ":0" && Field(b, "trim_slots") == "0", "the target keeps the keys of a failed move");
-        Assert.InRange(new DriveInfo(small.Data).AvailableFreeSpace, 8 << 20, 30 << 20);
+        Assert.InRange(new DriveInfo(small.Data).AvailableFreeSpace + new FileInfo(Path.Join(small.Data, "store.reserve")).Length, 8 << 20, 30 << 20);
 
         // The pages of the deleted keys count as room.
         Assert.Equal(":3900", Text(a, "EVAL", "local n = 0 for i = 100, 3999 do n = n + redis.call('DEL', KEYS[1] .. i) end return n", "1", "{foo}"));
@@ -83,7 +83,7 @@ public sealed class ShardRoomTests
         FillDisk(sharded, a, "zap");
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
         Assert.Equal(("cancelled", ":1"), (Last(a, "state"), Text(a, "EXISTS", "{foo}0")));
-        sharded.WaitUntil(() => a.AllLog().Contains("warning 6251", StringComparison.Ordinal) == isLogFull, "warning 6251 does not match the state of the log");
+        sharded.WaitUntil(() => a.AllLog().Contains("reserved", StringComparison.Ordinal), "the node does not say that it uses a reserve");
         FreeDisk(a);
         sharded.WaitUntil(() => !Text(a, "DEL", "{foo}0").StartsWith('-') && !File.Exists(ReserveOf(a)), "the source stays full");
 
@@ -99,7 +99,7 @@ public sealed class ShardRoomTests
     }
 
     [Fact]
-    public void AFullSourceHandsItsSlotsOverAndDeletesTheirKeysWhenItCan()
+    public void AFullSourceHandsItsSlotsOverAndDeletesTheirKeys()
     {
         // The log's segment takes more writes than the store will find room for.
         using var sharded = Start([1, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
@@ -109,10 +109,38 @@ public sealed class ShardRoomTests
         Assert.Equal("+OK", Move(a, b));
         FillDisk(sharded, a, "zap");
         sharded.Links.HealAll();
-        sharded.WaitUntil(() => Last(a, "message").Contains("needs some free disk space", StringComparison.Ordinal), "the job does not say why it waits");
-        Assert.Equal(("trimming", ":5000", ":1"), (Last(a, "state"), Text(b, "DBSIZE"), Text(b, "DEL", "{foo}0")));
-        FreeDisk(a);
         WaitForEnd(sharded, a, "success");
+        Assert.Equal((":5000", ":1"), (Text(b, "DBSIZE"), Text(b, "DEL", "{foo}0")));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members)
+    {
+        using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
+        var (a, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
+        b.ResizeDisk("400m");
+        var (keys, value) = (0, new string('v', 10_000));
+        sharded.WaitUntil(
+            () =>
+            {
+                using var client = Connect(a);
+                string reply;
+                while ((reply = client.Text("SET", $"key{keys}", value)) == "+OK")
+                {
+                    keys++;
+                }
+
+                return reply.StartsWith("-MISCONF", StringComparison.Ordinal);
+            },
+            "the disk does not fill");
+
+        sharded.WaitUntil(() => Text(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "8191", "NODE", IdOf(b)) == "+OK", "a full shard begins no move");
+        WaitForEnd(sharded, a, "success");
+        sharded.WaitUntil(() => Text(a, "SET", "foo", value) == "+OK", "the source stays full");
+        Fill(a, "{foo}", 200, valueBytes: 10_000);
+        Assert.InRange(Ask(a, "DBSIZE").Integer + Ask(b, "DBSIZE").Integer, keys + 201, keys + 202);
     }
 
     [Fact]
@@ -122,9 +150,9 @@ public sealed class ShardRoomTests
         var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
         GiveBarTo(sharded, a, b);
         Fill(a, "{foo}", 100);
-        sharded.Links[a.Index, b.Index].DelayMilliseconds = 150;
+        sharded.Links[a.Index, b.Index].HeldAt = [.. "MOVE.TAKE"u8];
         Assert.Equal("+OK", Move(a, b));
-        _ = SpinWait.SpinUntil(() => Last(a, "state") is not ("queued" or "copying"), TimeSpan.FromSeconds(60));
+        sharded.WaitUntil(() => sharded.Links[a.Index, b.Index].IsHeld, "the source sends no TAKE");
         sharded.Links.Partition(sharded[0].Indices, sharded[1].Indices);
         FillDisk(sharded, b, "bar");
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));

@@ -83,6 +83,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? WriteRefusal => store.WriteRefusal;
 
+    public bool IsMakingRoom => store.IsMakingRoom;
+
     public string? EntryRefusal => store.EntryRefusal;
 
     public bool IsLong(ReadOnlySpan<byte> payload) =>

@@ -180,6 +180,11 @@ internal sealed class FaultProxy : IDisposable
             int count;
             while ((count = await source.ReceiveAsync(buffer.AsMemory(), stop.Token)) > 0)
             {
+                if (link.HeldAt is { } mark && buffer.AsSpan(0, count).IndexOf(mark) >= 0)
+                {
+                    link.IsHeld = true;
+                }
+
                 var due = Stopwatch.GetTimestamp() + (link.DelayMilliseconds * Stopwatch.Frequency / 1000);
                 await chunks.Writer.WriteAsync((buffer[..count], due), stop.Token);
             }

@@ -24,6 +24,13 @@ internal sealed class Link
         set => _isHeld = value;
     }
 
+    /// <summary>The link <see cref="IsHeld"/> from the first read that has these bytes.</summary>
+    public byte[]? HeldAt
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>Every byte arrives so much later.</summary>
     public int DelayMilliseconds
     {
@@ -41,6 +48,7 @@ internal sealed class Link
     public void Heal()
     {
         IsCut = false;
+        HeldAt = null;
         IsHeld = false;
         DelayMilliseconds = 0;
         BytesPerSecond = 0;

@@ -218,7 +218,7 @@ internal sealed partial class RaftDriver
 
     /// <summary>A leader whose store is full refuses all writes, so another node should lead. If the disks of all nodes are full, the lead
     /// goes round slowly, and reads go on.</summary>
-    private bool IsStoreFull => _parts.Machine.WriteRefusal is not null
+    private bool IsStoreFull => _parts.Machine is { WriteRefusal: not null, IsMakingRoom: false }
         && _now - _leaderSince > FullLeaderTimeouts * (long)_options.ElectionTimeout.TotalNanoseconds;
 
     /// <summary>

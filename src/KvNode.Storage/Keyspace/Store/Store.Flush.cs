@@ -62,7 +62,14 @@ public sealed partial class Store
         set => _outsideRefusal = value;
     }
 
-    /// <summary>The same for committed entries: by now they would fill the memory.</summary>
+    /// <summary>That owner is at work to free space.</summary>
+    public bool IsMakingRoom
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>As <see cref="WriteRefusal"/>, for committed entries: by now they would fill the memory.</summary>
     public string? EntryRefusal =>
         Volatile.Read(ref _flushError) is { } error && IsPastHardLimit ? error : null;
 

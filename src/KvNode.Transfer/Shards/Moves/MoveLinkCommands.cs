@@ -35,13 +35,13 @@ internal static class MoveLinkCommands
             _ = MoveWords.SlotsOf(request.Args[i]);
         }
 
-        return LogAsync(request);
+        return LogUrgentAsync(request);
     }
 
     /// <summary>It proposes before it waits, so steps reach the log in the order of the calls.</summary>
     private static Task<byte[]> LogAsync(ShardRequest request) => request.Host.ProposeAsync(CommandArgs.Encode(request.Args), isLong: true).WaitAsync(request.Gone);
 
-    /// <summary>For a step that ends a move. A full log first needs a moment to take its <see cref="LogReserve"/>.</summary>
+    /// <summary>For a step that begins or ends a move. A full log first needs a moment to take its reserve.</summary>
     private static async Task<byte[]> LogUrgentAsync(ShardRequest request)
     {
         for (var waitedMs = 0; ; waitedMs += RetryMilliseconds)

@@ -22,10 +22,9 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     private volatile MoveProgress? _progress;
     private TaskCompletionSource _news = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // A cluster that has never moved a slot has no timer. Null before the start, and after the stop.
+    // A cluster that has never moved a slot has no leader jobs. Null before the start, and after the stop.
     private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
     private LeaderJobs<ulong, ShardJob>? _jobs;
-    private Func<ShardJob>? _startReserve;
     private ShardJob? _reserve;
 
     // Null before the start.
@@ -113,7 +112,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         lock (_lock)
         {
             _startJobs = () => new(host, time, PollPeriod, () => wanted, job => new ShardJob(jobs[job], host.Fail));
-            _startReserve = () => new ShardJob(new LogReserve(host, time).RunAsync, host.Fail);
+            _reserve = host.IsClusterMode ? new ShardJob(new DiskReserves(host, time).RunAsync, host.Fail) : null;
         }
 
         (_host, _gate) = (host, new ImportGate(host, time));
@@ -135,7 +134,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     {
         lock (_lock)
         {
-            (_startJobs, _startReserve) = (null, null);
+            _startJobs = null;
         }
 
         _jobs?.Stop();
@@ -249,7 +248,6 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
             lock (_lock)
             {
                 _jobs ??= _startJobs?.Invoke();
-                _reserve ??= _startReserve?.Invoke();
             }
         }
     }

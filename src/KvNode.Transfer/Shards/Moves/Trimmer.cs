@@ -65,7 +65,7 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
             {
                 credit -= walk.Keys;
                 _survey.Spend(walk.Keys * RoomLimits.RecordBytes);
-                inFlight.Enqueue(host.ProposeAsync(MoveWords.Encode(MoveWords.Trim, keys), isLong: true));
+                inFlight.Enqueue(host.ProposeUrgentAsync(MoveWords.Encode(MoveWords.Trim, keys)));
                 WaitUntil(TransferLimits.TrimEntriesInFlightMax - 1);
             }
         }
@@ -73,7 +73,7 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
         // The job is a success when used_memory shows it, and the pages are free.
         WaitUntil(count: 0);
         host.Store.Checkpoint();
-        inFlight.Enqueue(host.ProposeAsync(MoveWords.Encode(MoveWords.Trimmed, leftovers.Version), isLong: true));
+        inFlight.Enqueue(host.ProposeUrgentAsync(MoveWords.Encode(MoveWords.Trimmed, leftovers.Version)));
         WaitUntil(count: 0);
 
         void WaitUntil(int count)
@@ -92,14 +92,14 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
     private int FindCredit(CancellationToken stop)
     {
         var rooms = _survey.LookAsync(static room => room.TrimBytes >= TransferLimits.SlotKeysMax * RoomLimits.RecordBytes, stop).GetAwaiter().GetResult();
-        var (moves, obstacle) = (host.State.Moves, host.Store.FlushError ?? host.RaftStatus.WriteRefusal);
+        var (moves, obstacle) = (host.State.Moves, DiskReserves.FailureOf(host));
         if (obstacle is not null && moves.TrimObstacle.Length == 0)
         {
             TransferLog.TrimWaits(host.Logger, obstacle);
         }
 
         moves.TrimObstacle = obstacle is null ? "" : $"the deletion of the moved keys needs some free disk space: {obstacle}";
-        var bytes = rooms.Where(static room => !room.IsFull).Select(static room => room.TrimBytes).DefaultIfEmpty(long.MaxValue).Min();
+        var bytes = rooms.Where(static room => room.Fullness != Fullness.Stuck).Select(static room => room.TrimBytes).DefaultIfEmpty(long.MaxValue).Min();
         return obstacle is null ? (int)Math.Clamp(bytes / RoomLimits.RecordBytes, RoomLimits.TrimKeysMin, CreditKeysMax) : throw new IOException(obstacle);
     }
 }

@@ -66,10 +66,10 @@ internal static class ShardWords
     /// <summary>The strings of a reply that is an array.</summary>
     public static byte[][] In(ServerReply reply) => Array.ConvertAll(reply.Items, static item => item.Text ?? []);
 
-    /// <summary>Gives a command of nodes to the own log, and waits until it is applied.</summary>
+    /// <summary>Gives a command of nodes to the own log, and waits until it is applied. It is urgent: a full shard must meet the one that takes its slots.</summary>
     /// <exception cref="ShardErrorException">It is refused, or its outcome is unknown.</exception>
     public static async Task<ServerReply> LogAsync(this IFeatureHost host, byte[][] words, CancellationToken cancellation) =>
-        Require(ServerReply.Parse(await host.ProposeAsync(CommandArgs.Encode(words), isLong: true).WaitAsync(cancellation)));
+        Require(ServerReply.Parse(await host.ProposeUrgentAsync(CommandArgs.Encode(words)).WaitAsync(cancellation)));
 
     /// <summary>Waits until this node has applied all that is committed.</summary>
     /// <exception cref="ShardErrorException">It cannot know that.</exception>

@@ -49,10 +49,10 @@ internal sealed class ImportGate(IFeatureHost host, TimeProvider time)
         return reply;
     }).Unwrap();
 
-    private static string? DiskRefusal(IEnumerable<MemberRoom> rooms, long bytes) => rooms.FirstOrDefault(room => room.IsFull || room.SpareBytes < bytes) switch
+    private static string? DiskRefusal(IEnumerable<MemberRoom> rooms, long bytes) => rooms.FirstOrDefault(room => room.Fullness != Fullness.None || room.SpareBytes < bytes) switch
     {
         null => null,
-        { IsFull: true } room => $"the disk of its member {room.Address} is full",
+        { Fullness: not Fullness.None } room => $"the disk of its member {room.Address} is full",
         var room => $"the disk of its member {room.Address} has {Math.Max(0, room.SpareBytes)} bytes beyond a reserve of {room.ReserveBytes}",
     };
 

@@ -8,14 +8,13 @@ namespace KvNode.Transfer.Shards.Moves.Room;
 /// <remarks>ON THE WIRE, little-endian. Release 1.1.0 takes the question for one about an unknown cursor, and its answer is empty.
 /// <code>
 /// question = "move" index:u64      a member that has applied this index flushes it; 0: no flush
-/// answer   = spare:i64 reserve:i64 log:i64 import:i64 trim:i64 applied:u64 durable:u64 full:i64
+/// answer   = spare:i64 reserve:i64 log:i64 import:i64 trim:i64 applied:u64 durable:u64 full:i64      full is a Fullness
 /// </code></remarks>
 /// <param name="SpareBytes">Free space and free pages of the store, beyond the reserve. Negative: the reserve is touched.</param>
 /// <param name="LogBytes">Old log on the store's disk, which the member gives up as the disk fills.</param>
 /// <param name="ImportBytes">The next flush certainly has room for so many more bytes of pieces.</param>
 /// <param name="TrimBytes">The same for a trim, which may use the reserve.</param>
-/// <param name="IsFull">The log or the flush has found the disk full.</param>
-internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBytes, long ImportBytes, long TrimBytes, ulong Applied, ulong Durable, bool IsFull)
+internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBytes, long ImportBytes, long TrimBytes, ulong Applied, ulong Durable, Fullness Fullness)
 {
     private const int Fields = 8;
     private const int PageBytes = 4096;
@@ -56,7 +55,8 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
             }
 
             var (raft, data, log) = (host.RaftStatus, DiskSpace.Of(host.Setting("dir")!), DiskSpace.Of(host.Setting("log-dir")!));
-            return Of(status, data, log, data.TotalBytes == log.TotalBytes ? raft.LogBytes : 0, raft.WriteRefusal is not null).Encode();
+            var fullness = raft.WriteRefusal is null ? Fullness.None : Fullness.OnReserve;
+            return Of(status, data, log, raft.LogBytes, StoreReserve.BytesIn(host.Setting("dir")!), DiskReserves.FailureOf(host) is null ? fullness : Fullness.Stuck).Encode();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
@@ -64,27 +64,31 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
         }
     }
 
-    public static MemberRoom Of(StoreStatus store, DiskSpace data, DiskSpace log, long logBytes, bool isRefusing)
+    /// <summary>The space that a flush of the buffers takes at worst.</summary>
+    public static long FlushBytesMax(StoreStatus store) => (PagesPerByte * store.BufferBytes) + Math.Min(store.LiveBytes, store.BufferKeys * PageBytes);
+
+    /// <param name="heldBytes">The <see cref="StoreReserve"/>. It is a part of the reserve that an import leaves.</param>
+    public static MemberRoom Of(StoreStatus store, DiskSpace data, DiskSpace log, long logBytes, long heldBytes, Fullness fullness)
     {
-        // Free pages are of no use to the log, nor to anybody while a long read holds them. So a quarter of the reserve must really be free.
-        var least = Math.Min(data.FreeBytes - (data.ReserveBytes / 4), log.FreeBytes - (log.ReserveBytes / 4));
-        var spare = data.FreeBytes + store.FreeBytes - data.ReserveBytes - store.BufferBytes;
+        // Free pages are of no use to the log, nor to anybody while a long read holds them. So an eighth of the reserve must really be free.
+        var least = Math.Min(data.FreeBytes - (data.ReserveBytes / 8), log.FreeBytes - (log.ReserveBytes / 8));
+        var spare = data.FreeBytes + heldBytes + store.FreeBytes - data.ReserveBytes - store.BufferBytes;
         spare = least < 0 ? Math.Min(least, spare) : spare;
         return new MemberRoom(
             spare,
             data.ReserveBytes,
-            Math.Max(0, logBytes - data.ReserveBytes),
+            data.TotalBytes == log.TotalBytes ? Math.Max(0, logBytes - data.ReserveBytes) : 0,
             Math.Min(spare / DiskPerByte, FittingBytes(store, Math.Min(data.FreeBytes, log.FreeBytes) / 2)),
             Math.Min(Math.Max(log.FreeBytes / 2, LogBytesMin) - store.BufferBytes, FittingBytes(store, (data.FreeBytes + store.FreeBytes) / 2)),
             store.AppliedIndex,
             store.DurableIndex,
-            isRefusing || store.FlushError is not null);
+            fullness);
     }
 
     /// <returns>Null for an answer without a room. A newer program may add fields.</returns>
     public static MemberRoom? Decode(byte[]? answer)
     {
-        return answer is not { Length: >= Fields * sizeof(long) } ? null : new MemberRoom(At(0), At(1), At(2), At(3), At(4), (ulong)At(5), (ulong)At(6), At(7) != 0);
+        return answer is not { Length: >= Fields * sizeof(long) } ? null : new MemberRoom(At(0), At(1), At(2), At(3), At(4), (ulong)At(5), (ulong)At(6), (Fullness)At(7));
 
         long At(int field) => BinaryPrimitives.ReadInt64LittleEndian(answer.AsSpan(field * sizeof(long)));
     }
@@ -103,7 +107,7 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
     private byte[] Encode()
     {
         var answer = new byte[Fields * sizeof(long)];
-        ReadOnlySpan<long> fields = [SpareBytes, ReserveBytes, LogBytes, ImportBytes, TrimBytes, (long)Applied, (long)Durable, IsFull ? 1 : 0];
+        ReadOnlySpan<long> fields = [SpareBytes, ReserveBytes, LogBytes, ImportBytes, TrimBytes, (long)Applied, (long)Durable, (long)Fullness];
         for (var i = 0; i < Fields; i++)
         {
             BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(i * sizeof(long)), fields[i]);
@@ -111,6 +115,18 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
 
         return answer;
     }
+}
+
+/// <summary>ON THE WIRE. Release 1.2.0 takes each value but 0 for <see cref="Stuck"/>.</summary>
+internal enum Fullness
+{
+    None = 0,
+
+    /// <summary>The log or the flush has found the disk full.</summary>
+    Stuck = 1,
+
+    /// <summary>The member refuses its clients' writes, and has released space for a trim.</summary>
+    OnReserve = 2,
 }
 
 /// <summary>A file system at one moment.</summary>

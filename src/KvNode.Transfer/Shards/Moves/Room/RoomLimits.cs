@@ -28,4 +28,17 @@ internal static class RoomLimits
 
     /// <summary>The log takes a part of its reserve within this time.</summary>
     public const int LogResumeMilliseconds = 2_000;
+
+    /// <summary>A member holds its <see cref="StoreReserve"/> when less is free.</summary>
+    public const long ShortDiskBytes = 2L << 30;
+
+    /// <summary>That reserve leaves so much of the disk free.</summary>
+    public const long StoreReserveSlackBytes = 2 << 20;
+
+    /// <summary>The reserves are checked this often: on a disk with much room, on a short one or during a move, and on a nearly full one.</summary>
+    public static readonly TimeSpan IdlePollPeriod = TimeSpan.FromSeconds(1);
+
+    public static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
+
+    public static readonly TimeSpan TightPollPeriod = TimeSpan.FromMilliseconds(10);
 }

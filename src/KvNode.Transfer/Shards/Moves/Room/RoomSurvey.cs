@@ -29,7 +29,8 @@ internal sealed class RoomSurvey(IFeatureHost host, TimeProvider time)
                 : new Member(member.Id, member.Address) { AppliedBytes = now.SpentBytes, Awaited = now });
         await Task.WhenAll(_members.Values.Select(member => AskAsync(member, now, flushIndex: 0)));
         while (time.GetElapsedTime(began).TotalMilliseconds < RoomLimits.FlushWaitMilliseconds
-            && _members.Values.Where(member => member.Room is { IsFull: false } room && room.Durable < now.Index && !isEnough(room)).ToList() is [_, ..] unflushed)
+            && _members.Values.Where(member => member.Room is { Fullness: not Fullness.Stuck } room && room.Durable < now.Index && !isEnough(room)).ToList()
+                is [_, ..] unflushed)
         {
             await Task.WhenAll(unflushed.Select(member => AskAsync(member, now, now.Index)));
             await Task.Delay(AskAgain, time, cancellation);
