@@ -121,7 +121,7 @@ public sealed class ShardRoomTests
         using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
         var (a, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
         b.ResizeDisk("400m");
-        var (keys, value) = (0, new string('v', 10_000));
+        var (keys, value) = (0, new string('v', 50_000));
         sharded.WaitUntil(
             () =>
             {

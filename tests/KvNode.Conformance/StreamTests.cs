@@ -34,12 +34,22 @@ public sealed class StreamTests(NodeFixture fixture) : IClassFixture<NodeFixture
         Fill(client, new Random(1), 300);
         Assert.Equal("+OK", client.Text("XGROUP", "CREATE", "empty", "g", "7-7", "MKSTREAM"));
         Assert.Equal("+OK", client.Text("XSETID", "empty", "9-9"));
+
+        // Deleted entries stay pending.
+        foreach (var deletion in (string[])["XDEL holes 1-1 3-1 5-1", "XTRIM trimmed MAXLEN 2", "XTRIM emptied MAXLEN 0"])
+        {
+            var key = deletion.Split(' ')[1];
+            var readers = ((string[])["g", "h"]).SelectMany(group => (string[])[$"XGROUP CREATE {key} {group} 0", $"XREADGROUP GROUP {group} c STREAMS {key} >"]);
+            string[] lines = [.. Enumerable.Range(1, 5).Select(ms => $"XADD {key} {ms}-1 f v"), .. readers, deletion];
+            Assert.All(lines, line => Assert.False(client.Call([.. line.Split(' ')]).IsError));
+        }
+
         Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
         var state = Directory.GetFiles(directory.Sub("data"), "state.bin", SearchOption.AllDirectories).Single();
         var commands = Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", state]);
         var piped = Tool.RunOk("redis-cli", ["-p", $"{fixture.Redis.Port}", "--pipe"], commands.Output);
         Assert.Contains("errors: 0", piped.Text, StringComparison.Ordinal);
-        foreach (var key in (string[])["k", "empty"])
+        foreach (var key in (string[])["k", "empty", "holes", "trimmed", "emptied"])
         {
             Assert.Equal(Content(client, key, withTimes: false), Content(redis, key, withTimes: false));
         }

@@ -3,7 +3,7 @@ using KvNode.Archive.Stores;
 
 namespace KvNode.Archive.Format;
 
-/// <summary>Says that a member has shut down cleanly. The member empties the object at its next start.</summary>
+/// <summary>Says that a member has shut down cleanly. The member replaces the content by one zero byte at its next start.</summary>
 /// <param name="Applied">The member has acknowledged no write after this entry.</param>
 /// <param name="Logged">The last entry of its log. No later one was committed with its vote.</param>
 /// <param name="TimeMs">By the cluster's time.</param>
@@ -27,7 +27,7 @@ internal sealed record StopNote(ulong Node, ulong Applied, ulong Logged, long Ti
         var name = NameOf(history, node);
         if (store.List(FolderOf(history)).Exists(item => item.Name == name))
         {
-            Envelope.Write(store, name, []);
+            Envelope.Write(store, name, [0]);
         }
     }
 

@@ -98,7 +98,7 @@ public sealed class RestoreShardsTests : LetterArchive
     [Fact]
     public void ToEndKeepsTheKeysOfAHandOverThatTheTargetHasNotArchived()
     {
-        WriteMove(takenAt: null, targetUntil: 7);
+        WriteMove(takenAt: null, targetUntil: 9);
         var options = AllShards with { Detaches = true, IsToEnd = true };
         Run(options);
         Assert.Contains("left out: 2, with 1 writes of clients", Said, StringComparison.Ordinal);
