@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.Text;
 using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
 using static KvNode.Cluster.Tests.Harness.Moves;
 using static KvNode.Cluster.Tests.Harness.ShardedCluster;
@@ -113,34 +115,30 @@ public sealed class ShardRoomTests
         Assert.Equal((":5000", ":1"), (Text(b, "DBSIZE"), Text(b, "DEL", "{foo}0")));
     }
 
+    /// <summary>The flush of small, scattered keys rewrites most of the store.</summary>
     [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members)
+    [InlineData(1, 300)]
+    [InlineData(3, 20_000)]
+    public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members, int valueBytes)
     {
         using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
         var (a, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
         b.ResizeDisk("400m");
-        var (keys, value) = (0, new string('v', 50_000));
+        var (random, value) = (new Random(1), new string('v', valueBytes));
         sharded.WaitUntil(
             () =>
             {
-                using var client = Connect(a);
-                string reply;
-                while ((reply = client.Text("SET", $"key{keys}", value)) == "+OK")
-                {
-                    keys++;
-                }
-
-                return reply.StartsWith("-MISCONF", StringComparison.Ordinal);
+                var writes = string.Concat(Enumerable.Range(0, 2_000_000 / valueBytes).Select(_ => $"SET {random.NextInt64()} {value}\r\n"));
+                return Tool.Run("redis-cli", ["-u", $"redis://{a.Advertised}", "--pipe"], Encoding.ASCII.GetBytes(writes)).Errors.Contains("MISCONF", StringComparison.Ordinal);
             },
             "the disk does not fill");
 
+        var keys = Ask(a, "DBSIZE").Integer;
         sharded.WaitUntil(() => Text(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "8191", "NODE", IdOf(b)) == "+OK", "a full shard begins no move");
         WaitForEnd(sharded, a, "success");
         sharded.WaitUntil(() => Text(a, "SET", "foo", value) == "+OK", "the source stays full");
-        Fill(a, "{foo}", 200, valueBytes: 10_000);
-        Assert.InRange(Ask(a, "DBSIZE").Integer + Ask(b, "DBSIZE").Integer, keys + 201, keys + 202);
+        Fill(a, "{foo}", 100, valueBytes);
+        Assert.Equal(keys + 101, Ask(a, "DBSIZE").Integer + Ask(b, "DBSIZE").Integer);
     }
 
     [Fact]

@@ -15,6 +15,7 @@ public sealed partial class Store
     // Held during each attempt to flush.
     private readonly Lock _attempt = new();
     private volatile string? _outsideRefusal;
+    private volatile FlushBudget? _budget;
     private DurableState _durable;
 
     // LMDB's state after the flush in progress, or after the last one.
@@ -77,15 +78,21 @@ public sealed partial class Store
     public string? FlushError => Volatile.Read(ref _flushError);
 
     /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
-    public bool BatchMayWait => _layers.Active.Bytes >= Math.Min(_options.WriteBufferBytes, _pace.AllowedBytes);
+    public bool BatchMayWait => _layers.Active.Bytes >= Math.Min(_options.WriteBufferBytes, _pace.AllowedBytes) || IsOverBudget;
+
+    private bool IsOverBudget => _budget is { } budget && _layers.Active is var active && !budget.Covers(active.Bytes, active.Records);
 
     private bool IsPastHardLimit => _layers.Active.Bytes >= _pace.BytesMax;
 
     private bool HasRoom => _layers.Active.Bytes < _pace.AllowedBytes;
 
+    /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
+    /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
+    public void LimitFlushes(FlushBudget? budget) => _budget = budget;
+
     private void WaitForRoom()
     {
-        if (HasRoom)
+        if (HasRoom && !IsOverBudget)
         {
             return;
         }
@@ -95,6 +102,12 @@ public sealed partial class Store
             // With the disk full the flush does not progress. New proposals are refused then, and the few that are
             // already committed are applied over the limit: they are bounded by what the engine has in flight.
             _isBatchWaiting = true;
+            while (IsOverBudget && !_flushThreadEnded)
+            {
+                RequestSeal();
+                _ = Monitor.Wait(_gate, BatchWaitMilliseconds);
+            }
+
             while (!HasRoom && _flushError is null && !_flushThreadEnded)
             {
                 if (IsPastHardLimit)

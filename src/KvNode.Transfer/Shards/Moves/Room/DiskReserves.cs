@@ -9,7 +9,7 @@ internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
     public const string Refusal = "the disk is full, and its last space is kept for a move of slots";
 
     private readonly LogReserve _log = new(host, time);
-    private readonly StoreReserve _store = new(host);
+    private readonly StoreReserve _store = new(host, time);
     private ulong? _firstFullTerm;
 
     /// <summary>Why the log or the flush cannot write now; null: both can.</summary>
@@ -17,7 +17,7 @@ internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
 
     public async Task RunAsync(CancellationToken stop)
     {
-        while (true)
+        while (!stop.IsCancellationRequested)
         {
             var (news, state) = (host.State.Moves.News, host.State.Moves.State);
             var isMoving = state.OpenImport is not null || state.Jobs.Exists(static job => job.Phase < JobPhase.Trimming);
@@ -30,13 +30,14 @@ internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
             host.Store.IsMakingRoom = _firstFullTerm is { } term && state.Current is not null && host.RaftStatus.Term != term;
 
             // Each piece of an import is news.
-            var period = isMoving && _store.PollPeriod > RoomLimits.PollPeriod ? RoomLimits.PollPeriod : _store.PollPeriod;
+            var period = isMoving || _store.IsActive ? RoomLimits.PollPeriod : RoomLimits.IdlePollPeriod;
             await (isMoving ? Task.Delay(period, time, stop) : news.WaitAsync(period, time, stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            stop.ThrowIfCancellationRequested();
         }
+
+        host.Store.LimitFlushes(budget: null);
     }
 
-    private static void Try(Action<bool> adjust, bool isMoving)
+    private void Try(Action<bool> adjust, bool isMoving)
     {
         try
         {
@@ -45,6 +46,7 @@ internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             // The node goes on with the reserve that there is. A disk that fails is the log's to report.
+            host.Store.LimitFlushes(budget: null);
         }
     }
 }

@@ -64,9 +64,6 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
         }
     }
 
-    /// <summary>The space that a flush of the buffers takes at worst.</summary>
-    public static long FlushBytesMax(StoreStatus store) => (PagesPerByte * store.BufferBytes) + Math.Min(store.LiveBytes, store.BufferKeys * PageBytes);
-
     /// <param name="heldBytes">The <see cref="StoreReserve"/>. It is a part of the reserve that an import leaves.</param>
     public static MemberRoom Of(StoreStatus store, DiskSpace data, DiskSpace log, long logBytes, long heldBytes, Fullness fullness)
     {

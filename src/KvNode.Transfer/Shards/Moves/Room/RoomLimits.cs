@@ -35,10 +35,8 @@ internal static class RoomLimits
     /// <summary>That reserve leaves so much of the disk free.</summary>
     public const long StoreReserveSlackBytes = 2 << 20;
 
-    /// <summary>The reserves are checked this often: on a disk with much room, on a short one or during a move, and on a nearly full one.</summary>
+    /// <summary>The reserves are checked this often: on a disk with much room, and on a short one or during a move.</summary>
     public static readonly TimeSpan IdlePollPeriod = TimeSpan.FromSeconds(1);
 
     public static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
-
-    public static readonly TimeSpan TightPollPeriod = TimeSpan.FromMilliseconds(10);
 }

@@ -1,22 +1,25 @@
 using KvNode.Commands.Table.Features;
+using KvNode.Storage;
 
 namespace KvNode.Transfer.Shards.Moves.Room;
 
 /// <summary>A file beside the store that holds space while the disk is short of it. A trim must flush the write buffer, and writes new pages before it
 /// frees the old ones. So a full node releases this space, and refuses its clients' writes until there is room again.</summary>
 /// <remarks>One caller at a time.</remarks>
-internal sealed class StoreReserve(IFeatureHost host)
+internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 {
     private const string FileName = "store.reserve";
 
     private readonly string _directory = host.Setting("dir")!;
     private long _releasedBytes;
+    private long _releasedAt;
     private bool _hasTrimmed;
+    private ulong _seenIndex;
 
     public bool IsReleased => _releasedBytes > 0;
 
-    /// <summary>The time until the next <see cref="Adjust"/>.</summary>
-    public TimeSpan PollPeriod { get; private set; } = RoomLimits.IdlePollPeriod;
+    /// <summary>The space is held or released, so <see cref="Adjust"/> is due often.</summary>
+    public bool IsActive { get; private set; }
 
     private string FilePath => Path.Join(_directory, FileName);
 
@@ -25,43 +28,45 @@ internal sealed class StoreReserve(IFeatureHost host)
     /// <param name="isMoving">A job waits or runs, or an import is open.</param>
     public void Adjust(bool isMoving)
     {
+        var (isStuck, hasFlushFailed) = (IsActive && DiskReserves.FailureOf(host) is not null, host.Store.FlushError is not null);
         var (disk, bytes, isTrimming) = (DiskSpace.Of(_directory), BytesIn(_directory), !host.State.Moves.State.Leftovers.Slots.IsEmpty);
-        PollPeriod = (bytes + _releasedBytes) switch
-        {
-            0 => RoomLimits.IdlePollPeriod,
-            _ when !IsReleased && disk.FreeBytes < disk.ReserveBytes => RoomLimits.TightPollPeriod,
-            _ => RoomLimits.PollPeriod,
-        };
+        var isIdle = !isMoving && !isTrimming;
+
+        // A trim leaves room inside of pages, which no counter shows.
         _hasTrimmed = IsReleased && (_hasTrimmed || isTrimming);
-        if (DiskReserves.FailureOf(host) is not null)
+        if (isStuck || hasFlushFailed)
         {
             // The log may have a disk of its own.
             if (bytes > 0 && disk.FreeBytes < RoomLimits.StoreReserveSlackBytes)
             {
                 Release(bytes);
             }
-
-            return;
         }
-
-        // A trim leaves room inside of pages, which no counter shows.
-        var isBusy = isMoving || isTrimming;
-        if (IsReleased && !HasRoomAgain(disk) && (isBusy || !_hasTrimmed))
-        {
-            return;
-        }
-
-        if (IsReleased || !isBusy)
+        else if (IsReleased ? (isIdle && _hasTrimmed) || HasRoomAgain(disk) : isIdle)
         {
             _releasedBytes = 0;
             Resize(disk, bytes);
         }
 
-        // The buffer must not outgrow the space that its flush can get. LMDB cannot reuse the pages that the last flush has freed.
-        if (bytes > 0 && host.Store.Status is var store && MemberRoom.FlushBytesMax(store) > disk.FreeBytes + (store.FreeBytes / 2) + (bytes / 4))
+        bytes = BytesIn(_directory);
+        IsActive = IsReleased || bytes > 0;
+        var isRetrying = IsReleased && time.GetElapsedTime(_releasedAt).TotalMilliseconds < RoomLimits.FlushWaitMilliseconds;
+        host.Store.LimitFlushes(IsActive && (!hasFlushFailed || isRetrying) ? PlanFlushes(disk, bytes) : null);
+    }
+
+    /// <summary>A buffer must not outgrow the space that its flush can get.</summary>
+    private FlushBudget PlanFlushes(DiskSpace disk, long heldBytes)
+    {
+        // Another program may take all free space at once. So a pause of the writes is used to flush more than the reserve would take.
+        var store = host.Store.Status;
+        if (heldBytes > 0 && store.AppliedIndex == _seenIndex && !new FlushBudget(heldBytes / 2, store.LiveBytes).Covers(store.BufferBytes, store.BufferKeys))
         {
             host.Store.RequestFlush();
         }
+
+        // Two buffers and the log share the room, and LMDB cannot reuse the pages that the last flush has freed.
+        _seenIndex = store.AppliedIndex;
+        return new FlushBudget(Math.Max((disk.FreeBytes + store.FreeBytes) / 4, RoomLimits.StoreReserveSlackBytes), store.LiveBytes);
     }
 
     private bool HasRoomAgain(DiskSpace disk) =>
@@ -71,6 +76,7 @@ internal sealed class StoreReserve(IFeatureHost host)
     {
         // The refusal comes first, so that no client takes the space.
         (_releasedBytes, host.Store.OutsideRefusal) = (bytes, DiskReserves.Refusal);
+        _releasedAt = time.GetTimestamp();
         File.Delete(FilePath);
         TransferLog.StoreReserveUsed(host.Logger, bytes);
         host.Store.RequestFlush();
@@ -87,7 +93,6 @@ internal sealed class StoreReserve(IFeatureHost host)
         {
             using var file = File.OpenHandle(FilePath, FileMode.Create, FileAccess.Write, preallocationSize: wanted);
             RandomAccess.SetLength(file, wanted);
-            PollPeriod = RoomLimits.TightPollPeriod;
         }
     }
 }
