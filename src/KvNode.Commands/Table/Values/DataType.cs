@@ -1,5 +1,6 @@
 using KvNode.Protocol.Rdb;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Commands.Table.Values;
 
@@ -60,6 +61,10 @@ internal abstract class DataType
     /// <summary>Writes the commands that make a value at a server that does not have the key. The caller sets the key's expiry.</summary>
     public abstract void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
         where T : IItemSource, allows ref struct;
+
+    /// <summary>May read the items of the present record, in a pass before the one that writes commands.</summary>
+    /// <returns>Null: the value needs only one pass.</returns>
+    public virtual IRewritePlan? PlanRewrite(ISnapshotRecords record) => null;
 
     /// <summary>The same for the value of a key in a view.</summary>
     public virtual void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)

@@ -4,7 +4,7 @@ using KvNode.Storage.Snapshots;
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The <see cref="StandIns"/> of a stream in a snapshot. The file has the entries before the groups, so an earlier pass finds the ids.</summary>
-internal sealed class SnapshotStandIns
+internal sealed class SnapshotStandIns : IRewritePlan
 {
     // Pending ids whose entries may be deleted.
     private readonly PriorityQueue<StreamId, StreamId> _pending = new();
@@ -38,6 +38,8 @@ internal sealed class SnapshotStandIns
 
         return found._pending.Count > 0 ? found : null;
     }
+
+    public void Rewrite(ReadOnlySpan<byte> key, IItemSource items, ICommandSink sink) => StreamRewrite.FromItems(key, ref items, sink, this);
 
     /// <param name="entry">The next entry of the stream; null: there is no more.</param>
     public void WriteBefore(StreamId? entry, ReadOnlySpan<byte> key, ICommandSink sink)

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -31,6 +32,8 @@ internal sealed class StreamType : DataType
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "stream"u8;
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => StreamRewrite.FromItems(key, ref items, sink);
+
+    public override IRewritePlan? PlanRewrite(ISnapshotRecords record) => SnapshotStandIns.Survey(record);
 
     public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink) => StreamRewrite.FromView(db, key, sink);
 }

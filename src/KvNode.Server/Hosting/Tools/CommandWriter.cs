@@ -5,7 +5,6 @@ using KvNode.Commands.Scripting;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
-using KvNode.Commands.Types.Streams;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -49,7 +48,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
     public void Dispose() => _written.Dispose();
 
     /// <summary>Writes the commands for the record in hand.</summary>
-    public void Write(ReadOnlySpan<byte> key, SnapshotStandIns? standIns = null)
+    public void Write(ReadOnlySpan<byte> key, IRewritePlan? plan = null)
     {
         if (record.Database == KeyspaceView.SystemDatabase)
         {
@@ -58,7 +57,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         else if (record.Database < StoreLimits.Databases)
         {
             // The other databases are aside: a copy of another server that was not complete. No client has seen them.
-            WriteKey(key, standIns);
+            WriteKey(key, plan);
         }
 
         _inCommand = false;
@@ -146,18 +145,18 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         }
     }
 
-    private void WriteKey(ReadOnlySpan<byte> key, SnapshotStandIns? standIns)
+    private void WriteKey(ReadOnlySpan<byte> key, IRewritePlan? plan)
     {
         Select(record.Database);
         var (type, items) = (DataType.Of(record.Info.Kind), this);
         (_kinds, _hasString) = (type.Layout.ItemKinds, record.Info.Kind == ValueKind.String);
-        if (standIns is null)
+        if (plan is null)
         {
             type.Rewrite(key, ref items, this);
         }
         else
         {
-            StreamRewrite.FromItems(key, ref items, this, standIns);
+            plan.Rewrite(key, items, this);
         }
 
         if (_keyItemsLeft != 0)

@@ -6,7 +6,6 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
-using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
@@ -107,10 +106,10 @@ internal static class ParseSnapshot
         bool stripPrefix;
         SlotTable? table;
         List<byte[]> indexes = [];
-        Dictionary<long, SnapshotStandIns> standIns = [];
+        Dictionary<long, IRewritePlan> plans = [];
         using (var records = Open(kind, input))
         {
-            stripPrefix = Survey(records, kind, dialect, error, indexes, standIns, out table);
+            stripPrefix = Survey(records, kind, dialect, error, indexes, plans, out table);
         }
 
         if (table is not null)
@@ -126,7 +125,7 @@ internal static class ParseSnapshot
         {
             // An index stands before the keys: database 0 is still selected, and it needs no backfill, which SKIPINITIALSCAN would leave out.
             indexes.ForEach(command => output.Write(command));
-            Emit(records, stripPrefix, slots, standIns, output);
+            Emit(records, stripPrefix, slots, plans, output);
         }
 
         output.Flush();
@@ -157,11 +156,11 @@ internal static class ParseSnapshot
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
     /// <param name="indexes">Gets the commands that make the search indexes.</param>
-    /// <param name="standIns">Gets those of each stream, by the number of its record.</param>
+    /// <param name="plans">Gets the plan of each value that needs one, by the number of its record.</param>
     /// <param name="table">Null: the snapshot is of no shard.</param>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>
     private static bool Survey(
-        ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, Dictionary<long, SnapshotStandIns> standIns, out SlotTable? table)
+        ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, Dictionary<long, IRewritePlan> plans, out SlotTable? table)
     {
         table = null;
         var previous = new byte[StoreLimits.KeyBytesMax + 1];
@@ -181,9 +180,9 @@ internal static class ParseSnapshot
             count++;
             table = TableAt(records) ?? table;
             NoteIndex(records, indexes);
-            if (DataType.Of(records.Info.Kind) is StreamType && SnapshotStandIns.Survey(records) is { } found)
+            if (DataType.Of(records.Info.Kind).PlanRewrite(records) is { } found)
             {
-                standIns[count] = found;
+                plans[count] = found;
             }
         }
 
@@ -247,7 +246,7 @@ internal static class ParseSnapshot
         }
     }
 
-    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Dictionary<long, SnapshotStandIns> standIns, Stream output)
+    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Dictionary<long, IRewritePlan> plans, Stream output)
     {
         using var writer = new CommandWriter(records, output);
         try
@@ -257,7 +256,7 @@ internal static class ParseSnapshot
                 var key = stripPrefix ? records.Key[1..] : records.Key;
                 if (slots is null || IsIn(slots, records.Database, key))
                 {
-                    writer.Write(key, standIns.GetValueOrDefault(number));
+                    writer.Write(key, plans.GetValueOrDefault(number));
                 }
             }
         }
