@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Mirrors;
@@ -91,6 +92,13 @@ internal static class MirrorExchange
             {
                 done.HasBegun = true;
                 return BeginWith(prefix, header, own.Site);
+            }
+
+            if (mirror is null && !header.IsFirst && NewCluster.HasJumpedTo(view.Revision))
+            {
+                // The caller would begin anew, and overwrite the restored keys.
+                cx.Reply.Error("ERR this site was restored or recovered, and does not have the mirror. To overwrite its keys, remove the mirror and add it again"u8);
+                return null;
             }
 
             MirrorMessage.Begin(cx.Reply, prefix, loss == MirrorLoss.There ? own with { Readiness = MirrorReadiness.Ahead } : own, changes: 0);

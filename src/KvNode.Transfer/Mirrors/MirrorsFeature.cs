@@ -37,7 +37,7 @@ internal sealed class MirrorsFeature : IFeature
         {
             mirror.Remove(view);
             cluster.SwitchedOff?.Invoke($"the mirror of the prefix {KeyText.Show(mirror.Prefix)}"
-                + (mirror.IsCaller ? "" : "; the other site begins it again when it reaches this cluster, so remove it there first"));
+                + (mirror.IsCaller ? "" : "; to resume, remove it at the other site and add it again"));
         }
 
         Tracker.Load(view);

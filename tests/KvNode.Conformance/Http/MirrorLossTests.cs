@@ -60,6 +60,32 @@ public sealed class MirrorLossTests : IDisposable
     }
 
     [Fact]
+    public void ARestoredSiteKeepsItsKeysUntilTheMirrorIsAddedAnew()
+    {
+        var (backup, data) = (_directory.Sub("state.bin"), _directory.Sub("restored"));
+        using (var node = Start(_directory.Sub("data")))
+        {
+            Share(node, isCaller: false);
+            Write(node, "key", "good");
+            WaitUntilEqual(node, "key", "good");
+            _ = Tool.RunOk(Repository.NodeBinary, ["backup", $"127.0.0.1:{node.Port}", backup]);
+        }
+
+        Write(_site.Node, "key", "bad");
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", backup, "--data", data]);
+        using var restored = Start(data);
+        using RespClient caller = _site.Node.Connect(Patience), client = restored.Connect(Patience);
+        Share(restored, isCaller: false);
+        Assert.True(SpinWait.SpinUntil(
+            () => caller.Text("RAFT", "MIRROR", "LIST").Contains("was restored", StringComparison.Ordinal) || client.Call("GET", "ns:key0").Text != "good", Patience));
+        Assert.Equal("good", client.Call("GET", "ns:key0").Text);
+
+        Assert.Equal(":1", caller.Text("RAFT", "MIRROR", "REMOVE", "ns:"));
+        Share(restored, isCaller: false);
+        WaitUntilEqual(restored, "key", "bad");
+    }
+
+    [Fact]
     public void AnEndlessAnswerIsNotKept()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);

@@ -39,6 +39,9 @@ internal sealed class NewCluster : IFeature
     /// <remarks>A cluster that begins at the bound stays below it too. So the rule holds through any number of restores.</remarks>
     public static long RevisionBound(long timeMs) => (Math.Clamp(timeMs, FirstMs, LastMs) - FirstMs) * RevisionsPerMs;
 
+    /// <summary>Only a restore or a recovery leads to such a revision: a million writes a second would take more than a year.</summary>
+    public static bool HasJumpedTo(long revision) => revision >= 1L << 45;
+
     /// <summary>The command, for the log.</summary>
     /// <param name="nowMs">The present time. The state's clock counts if it is later.</param>
     public static byte[] Encode(bool isRestored, long nowMs) =>
