@@ -94,7 +94,7 @@ public sealed class SocketLoop
     public static void SendIfLate() => Poller.Current?.SendIfLate();
 
     /// <summary>Before work that takes long: goes on with a thread of the pool, if the caller is on a loop's.</summary>
-    public static ValueTask LeaveAsync() => Poller.Current is null ? default : YieldAsync();
+    public static ValueTask LeaveAsync() => Poller.Current is null ? default : new ValueTask(LoopExit.Instance, token: 0);
 
     /// <summary>Another thread goes on with the polling of each loop whose present one is held up. To be called now and then, by one thread
     /// or by several.</summary>
@@ -164,8 +164,6 @@ public sealed class SocketLoop
 
     /// <returns>Null: it is closed.</returns>
     internal PolledSocket? Find(long key) => _sockets.TryGetValue(key, out var socket) ? socket : null;
-
-    private static async ValueTask YieldAsync() => await Task.Yield();
 }
 
 /// <summary>Work for a loop's thread, without a closure.</summary>

@@ -157,6 +157,22 @@ public sealed class PolledSocketTests : IDisposable
         await waiting;
     }
 
+    [Fact]
+    public async Task ACallerLeavesTheLoopHoweverLateItAwaits()
+    {
+        var started = new TaskCompletionSource<Task<int>>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _near.Loop.Post(new LoopWork(_ => started.SetResult(LeaveLateAsync()), State: null));
+        Assert.Equal(-1, await started.Task.Unwrap().WaitAsync(Patience));
+
+        static async Task<int> LeaveLateAsync()
+        {
+            var leaving = SocketLoop.LeaveAsync();
+            _ = SpinWait.SpinUntil(static () => false, millisecondsTimeout: 20);
+            await leaving;
+            return SocketLoop.CurrentIndex;
+        }
+    }
+
     private async Task HoldUpNextPassAsync(Action work)
     {
         do
