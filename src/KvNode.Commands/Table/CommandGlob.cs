@@ -27,5 +27,10 @@ internal sealed class CommandGlob
     public static ReadOnlySpan<byte> TooLong => RespError.Compose("ERR pattern is longer than "u8, CommandLimits.PatternBytesMax, " bytes"u8);
 
     /// <param name="name">Its letters are ASCII.</param>
-    public bool Matches(string name) => _matcher.Matches(Encoding.ASCII.GetBytes(name.ToLowerInvariant()));
+    public static byte[] Encode(string name) => Encoding.ASCII.GetBytes(name.ToLowerInvariant());
+
+    public bool Matches(string name) => Matches(Encode(name));
+
+    /// <param name="name">From <see cref="Encode"/>, for a name that meets many patterns.</param>
+    public bool Matches(ReadOnlySpan<byte> name) => _matcher.Matches(name);
 }

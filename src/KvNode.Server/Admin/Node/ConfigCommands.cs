@@ -63,6 +63,8 @@ internal static class ConfigCommands
     public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings)
     {
         var wanted = new bool[settings.Length];
+        var names = Array.ConvertAll(settings, static setting => CommandGlob.Encode(setting.Key));
+        var patterns = new HashSet<string>(StringComparer.Ordinal);
         for (var i = first; i < cx.Args.Count; i++)
         {
             if (!CommandGlob.Fits(cx.Args[i], cx.Reply))
@@ -70,10 +72,15 @@ internal static class ConfigCommands
                 return;
             }
 
+            if (!patterns.Add(Encoding.Latin1.GetString(cx.Args[i])))
+            {
+                continue;
+            }
+
             var glob = new CommandGlob(cx.Args[i]);
             for (var s = 0; s < wanted.Length; s++)
             {
-                wanted[s] = wanted[s] || glob.Matches(settings[s].Key);
+                wanted[s] = wanted[s] || glob.Matches(names[s]);
             }
         }
 
