@@ -45,6 +45,12 @@ internal static partial class ReferenceFiles
         return Array.ConvertAll(results, static parts => string.Concat(parts));
     }
 
+    /// <summary>The lines at which the output of <c>--parse-snapshot</c> has changed since the last release. A tool's output has no level.</summary>
+    public static IEnumerable<int> ChecksWithCorrectedCommands(int log) => Read(NameOf(log, ReleasedLevel + 1))
+        .Select(static line => line.Split(':', 3))
+        .Where(static change => change[2].StartsWith(" | commands ", StringComparison.Ordinal))
+        .Select(static change => int.Parse(change[0], CultureInfo.InvariantCulture) - 1);
+
     /// <summary>Writes the recording of a level that no release has.</summary>
     public static void Record(int log, int level, string[] results)
     {

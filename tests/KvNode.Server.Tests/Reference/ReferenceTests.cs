@@ -37,6 +37,14 @@ public sealed class ReferenceTests : IDisposable
 
         var recorded = ReferenceFiles.Recording(log, level);
         Assert.Equal(lines.Length, recorded.Length);
+        if (level <= ReferenceFiles.ReleasedLevel)
+        {
+            foreach (var line in ReferenceFiles.ChecksWithCorrectedCommands(log))
+            {
+                recorded[line] = recorded[line].Replace(ReferenceFiles.PartsOf(recorded[line])[1], ReferenceFiles.PartsOf(found[line])[1], StringComparison.Ordinal);
+            }
+        }
+
         int[] differing = [.. Enumerable.Range(0, lines.Length).Where(i => found[i] != recorded[i])];
         var remedy = level > ReferenceFiles.ReleasedLevel ? "KVNODE_REWRITE=1 records an intended change" : "a release has this level, so keep its results";
         Assert.True(

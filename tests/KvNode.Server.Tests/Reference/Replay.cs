@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
-using System.Text.RegularExpressions;
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
@@ -19,7 +18,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>Applies the lines of the reference log to one node, and says of each what clients, replicas and subscribers get.</summary>
-internal sealed partial class Replay : IDisposable, IReplySink, ISubscriber
+internal sealed class Replay : IDisposable, IReplySink, ISubscriber
 {
     private const long FirstMs = 1_800_000_000_000;
     private const int ShownBytesMax = 400;
@@ -200,11 +199,6 @@ internal sealed partial class Replay : IDisposable, IReplySink, ISubscriber
         using var file = new MemoryStream(_node.Backup());
         using var commands = new MemoryStream();
         Assert.Equal(0, ParseSnapshot.Run(file, commands, TextWriter.Null));
-
-        // The recording of release 1.2.0 has only the stream of a feed.
-        return _level < ClusterLevel.Fourth ? Wire.Bytes(FeedCommands().Replace(Wire.Text(commands.ToArray()), "")) : commands.ToArray();
+        return commands.ToArray();
     }
-
-    [GeneratedRegex(@"\*7\r\n\$4\r\nXADD\r\n[^*]*\*[89]\r\n\$4\r\nFEED\r\n[^*]*", RegexOptions.None, matchTimeoutMilliseconds: 60_000)]
-    private static partial Regex FeedCommands();
 }
