@@ -74,11 +74,10 @@ public sealed class BootstrapTests
         a.Wipe();
         a.Start(cluster.List);
         _ = a.Process.LogWith("has no leader. It needs a majority");
-        Assert.All((RespArgument[][])[["GET", "key"], ["DBSIZE"], ["KEYS", "*"], ["SCAN", "0"], ["SET", "key", "new"]], words =>
+        Assert.All((RespArgument[][])[["READONLY"], ["GET", "key"], ["DBSIZE"], ["KEYS", "*"], ["SCAN", "0"], ["SET", "key", "new"]], words =>
         {
             using var client = Connect(a);
-            Assert.Equal("+OK", client.Text("READONLY"));
-            Assert.StartsWith("-CLUSTERDOWN", client.Text(words), StringComparison.Ordinal);
+            Assert.StartsWith("-LOADING", client.Text(words), StringComparison.Ordinal);
         });
 
         c.Start(cluster.List);

@@ -66,7 +66,7 @@ internal sealed class S3Retry(TextWriter notes, TimeProvider time, Action<TimeSp
 
     private bool IsTransient(Exception? cause) => cause switch
     {
-        AmazonS3Exception { StatusCode: var status and not 0 } => status is HttpStatusCode.TooManyRequests or HttpStatusCode.InternalServerError
+        AmazonS3Exception { StatusCode: var status and not default(HttpStatusCode) } => status is HttpStatusCode.TooManyRequests or HttpStatusCode.InternalServerError
             or HttpStatusCode.BadGateway or HttpStatusCode.ServiceUnavailable or HttpStatusCode.GatewayTimeout,
 
         // An endpoint that has never answered is probably a wrong one.

@@ -8,6 +8,7 @@ internal static class RollbackSamples
     public static (string Write, string Read)[] OfBothPrograms { get; } =
     [
         ("SET back:string:# value PXAT 32503680000000", "PEXPIRETIME back:string:#"),
+        ("WATCH back:absent:#\nMULTI\nSET back:absent:# value\nEXEC", "GET back:absent:#"),
         ("INCR back:counter", "GETREV back:counter"),
         ("SETRANGE back:chunks #00000 value", "BITCOUNT back:chunks"),
         ("HSETEX back:hash PXAT 32503680000000 FIELDS 1 f# value", "HPEXPIRETIME back:hash FIELDS 1 f#"),

@@ -3,7 +3,6 @@ using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Types.SortedSets.Geo;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Search.Queries;
 

@@ -16,7 +16,6 @@ internal sealed class WatchTracker
     private readonly WriteHistory _history = new();
     private readonly List<ulong> _absent = [];
     private PinnedRecord? _slots;
-    private bool _hasSwapped;
 
     public WatchedKeys Keys { get; } = new();
 
@@ -100,12 +99,11 @@ internal sealed class WatchTracker
             NoteSlots(view);
         }
 
-        if (_hasSwapped && level >= ClusterLevel.Fourth)
+        if (view.Journal.HasSwapped && level >= ClusterLevel.Fourth)
         {
             _history.AddSwap();
         }
 
-        _hasSwapped = false;
         view.Journal.Clear();
     }
 
@@ -122,11 +120,7 @@ internal sealed class WatchTracker
     /// <summary>As in Redis, a key changes if one of the two databases has it.</summary>
     private void NoteSwap(WriteView view, int first, int second)
     {
-        if (first != second)
-        {
-            _hasSwapped = true;
-            using var paused = view.Meter.Pause();
-            Keys.NoteChanged(key => (key.Database == first || key.Database == second) && (Exists(view, first, key.Key) || Exists(view, second, key.Key)));
-        }
+        using var paused = view.Meter.Pause();
+        Keys.NoteChanged(key => (key.Database == first || key.Database == second) && (Exists(view, first, key.Key) || Exists(view, second, key.Key)));
     }
 }

@@ -68,8 +68,10 @@ internal sealed class WatchedKeys
     /// <summary>Completes when views show the batch in progress.</summary>
     public Task WhenPublishedAsync()
     {
-        using var locked = _lock.EnterScope();
-        return _batch == 0 ? Task.CompletedTask : (_published ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        lock (_lock)
+        {
+            return _batch == 0 ? Task.CompletedTask : (_published ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        }
     }
 
     /// <summary>False: none of the keys was stored between its watch and this offset of the <see cref="WriteHistory"/>.</summary>

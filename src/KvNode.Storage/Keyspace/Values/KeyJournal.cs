@@ -26,13 +26,29 @@ public sealed class KeyJournal
 
     public bool HasOverflowed => Count > Capacity;
 
+    /// <summary>Two databases have exchanged their keys, also while the journal is off.</summary>
+    public bool HasSwapped { get; internal set; }
+
     /// <summary>One more than the capacity after an overflow.</summary>
     internal int Count { get; set; }
 
     /// <summary>PERSISTED.</summary>
     public static ulong HashOf(int database, ReadOnlySpan<byte> key) => unchecked(XxHash3.HashToUInt64(key) + (ulong)database);
 
-    public void Clear() => Count = 0;
+    public void Clear()
+    {
+        Count = 0;
+        HasSwapped = false;
+    }
+
+    internal void NoteSwap(WriteView view, int first, int second)
+    {
+        if (first != second)
+        {
+            HasSwapped = true;
+            Swapping?.Invoke(view, first, second);
+        }
+    }
 
     internal void Note(int database, ReadOnlySpan<byte> key)
     {

@@ -11,6 +11,8 @@ public readonly struct WriteMark
 
     internal int Journaled { get; init; }
 
+    internal bool HasSwapped { get; init; }
+
     internal ulong Sequence { get; init; }
 
     internal DatabaseTables Databases { get; init; }
@@ -352,7 +354,7 @@ public sealed partial class WriteView : KeyspaceView
         {
             KeyWatcher?.Replacing(database);
             var aside = AsideOf(database);
-            Journal.Swapping?.Invoke(this, database, aside);
+            Journal.NoteSwap(this, database, aside);
             (tables[database], tables[aside]) = (tables[aside], tables[database]);
         }
 
@@ -367,7 +369,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         KeyWatcher?.Swapping(first, second);
         ValueWatcher?.Swap(first, second);
-        Journal.Swapping?.Invoke(this, first, second);
+        Journal.NoteSwap(this, first, second);
         var tables = DatabaseTables;
         (tables[first], tables[second]) = (tables[second], tables[first]);
         WrittenKeys?.NoteAll();
@@ -444,6 +446,7 @@ public sealed partial class WriteView : KeyspaceView
             Watched = ValueWatcher?.Mark() ?? 0,
             Sized = Sizes?.Mark() ?? 0,
             Journaled = Journal.Count,
+            HasSwapped = Journal.HasSwapped,
         };
     }
 
@@ -457,6 +460,7 @@ public sealed partial class WriteView : KeyspaceView
         _notes.TimedCounter.UndoTo(mark.Sequence);
         Sizes?.UndoTo(mark.Sized);
         Journal.Count = mark.Journaled;
+        Journal.HasSwapped = mark.HasSwapped;
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
         ValueWatcher?.UndoTo(mark.Watched);
