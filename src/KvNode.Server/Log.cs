@@ -165,6 +165,10 @@ internal static partial class Log
     [LoggerMessage(2510, LogLevel.Information, "Joining the cluster of {Member} as an empty node, as {File} says")]
     public static partial void JoiningByOrder(ILogger logger, string member, string file);
 
+    [LoggerMessage(2511, LogLevel.Error, "{Problem}. This node serves no more clients, and has accepted {Writes} writes. Without writes it joins that cluster "
+        + "once that has a leader. Otherwise start it on a new directory with --join. A restart on this directory keeps it as a cluster of its own")]
+    public static partial void DiskLost(ILogger logger, string problem, long writes);
+
     [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]
     public static partial void OwnEntry(ILogger logger, string address, string reason);
 

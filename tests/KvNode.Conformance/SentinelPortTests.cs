@@ -94,6 +94,7 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
         var port = Ports.Free();
         using var leader = NodeProcess.Start(directory.Sub("one"));
         using var node = NodeProcess.Start(directory.Sub("two"), "--join", $"127.0.0.1:{leader.Port}", "--leader-wait", "500", "--sentinel-addr", $"127.0.0.1:{port}");
+        _ = node.LogWith("is a voter of cluster");
         Until(() => Ask(node.Port, "SENTINEL CKQUORUM mymaster").Text.StartsWith("OK 2", StringComparison.Ordinal));
         _ = node.LogWith("Listening for Sentinel's clients");
         using RespClient ofSentinel = new(port, Patience), ofData = node.Connect(Patience);

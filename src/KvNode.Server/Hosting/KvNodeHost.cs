@@ -55,6 +55,7 @@ internal static class KvNodeHost
 
             earlier = Interlocked.Exchange(ref node, null)!;
             earlier.ForgetIfUnused();
+            options = options with { Join = earlier.MemberToJoin ?? options.Join };
         }
 
         Log.Stopped(log);

@@ -8,9 +8,14 @@ namespace KvNode.Server.Sessions;
 /// <param name="patience"><c>--leader-wait</c>.</param>
 internal sealed class StartupGate(Task<bool> opened, TimeSpan patience)
 {
+    private volatile bool _isClosed;
+
     public static StartupGate Open { get; } = new(Task.FromResult(true), TimeSpan.Zero);
 
-    public bool IsOpen => opened.IsCompletedSuccessfully && opened.Result;
+    public bool IsOpen => opened.IsCompletedSuccessfully && opened.Result && !_isClosed;
+
+    /// <summary>For good: the node's state may not be that of its cluster.</summary>
+    public void Close() => _isClosed = true;
 
     /// <summary>It describes this node only, and does not wait.</summary>
     public static bool IsHealthCheck(CommandSpec command) =>

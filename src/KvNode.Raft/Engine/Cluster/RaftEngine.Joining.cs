@@ -24,6 +24,9 @@ public sealed partial class RaftEngine
     /// <summary>This node is a first voter of a cluster that a list has begun, until <see cref="EndFounding"/>. That lasts through restarts.</summary>
     public bool IsFounding => _identity?.IsBootstrapping == true;
 
+    /// <summary>This start has found no files and no cluster to join, and has begun a cluster of one.</summary>
+    public bool HasBootstrappedAlone { get; private set; }
+
     private bool IsRemoved => _joiner?.IsRemoved == true;
 
     /// <summary>The host has made the first writes of a new cluster, or has found them made.</summary>
@@ -58,6 +61,7 @@ public sealed partial class RaftEngine
         if (_options is { Join: null, JoinList.Count: 0 } && !identity.IsJoining)
         {
             EngineStart.Bootstrap(log, identity.NodeId, _options.Address, ReportedLevel(inForce: 1));
+            HasBootstrappedAlone = true;
         }
         else if (_options.Join is not (null or RaftOptions.WaitToBeAdded) || _options.JoinList.Count > 0)
         {

@@ -42,6 +42,9 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     public string? LastCaller { get; private set; }
 
+    /// <summary>Gets the address of a node of another cluster that expects one of its members here. It has not proven the secret.</summary>
+    public Action<string>? CalledByOtherCluster { get; set; }
+
     private PeerIdentity Self => Volatile.Read(ref _self);
 
     public void Start(IPeerSink sink)
@@ -159,14 +162,19 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     /// <summary>Bytes that the peer's socket has not taken yet. For tests.</summary>
     public long QueuedBytes(ulong peer) => OutgoingConnection(peer)?.QueuedBytes ?? 0;
 
-    public async ValueTask<ControlReply> AskAsync(
-        string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0)
+    public ValueTask<ControlReply> AskAsync(string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0) =>
+        ExchangeAsync(address, new PeerHello(Self, PeerPurpose.Control, expected), request, cancellation);
+
+    /// <summary>Asks as a node without a cluster does, so that a node of any cluster answers.</summary>
+    public ValueTask<ControlReply> AskOtherClusterAsync(string address, ControlRequest request, CancellationToken cancellation) =>
+        ExchangeAsync(address, new PeerHello(Self with { ClusterId = 0 }, PeerPurpose.Control, Expected: 0), request, cancellation);
+
+    private async ValueTask<ControlReply> ExchangeAsync(string address, PeerHello hello, ControlRequest request, CancellationToken cancellation)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _stopping.Token);
         var mayHaveArrived = false;
         try
         {
-            var hello = new PeerHello(Self, PeerPurpose.Control, expected);
             var (channel, peer) = await _dialer.CallAsync(address, hello, either.Token);
             mayHaveArrived = true;
             try
@@ -338,9 +346,18 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         void OnHello(PeerHello hello)
         {
             place.OnHello();
-            if (Self.ClusterId == 0 && hello.Purpose == PeerPurpose.Messages && (_options.Security.Tls is null || channel.IsCertified))
+            if (hello.Purpose != PeerPurpose.Messages || (_options.Security.Tls is not null && !channel.IsCertified))
+            {
+                return;
+            }
+
+            if (Self.ClusterId == 0)
             {
                 LastCaller = hello.Caller.Address;
+            }
+            else if (hello.Caller.ClusterId != Self.ClusterId)
+            {
+                CalledByOtherCluster?.Invoke(hello.Caller.Address);
             }
         }
     }

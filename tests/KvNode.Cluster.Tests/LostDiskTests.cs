@@ -1,0 +1,62 @@
+using System.Diagnostics;
+using KvNode.Cluster.Tests.Harness;
+using Xunit;
+using static KvNode.Cluster.Tests.Harness.Cluster;
+
+namespace KvNode.Cluster.Tests;
+
+/// <summary>The first node of a cluster has no <c>--join</c>, and starts again with an empty disk.</summary>
+public sealed class LostDiskTests
+{
+    [Theory]
+    [InlineData("--cluster-mode")]
+    [InlineData("--cluster-secret 0123456789abcdef0123456789abcdef --maxmemory 64mb")]
+    public void ItRunsNoCommandOfAWaitingClientAndRejoins(string flags)
+    {
+        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, .. flags.Split(' ')] });
+        var first = cluster.Nodes[0];
+        Assert.Equal("+OK", Ask(first, "ACL", "SETUSER", "default", "-echo").ToString());
+        first.Kill9();
+        first.Wipe();
+        _ = cluster.WaitForLeader();
+
+        // On a slow machine the node's wait may end before the first call.
+        var clock = Stopwatch.StartNew();
+        first.Spawn();
+        _ = first.Process.LogWith("Listening on");
+        Assert.True(Echo(first) != "\"ran\"" || clock.ElapsedMilliseconds >= 1500, first.AllLog());
+        cluster.WaitUntil(() => Echo(first).StartsWith("-NOPERM", StringComparison.Ordinal), "it does not get the users of its cluster");
+        cluster.WaitForVoters(3);
+    }
+
+    [Fact]
+    public void AfterAWriteItStopsServingAndKeepsItsFiles()
+    {
+        using var cluster = Start(3);
+        var first = cluster.Nodes[0];
+        first.Kill9();
+        first.Wipe();
+        cluster.Links.Partition([first.Index], cluster.Others(first.Index));
+        first.Start();
+        Assert.Equal("+OK", Ask(first, "SET", "key", "stray").ToString());
+        cluster.Heal();
+        _ = first.Process.LogWith("has accepted 1 writes");
+        Assert.StartsWith("-LOADING", Echo(first), StringComparison.Ordinal);
+
+        Assert.Equal(0, first.Terminate());
+        first.Start();
+        Assert.Equal("stray", Ask(first, "GET", "key").Text);
+    }
+
+    private static string Echo(ClusterNode node)
+    {
+        try
+        {
+            return Ask(node, "ECHO", "ran").ToString();
+        }
+        catch (Exception e) when (e is IOException or System.Net.Sockets.SocketException)
+        {
+            return "the node restarts";
+        }
+    }
+}
