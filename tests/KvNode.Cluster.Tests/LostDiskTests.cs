@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvNode.Cluster.Tests.Harness;
-using Xunit;
 using static KvNode.Cluster.Tests.Harness.Cluster;
 
 namespace KvNode.Cluster.Tests;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
