@@ -92,6 +92,26 @@ public sealed class SmallMemoryTests : IDisposable
     }
 
     [Fact]
+    public async Task EachBlockedClientGetsTheLongElementThatItHasPopped()
+    {
+        const int Clients = 12;
+        var element = new byte[15_000_000];
+        using var node = StartSmall("one");
+        using var producer = node.Connect(Patience);
+        Assert.All(Enumerable.Range(1, Clients), length => Assert.Equal($":{length}", producer.Text("RPUSH", "queue", element)));
+        await Task.WhenAll(Enumerable.Range(0, Clients).Select(_ => Task.Run(async () =>
+        {
+            using var client = node.Connect(Patience);
+            client.Send("BLPOP", "queue", "0");
+            client.Flush();
+            await Task.Delay(2000);
+            var received = 0L;
+            client.ReadRawInParts(part => received += part.Length);
+            Assert.InRange(received, element.Length, element.Length + 40);
+        })));
+    }
+
+    [Fact]
     public void AFollowerOutlastsTheLongestValuesOfSeveralClients()
     {
         const int Clients = 4;

@@ -109,7 +109,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             return null;
         }
 
-        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog };
+        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog, Connection = connection };
         waiter.Sink = new WaitingReply(services, connection, reader, waiter) { Login = connection.Login };
         waiter.Refusal = () => EndIfClientLeft(waiter) ?? (client.Login.IsUnrestricted ? null : RefusalOf(command));
         return waiter;
@@ -242,6 +242,15 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         /// <summary>The wait for its keys is no latency. The command counts from the moment at which it can run.</summary>
         public override long ArrivedAt => Stopwatch.GetTimestamp();
 
-        protected override void Take(ReadOnlySpan<byte> replies, int operations) => _waiting.Take(waiter, replies.ToArray());
+        protected override void Take(ReadOnlySpan<byte> replies, int operations)
+        {
+            if (replies.Length < Limits.ReservedReplyBytesMin)
+            {
+                // The client may wait on for any time.
+                waiter.Connection?.ReleaseReplyRoom();
+            }
+
+            _waiting.Take(waiter, replies.ToArray());
+        }
     }
 }

@@ -62,6 +62,9 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Its client's input, which must see a close while the command is blocked.</summary>
     public IBackloggedInput? Input { private get; init; }
 
+    /// <summary>It reserves the memory of a long reply.</summary>
+    public ClientConnection? Connection { get; init; }
+
     /// <summary>The answer if the command that runs finds nothing; null: it goes on waiting.</summary>
     public byte[]? LastWord { get; set; }
 

@@ -56,7 +56,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private bool _isAllWritten;
 
     // The running one's.
-    private readonly List<(Waiter Waiter, byte[] Raw, long Cost)> _chosen = [];
+    private readonly List<(Waiter Waiter, byte[] Raw, long Cost, long ReplyBytes)> _chosen = [];
     private List<WaitedKey> _taken = [];
     private List<Waiter> _arrived = [];
 
@@ -308,19 +308,15 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     {
         while (TryChoose())
         {
-            foreach (var (waiter, raw, cost) in _chosen)
+            foreach (var (waiter, raw, cost, replyBytes) in _chosen)
             {
-                if (waiter.Refusal?.Invoke() is { } refusal)
+                if (replyBytes < Limits.ReservedReplyBytesMin)
                 {
-                    Take(waiter, refusal);
-                }
-                else if (waiter.Spec is WriteCommand)
-                {
-                    _proposer.AddLoneWrite(waiter.Sink, raw, WriteCost.Of(cost));
+                    Propose(waiter, raw, cost);
                 }
                 else
                 {
-                    _proposer.AddLoneRead(waiter.Sink, raw);
+                    _ = ProposeWithRoomAsync(waiter, raw, cost, replyBytes);
                 }
             }
 
@@ -331,6 +327,36 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     /// <summary>Everything but "there was nothing": a null at the top of the reply.</summary>
     public static bool IsNothing(ReadOnlySpan<byte> reply) =>
         reply.SequenceEqual("*-1\r\n"u8) || reply.SequenceEqual("$-1\r\n"u8) || reply.SequenceEqual("_\r\n"u8);
+
+    private void Propose(Waiter waiter, byte[] raw, long cost)
+    {
+        if (waiter.Refusal?.Invoke() is { } refusal)
+        {
+            Take(waiter, refusal);
+        }
+        else if (waiter.Spec is WriteCommand)
+        {
+            _proposer.AddLoneWrite(waiter.Sink, raw, WriteCost.Of(cost));
+        }
+        else
+        {
+            _proposer.AddLoneRead(waiter.Sink, raw);
+        }
+    }
+
+    /// <summary>See <see cref="ReplyRoom"/>.</summary>
+    private async Task ProposeWithRoomAsync(Waiter waiter, byte[] raw, long cost, long replyBytes)
+    {
+        using var refusal = new RespWriter();
+        if (waiter.Connection is null || await waiter.Connection.TryReserveReplyAsync(replyBytes, refusal))
+        {
+            Propose(waiter, raw, cost);
+        }
+        else
+        {
+            Take(waiter, refusal.Written.ToArray());
+        }
+    }
 
     private void LookAtAll()
     {
@@ -656,6 +682,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         waiter.RunsFor = key;
         key.Running++;
         var raw = CommandArgs.Encode(args);
-        _chosen.Add((waiter, raw, waiter.Spec.Cost.Work?.Invoke(CommandReader.Parse(raw), view) ?? 0));
+        var command = CommandReader.Parse(raw);
+        var replyBytes = _store.HoldsLongValues ? ReplyRoom.Estimate(waiter.Spec, command, view) : 0;
+        _chosen.Add((waiter, raw, waiter.Spec.Cost.Work?.Invoke(command, view) ?? 0, replyBytes));
     }
 }
