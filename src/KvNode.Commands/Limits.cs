@@ -235,10 +235,10 @@ internal static class CommandLimits
     /// <summary>Memory for the tombstones of a PDEL that must spare hidden keys. It is a part of the log's meaning.</summary>
     public const long SingleDeletionBytesMax = 128 * MiB;
 
-    /// <summary>A follower of a prefix tells of so many keys of one step. This and the next five are a part of the log's meaning.</summary>
+    /// <summary>A feed tells of so many keys of one step. This and the next five are a part of the log's meaning.</summary>
     public const int FollowedKeysMax = 100_000;
 
-    /// <summary>Memory for the keys and values of one step, for all followers together.</summary>
+    /// <summary>Memory for the keys and values of one step, for all feeds together.</summary>
     public const long FollowedBytesMax = 64 * MiB;
 
     /// <summary>A key takes so much of it beside its name.</summary>

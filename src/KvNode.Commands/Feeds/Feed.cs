@@ -1,4 +1,4 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
@@ -8,12 +8,14 @@ using KvNode.Storage;
 namespace KvNode.Commands.Feeds;
 
 /// <summary>Writes the changes of a prefix to a stream. Apply thread.</summary>
-internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Follower(feeds.Followers, name, database: name[1], prefix)
+internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : ChangeCapture(feeds.Projections, name, database: name[1], prefix)
 {
     // A command of this step has written the stream's key, and may have given it a TTL.
     private bool _isKeyWritten;
 
     public ReadOnlySpan<byte> Key => Name.AsSpan(FeedKeys.KeyAt);
+
+    public override byte[][] Prefixes => [Prefix, Key.ToArray()];
 
     /// <summary>The stream's key was written since <see cref="FeedGuard"/> has cleared this.</summary>
     public bool IsWrittenByCommand { get; set; }

@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Help;
@@ -137,7 +137,7 @@ internal static class FeedCommands
         var (start, entry, listed) = (cx.Reply.Length, new FeedEntry(), 0);
         while (listed < count && cx.Reply.Length - start < CommandLimits.FeedPageBytesMax && keys.MoveNext() && keys.Key.StartsWith(prefix))
         {
-            if (Follower.IsOwn(cx.Db, keys.Key) && (keys.Info.Kind == ValueKind.String || !cx.Db.IsFeed(keys.Key)))
+            if (ChangeCapture.IsOwn(cx.Db, keys.Key) && (keys.Info.Kind == ValueKind.String || !cx.Db.IsFeed(keys.Key)))
             {
                 StreamReplies.WriteFields(cx.Reply, entry.OfKey(keys.Key, keys.Info, record.HasValues ? FeedEntry.ValueOf(cx.Db, keys.Key) : null));
                 listed++;

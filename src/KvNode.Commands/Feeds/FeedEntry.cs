@@ -1,5 +1,5 @@
 using System.Buffers;
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;

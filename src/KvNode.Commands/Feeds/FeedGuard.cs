@@ -11,6 +11,9 @@ namespace KvNode.Commands.Feeds;
 /// <remarks>It judges a command by its effect, and takes that back. So it needs no list of commands, and one whose condition fails, as SET NX, keeps its reply.</remarks>
 internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
 {
+    // Of any database, because COPY and MOVE reach another one.
+    private readonly KeySet _keys = KeysOf(feeds);
+
     public void Run(WriteCommand command, ref WriteContext cx)
     {
         // Each command of a script or a wrapper comes here by itself.
@@ -41,6 +44,13 @@ internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
 
     /// <summary>The source of REPLICAOF has acknowledged its writes already, so the feed yields to them.</summary>
     private static bool Applies(scoped in WriteContext cx) => cx.Level >= ClusterLevel.Fourth && !cx.State.IsReplaying;
+
+    private static KeySet KeysOf(Feed[] feeds)
+    {
+        var keys = new KeySet();
+        Array.ForEach(feeds, feed => keys.Add(feed.Key));
+        return keys;
+    }
 
     private static bool Exists(WriteView view, int database, ReadOnlySpan<byte> key)
     {
@@ -84,7 +94,7 @@ internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
     {
         foreach (var at in new KeyPositions(command, args))
         {
-            if (IsFeedKey(args[at]))
+            if (_keys.Contains(args[at]))
             {
                 return true;
             }
@@ -92,21 +102,7 @@ internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
 
         for (var at = KeyPositions.NextTarget(command, args); at > 0; at = KeyPositions.NextTarget(command, args, at))
         {
-            if (IsFeedKey(args[at]))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
-    /// <summary>In any database, because COPY and MOVE reach another one.</summary>
-    private bool IsFeedKey(ReadOnlySpan<byte> key)
-    {
-        foreach (var feed in feeds)
-        {
-            if (key.SequenceEqual(feed.Key))
+            if (_keys.Contains(args[at]))
             {
                 return true;
             }

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 
@@ -42,6 +42,6 @@ internal sealed record FeedReport(int Database, string Key, string Prefix, FeedR
     {
         using var view = host.OpenView();
         return FeedRecord.All(view).ConvertAll(feed => new FeedReport(feed.Name[1], MetricsText.Show(feed.Name[FeedKeys.KeyAt..]), MetricsText.Show(feed.Prefix),
-            feed.Record, host.State.Feature<FeedsFeature>().BytesMaxOf(feed.Record), new FollowerRecords(feed.Name).NextOfWalk(view) is not null));
+            feed.Record, host.State.Feature<FeedsFeature>().BytesMaxOf(feed.Record), new ProjectionRecords(feed.Name).NextOfWalk(view) is not null));
     }
 }

@@ -1,4 +1,4 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -18,7 +18,7 @@ internal sealed class FeedsFeature : IFeature
 
     public InfoSection[] InfoSections { get; } = [new("Feeds", FeedReport.WriteInfo)];
 
-    public Followers Followers => _state.Feature<Followers>();
+    public ProjectionSet Projections => _state.Feature<ProjectionSet>();
 
     public FeedEntry Entry { get; } = new();
 
@@ -79,6 +79,6 @@ internal sealed class FeedsFeature : IFeature
     {
         _feeds = feeds;
         _state.Guard = feeds.Length > 0 ? new FeedGuard(feeds) : null;
-        Followers.Set(view, feeds);
+        Projections.Set(view, feeds);
     }
 }

@@ -1,4 +1,4 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Settings;
 using KvNode.Storage;
 
@@ -28,7 +28,7 @@ internal static class IndexCatalog
     public static string? TargetOf(KeyspaceView view, string alias) => TryGet(view, AliasLetter, alias, out var name) ? name.ToText() : null;
 
     /// <summary>The TTLs of an index's documents, and the position of its backfill.</summary>
-    public static FollowerRecords TimesOf(string name) => new(KeyOf(DefinitionLetter, name));
+    public static ProjectionRecords TimesOf(string name) => new(KeyOf(DefinitionLetter, name));
 
     public static void Remove(WriteView view, string name)
     {

@@ -1,25 +1,30 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Search.Records;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Json;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Search;
 
 /// <summary>Keeps one index equal to its keys. Apply thread.</summary>
 /// <remarks>It writes after each command, so a later query of the same transaction sees the change, and an undo covers it. Only removals may wait:
-/// such a key has a due time in the follower's records, or the index has a sweep. Queries leave these documents out.</remarks>
-internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
+/// such a key has a due time in the projection's records, or the index has a sweep. Queries leave these documents out.</remarks>
+internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 {
     private const long DueAtOnceMs = 1;
 
-    private readonly byte[] _items = IndexCatalog.KeyOf(IndexCatalog.ItemsLetter, schema.Name);
-    private readonly FollowerRecords _times = IndexCatalog.TimesOf(schema.Name);
+    // The price of finding that the records of a key stay.
+    private const long UnchangedWork = 6 * WorkMeter.LookupPrice;
 
-    // Of the present command.
-    private readonly ChangedKeys<bool> _keys = new(isDistinct: true);
+    private readonly byte[] _items = IndexCatalog.KeyOf(IndexCatalog.ItemsLetter, schema.Name);
+    private readonly ProjectionRecords _times = IndexCatalog.TimesOf(schema.Name);
+
+    // Of the present command. PathWork: it has found the changed fields of JSON.
+    private readonly ChangedKeys<(FieldSet Changed, long PathWork)> _keys = new(isDistinct: true);
     private byte[]? _sweepFrom;
 
     // Of the present step.
@@ -31,6 +36,8 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
     public byte[] Name { get; } = IndexCatalog.KeyOf(IndexCatalog.DefinitionLetter, schema.Name);
 
     public int Database => 0;
+
+    public byte[][] Prefixes => schema.Prefixes;
 
     public bool IsPending { get; private set; }
 
@@ -59,11 +66,24 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         Step(cx);
     }
 
-    public void Changing(WriteView view, ReadOnlySpan<byte> key)
+    public void Changing(WriteView view, ReadOnlySpan<byte> key) => Note(key, FieldSet.All);
+
+    public void Amending(WriteView view, ReadOnlySpan<byte> key) => Note(key, search.KeepsFields ? default : FieldSet.All);
+
+    public void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
     {
-        if (schema.Covers(key) && _keys.TryAdd(Database, key, out _))
+        if (!search.KeepsFields)
         {
-            IsPending = search.Followers.HasPending = true;
+            return;
+        }
+
+        if (schema.IsJson && collection.Tag == JsonType.Tag)
+        {
+            Note(collection.Key, search.Difference.Find(schema, collection, value, out var work), work);
+        }
+        else if (!schema.IsJson && schema.FieldsOf(member) is { IsEmpty: false } fields)
+        {
+            Note(collection.Key, fields);
         }
     }
 
@@ -73,7 +93,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         {
             Changing(view, key);
         }
-        else if (schema.Covers(key) && (_sweepFrom is null || key.SequenceCompareTo(_sweepFrom) < 0))
+        else if (_sweepFrom is null || key.SequenceCompareTo(_sweepFrom) < 0)
         {
             _sweepFrom = key.ToArray();
         }
@@ -81,7 +101,8 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
 
     public void Clearing(WriteView view, bool isFlush)
     {
-        IsPending = search.Followers.HasPending = _hasLostKeys = true;
+        Wake();
+        _hasLostKeys = true;
         if (isFlush || new IndexItems(view, schema.Name).State is not { IsDropping: false })
         {
             IndexCatalog.Remove(view, schema.Name);
@@ -103,10 +124,11 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         {
             for (var i = 0; i < _keys.Count; i++)
             {
-                var (work, bytes) = Update(view, _keys[i]);
+                var (changed, pathWork) = _keys.NoteAt(i);
+                var (work, bytes, exists) = Amend(view, _keys[i], changed, pathWork);
 
                 // No budget ends a removal, because users need it to make room.
-                if (search.Document.Exists)
+                if (exists)
                 {
                     view.Meter.Write(bytes, count: 0);
                     view.Meter.Compute(work / WorkMeter.StepPrice);
@@ -155,7 +177,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         using var selected = new SelectedDatabase(view, Database);
         foreach (var key in _times.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax).TakeWhile(_ => _removalWork < SearchLimits.StepWorkMax))
         {
-            _ = Update(view, key);
+            _ = Update(view, key, FieldSet.All);
         }
 
         if (_times.NextOfWalk(view) is { } next)
@@ -170,19 +192,64 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         _removalWork = 0;
     }
 
+    private void Wake()
+    {
+        IsPending = true;
+        search.Projections.Wake(this);
+    }
+
+    private void Note(ReadOnlySpan<byte> key, FieldSet changed, long pathWork = 0)
+    {
+        if (_keys.TryAdd(Database, key, out var index))
+        {
+            Wake();
+        }
+
+        ref var note = ref _keys.NoteAt(index);
+        note = (note.Changed.With(changed), Math.Max(note.PathWork, pathWork));
+    }
+
+    /// <summary>As <see cref="Update"/>, but it keeps the records of unchanged fields where it can.</summary>
+    private (long Work, long Bytes, bool Exists) Amend(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, long pathWork)
+    {
+        using var paused = view.Meter.Pause();
+        using var selected = new SelectedDatabase(view, Database);
+        if (changed == FieldSet.All || !view.TryGetInfo(key, out var info) || !IsDocument(info) || !CanKeep(view, key, changed, out var record))
+        {
+            return Update(view, key, FieldSet.All);
+        }
+
+        if (!changed.IsEmpty)
+        {
+            return Update(view, key, changed, record);
+        }
+
+        var (work, bytes) = (view.Meter.Work, view.Meter.WrittenBytes);
+        _ = _times.SetTime(view, key, info.AbsentAtMs);
+        return (UnchangedWork + pathWork + view.Meter.Work - work, view.Meter.WrittenBytes - bytes, true);
+    }
+
+    private bool IsDocument(in KeyInfo info) => schema.IsJson ? info.Kind == JsonType.Tag : info.Kind == HashType.Tag || info.Kind == ItemTimes.Tag;
+
+    private bool CanKeep(WriteView view, scoped ReadOnlySpan<byte> key, FieldSet changed, out ReadOnlySpan<byte> record)
+    {
+        using var writer = new IndexWriter(view, _items);
+        return writer.CanKeep(schema, key, changed, out record);
+    }
+
     /// <summary>Makes the records of a key agree with its value.</summary>
-    /// <returns>The cost, which the meter has not counted.</returns>
-    private (long Work, long Bytes) Update(WriteView view, ReadOnlySpan<byte> key)
+    /// <returns>The cost, which the meter has not counted, and whether the key is a document.</returns>
+    private (long Work, long Bytes, bool Exists) Update(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default)
     {
         using var paused = view.Meter.Pause();
         using var selected = new SelectedDatabase(view, Database);
         var (work, bytes, document) = (view.Meter.Work, view.Meter.WrittenBytes, search.Document);
-        document.Read(view, schema, key);
+        document.Read(view, schema, key, changed, record, isStamped: search.KeepsFields);
         var timeMs = document.Exists && view.TryGetInfo(key, out var info) ? info.AbsentAtMs : 0;
         using var writer = new IndexWriter(view, _items);
-        if (!writer.Exists || !(document.Exists || writer.Knows(key)) || (search.Followers.IsOnlyExpiry && writer.State.IsDropping))
+        if (!writer.Exists || !(document.Exists || writer.Knows(key)) || (search.Projections.IsOnlyExpiry && writer.State.IsDropping))
         {
-            return default;
+            return (0, 0, document.Exists);
         }
 
         if (writer.State.IsDropping)
@@ -195,14 +262,16 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
             writer.Update(schema, key, document);
             _ = _times.SetTime(view, key, timeMs);
             _removalWork += document.Exists ? 0 : view.Meter.Work - work;
-            IsPending = search.Followers.HasPending = true;
+            Wake();
         }
         else
         {
             _ = _times.SetTime(view, key, DueAtOnceMs);
         }
 
-        return (view.Meter.Work - work, view.Meter.WrittenBytes - bytes);
+        // The stamp is free, so a write that fits the budget at level 3 fits it at level 4.
+        var free = search.KeepsFields ? Items.StampBytes : 0;
+        return (view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), document.Exists);
     }
 
     /// <param name="from">Null: no key is left.</param>
@@ -222,7 +291,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
                     return;
                 }
 
-                work += from.Length + (keys.Info.Kind == ValueKind.String ? 0 : Update(view, from).Work);
+                work += from.Length + (keys.Info.Kind == ValueKind.String ? 0 : Update(view, from, FieldSet.All).Work);
                 from = [.. from, 0];
             }
         }
@@ -264,7 +333,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
             }
             else if (!view.Exists(key))
             {
-                _ = Update(view, key);
+                _ = Update(view, key, FieldSet.All);
             }
         }
 

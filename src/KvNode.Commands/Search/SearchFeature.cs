@@ -1,4 +1,4 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Search.Aggregates;
 using KvNode.Commands.Search.Records;
 using KvNode.Commands.Search.Schemas;
@@ -28,10 +28,16 @@ internal sealed class SearchFeature : IFeature
 
     public static CommandSpec[] NodeCommands => IndexChange.OfNodes;
 
-    public Followers Followers => _state.Feature<Followers>();
+    public ProjectionSet Projections => _state.Feature<ProjectionSet>();
 
     /// <summary>The apply thread's.</summary>
     public DocumentRecords Document { get; } = new();
+
+    /// <inheritdoc cref="Document"/>
+    public JsonDifference Difference { get; } = new();
+
+    /// <summary>The present entry indexes only the fields that it changes. Below cluster level 4 the charge for all fields decides outcomes.</summary>
+    public bool KeepsFields => _state.EntryLevel >= ClusterLevel.Fourth;
 
     public Cursors Cursors { get; } = new();
 
@@ -49,7 +55,7 @@ internal sealed class SearchFeature : IFeature
             .Select(stored => Loaded(stored.Key.AsSpan(1).ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
             .ToDictionary(static indexer => indexer.Schema.Name, StringComparer.Ordinal);
         _state.HasIndexes = _indexers.Count > 0;
-        Followers.Set(view, _indexers.Values.ToArray());
+        Projections.Set(view, _indexers.Values.ToArray());
     }
 
     public void Undo(WriteView view)

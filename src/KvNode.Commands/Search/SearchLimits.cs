@@ -21,6 +21,9 @@ internal static class SearchLimits
     /// <summary>The work of all paths of a schema in one document, by the meter.</summary>
     public const long PathWorkMax = 500_000_000;
 
+    /// <summary>The work of paths by which one command finds the changed fields of JSON. Beyond it, all fields count as changed.</summary>
+    public const long ComparisonWorkMax = 100_000_000;
+
     /// <summary>A step of a backfill ends after so much work, which takes about 15 ms. So do the removals of one write.</summary>
     public const long StepWorkMax = 2_000_000;
 

@@ -1,6 +1,6 @@
 using KvNode.Commands.Feeds;
-using KvNode.Commands.Following;
 using KvNode.Commands.Keys;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Search;
 using KvNode.Commands.Table;
@@ -27,7 +27,7 @@ internal static class Features
 #endif
         Feature.Of(DataTypes.Commands),
         Feature.Of<FieldExpiry>(),
-        Feature.Of<Followers>(),
+        Feature.Of<ProjectionSet>(),
         Feature.Of<FeedsFeature>(),
         Feature.Of<SearchFeature>(),
         Feature.Of<NewCluster>(),

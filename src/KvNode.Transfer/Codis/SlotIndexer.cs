@@ -1,5 +1,5 @@
 using KvNode.Commands;
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;

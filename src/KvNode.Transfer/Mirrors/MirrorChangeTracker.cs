@@ -1,4 +1,4 @@
-using KvNode.Commands.Following;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Storage;

@@ -12,7 +12,7 @@ public sealed class IndexStepTests : IDisposable
     private const string Create = "FT.CREATE i PREFIX 1 p: SCHEMA t TAG";
     private const string Building = "-TRYAGAIN the index is being built";
 
-    private readonly SearchNode _node = new();
+    private readonly SearchNode _node = new() { Log = { Level = ClusterLevel.Fourth } };
 
     public void Dispose() => _node.Dispose();
 

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table.Entries;
 using KvNode.Testing;
 using Xunit;
@@ -31,6 +32,7 @@ public sealed class RandomSearchTests : IDisposable
         Run("CONFIG SET work-budget 2", Fill, "SWAPDB 0 1", Fill, "FEED CREATE p:feed p: MAXLEN 5");
         for (var round = 1; round <= Rounds; round++)
         {
+            _other.Log.Level = _node.Log.Level = round < Rounds / 5 ? ClusterLevel.Third : ClusterLevel.Fourth;
             _other.Log.ClockMs = _node.Log.ClockMs += random.Next(40);
             for (var i = 0; i < 12; i++)
             {

@@ -48,7 +48,7 @@ internal static class StaleDocuments
         using var writer = new IndexWriter(patch);
         if (writer.Knows(key))
         {
-            document.Read(view, schema, key);
+            document.Read(view, schema, key, FieldSet.All);
             writer.Update(schema, key, document);
         }
     }

@@ -21,7 +21,10 @@ internal sealed class DocumentRecords
     private readonly List<byte> _value = [];
     private readonly Comparison<Occurrence> _order;
     private Schema _schema = null!;
+    private FieldSet _changed;
     private long _bytes;
+    private long _keptBytes;
+    private int _postings;
 
     public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.At - right.At;
 
@@ -36,6 +39,9 @@ internal sealed class DocumentRecords
     /// <summary>As the record of the key has them.</summary>
     public List<byte> Postings { get; } = [];
 
+    /// <summary>So many bytes at their end are the words, which have not changed.</summary>
+    public int KeptWordBytes { get; private set; }
+
     public List<byte> Row { get; } = [];
 
     public Dictionary<Field, float[]> Vectors { get; } = [];
@@ -46,33 +52,52 @@ internal sealed class DocumentRecords
         && new GeoPoint(longitude, latitude) is { IsOnMap: true } point ? point : null;
 
     /// <summary>The view's meter must be paused. It counts the work all the same.</summary>
-    public void Read(KeyspaceView view, Schema schema, ReadOnlySpan<byte> key)
+    /// <param name="changed">Only these fields are split into words and tags. The others have them in the record.</param>
+    /// <param name="record">See <see cref="IndexWriter.CanKeep"/>.</param>
+    /// <param name="isStamped">See <see cref="Items.StampOf"/>.</param>
+    public void Read(KeyspaceView view, Schema schema, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default, bool isStamped = false)
     {
         Clear();
         _paths.Start(SearchLimits.PathWorkMax);
         var document = new Document(view, key, schema.IsJson, _paths);
-        (_schema, _bytes, Exists, Failure) = (schema, 0, document.Exists, null);
+        (_schema, _bytes, _keptBytes, Exists, Failure) = (schema, 0, 0, document.Exists, null);
         if (!Exists)
         {
             return;
         }
 
+        // A field expires without a write.
+        _changed = document.Hash.HasDueFields ? FieldSet.All : changed;
+        Row.AddString(key);
+        if (isStamped)
+        {
+            Row.AddNumber(Items.StampOf(schema));
+            Row.AddString(default);
+        }
+
         try
         {
-            Row.AddString(key);
-            Failure = AddFields(document) ?? PackPostings();
+            Failure = AddFields(document) ?? PackPostings(new Packed(_changed == FieldSet.All ? default : record));
         }
         catch (OverBudgetException)
         {
             Failure = "the paths of the schema take too long, or have too many matches";
         }
 
-        view.Meter.Compute((_paths.Work / WorkMeter.StepPrice) + ((long)_names.Count * StepsPerByte) + _bytes);
+        view.Meter.Compute((_paths.Work / WorkMeter.StepPrice) + ((long)_names.Count * StepsPerByte) + _bytes - _keptBytes);
         if (Failure is not null)
         {
             Clear();
         }
     }
+
+    /// <summary>The field's records stay as they are. A word has one posting for all text fields, so these change together.</summary>
+    public bool Keeps(Field field) => field.Kind switch
+    {
+        FieldKind.Text => field.IsIndexed && !_changed.Overlaps(_schema.TextFields),
+        FieldKind.Tag or FieldKind.Vector => !_changed.Has(field.Number),
+        _ => false,
+    };
 
     private void Clear()
     {
@@ -85,7 +110,7 @@ internal sealed class DocumentRecords
         _occurrences.Clear();
         _occurrences.Capacity = Math.Min(_occurrences.Capacity, KeptBytes);
         Vectors.Clear();
-        Words = 0;
+        (Words, KeptWordBytes, _postings, _changed) = (0, 0, 0, FieldSet.All);
     }
 
     private string? AddFields(in Document document)
@@ -116,6 +141,11 @@ internal sealed class DocumentRecords
 
     private bool TryAddJson(Field field, in Document document, List<JsonRange> matches)
     {
+        if (field.Vector is { } kept && Keeps(field))
+        {
+            return document.Json.At(matches[0]).Kind == JsonKind.Null || TryCount(kept.Dimensions * sizeof(float));
+        }
+
         var values = document.Flatten(matches);
         var vector = field.Vector is { } form && document.Json.At(matches[0]).Kind != JsonKind.Null ? Vectors[field] = new float[form.Dimensions] : null;
         var isRight = vector is null || (vector.Length == values.Count && TryCount(vector.Length * sizeof(float)));
@@ -146,6 +176,12 @@ internal sealed class DocumentRecords
         {
             Row.AddNumber(field.Number);
             Row.AddString(value);
+        }
+
+        if (Keeps(field))
+        {
+            _keptBytes += value.Length;
+            return true;
         }
 
         switch (field.Kind)
@@ -223,13 +259,15 @@ internal sealed class DocumentRecords
         }
     }
 
-    private string? PackPostings()
+    private string? PackPostings(Packed before)
     {
+        var wordsBefore = before.HasMore ? before.Number() : 0;
         var rest = CollectionsMarshal.AsSpan(_occurrences);
         rest.Sort(_order);
-        for (var postings = 0; !rest.IsEmpty && postings < SearchLimits.PostingsMax; postings++)
+        for (; !rest.IsEmpty && _postings <= SearchLimits.PostingsMax; _postings++)
         {
             var name = NameOf(rest[0]);
+            KeepTags(ref before, until: name);
             _value.Clear();
             _value.AddNumber(Words);
             for (var (count, isSame) = (1, true); isSame; count++, rest = rest[1..])
@@ -247,7 +285,41 @@ internal sealed class DocumentRecords
             Postings.AddString(name[0] == Items.Word ? _value.AsSpan() : default);
         }
 
-        return rest.IsEmpty ? null : $"it has more than {SearchLimits.PostingsMax} distinct words, tags and numbers";
+        KeepTags(ref before, until: [Items.Word]);
+        if (!_changed.Overlaps(_schema.TextFields))
+        {
+            KeepWords(before, wordsBefore);
+        }
+
+        return _postings <= SearchLimits.PostingsMax ? null : $"it has more than {SearchLimits.PostingsMax} distinct words, tags and numbers";
+    }
+
+    /// <summary>Passes the former postings up to a name or to the first word, and copies the tags of unchanged fields.</summary>
+    private void KeepTags(ref Packed before, scoped ReadOnlySpan<byte> until)
+    {
+        for (var next = before; next.String() is [not Items.Word, ..] name && name.SequenceCompareTo(until) < 0; before = next)
+        {
+            var value = next.String();
+            if (name[0] == Items.Tag && !_changed.Has(Items.FieldOf(name)))
+            {
+                Postings.AddString(name);
+                Postings.AddString(value);
+                _postings++;
+            }
+        }
+    }
+
+    private void KeepWords(Packed postings, long words)
+    {
+        Words = words;
+        KeptWordBytes = postings.Rest.Length;
+        Postings.AddRange(postings.Rest);
+
+        // Distinct words need counting only where all words would be beyond the limit.
+        for (var counts = _postings + words > SearchLimits.PostingsMax; counts && !postings.String().IsEmpty; _postings++)
+        {
+            _ = postings.String();
+        }
     }
 
     private Span<byte> NameOf(Occurrence occurrence) => _names.AsSpan().Slice(occurrence.At, occurrence.Length);

@@ -35,6 +35,30 @@ internal ref struct IndexWriter
 
     public readonly bool Knows(ReadOnlySpan<byte> key) => !Get(_name.OfKey(key)).IsEmpty;
 
+    /// <summary>Finds out whether a change of some fields can keep the records of the others.</summary>
+    /// <param name="record">The key's, behind its number.</param>
+    public readonly bool CanKeep(Schema schema, scoped ReadOnlySpan<byte> key, FieldSet changed, out ReadOnlySpan<byte> record)
+    {
+        record = default;
+        var stored = new Packed(Get(_name.OfKey(key)));
+        if (!stored.HasMore || State.IsDropping)
+        {
+            return false;
+        }
+
+        var number = stored.Number();
+        record = stored.Rest;
+        if (number == 0)
+        {
+            // JSON may also fail for the work of its paths.
+            return changed.IsEmpty && !schema.IsJson;
+        }
+
+        var row = new Packed(Get(_name.Numbered([Items.Row], number)));
+        _ = row.String();
+        return row.HasMore && row.Number() == Items.StampOf(schema);
+    }
+
     /// <summary>Writes the difference between the records that a key has and those that it must have.</summary>
     public void Update(Schema schema, ReadOnlySpan<byte> key, DocumentRecords document)
     {
@@ -44,7 +68,7 @@ internal ref struct IndexWriter
         var number = numberBefore == 0 && isIn ? state.LastNumber + 1 : numberBefore;
         if (number != 0)
         {
-            UpdatePostings(before, new Packed(document.Postings.AsSpan()), number);
+            UpdatePostings(new Packed(before.Rest[..^document.KeptWordBytes]), new Packed(document.Postings.AsSpan()[..^document.KeptWordBytes]), number);
             _ = Set(_name.Numbered([Items.Row], number), document.Row.AsSpan(), isNew: numberBefore == 0);
             UpdateVectors(schema, document, number, isNew: numberBefore == 0);
         }
@@ -117,7 +141,7 @@ internal ref struct IndexWriter
     {
         foreach (var field in schema.Fields)
         {
-            if (field.Vector is { } form && document.Vectors.GetValueOrDefault(field) is var vector
+            if (field.Vector is { } form && !document.Keeps(field) && document.Vectors.GetValueOrDefault(field) is var vector
                 && Set(_name.Numbered(Items.Of(Items.Vector, field), number), MemoryMarshal.AsBytes<float>(vector), isNew) && form.IsHnsw)
             {
                 var block = _name.Numbered(Items.Of(Items.Signs, field), number / SignCodes.BlockCodes);

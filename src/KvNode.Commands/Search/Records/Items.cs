@@ -10,7 +10,7 @@ namespace KvNode.Commands.Search.Records;
 /// 'p'                                -> the sweep's next key; absent without a sweep
 /// 'e'                                -> the key of the last failure, its reason
 /// 'k' key                            -> number (0: a failure), words, and for each posting in order its name without the number, its value
-/// 'd' number 6                       -> key, and for each short value to sort by: field, value
+/// 'd' number 6                       -> key, and for each short value to sort by: field, value. From cluster level 4 on, the stamp is the first of these
 /// 'v' field 2, number 6              -> the floats, little-endian
 /// 'b' field 2, block 6               -> see SignCodes
 /// 't' field 2, tag, 00, number 6     -> nothing
@@ -31,6 +31,7 @@ internal static class Items
     public const byte Missing = (byte)'m';
     public const byte Word = (byte)'w';
     public const int NumberBytes = 6;
+    public const int StampBytes = 3;
 
     public static ReadOnlySpan<byte> State => "s"u8;
 
@@ -39,6 +40,12 @@ internal static class Items
     public static ReadOnlySpan<byte> LastFailure => "e"u8;
 
     public static byte[] Of(byte kind, Field field) => [kind, (byte)(field.Number >> 8), (byte)field.Number];
+
+    /// <summary>Says that a document's records cover all fields of the schema, as they may not after FT.ALTER. It stands in the row as a field
+    /// without a value, whose number no schema has.</summary>
+    public static int StampOf(Schema schema) => SearchLimits.FieldsMax + schema.Fields.Length;
+
+    public static int FieldOf(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadUInt16BigEndian(name[1..]);
 
     /// <summary>Makes a name that ends with a number, in place of the target's content.</summary>
     public static ReadOnlySpan<byte> Numbered(this List<byte> target, scoped ReadOnlySpan<byte> start, long number)

@@ -10,6 +10,7 @@ internal sealed class Schema
     private const string EnglishStopWords = "a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with";
 
     private readonly KeySet _stopWords = new();
+    private readonly Dictionary<byte[], FieldSet> _bySource = new(KeyComparer.Instance);
 
     /// <exception cref="SearchException">The words are wrong.</exception>
     public Schema(byte[][] words)
@@ -38,6 +39,11 @@ internal sealed class Schema
         }
         while (args.HasMore);
         Fields = [.. fields];
+        foreach (var field in fields)
+        {
+            _bySource[field.Source] = FieldsOf(field.Source).With(field);
+            TextFields = field is { Kind: FieldKind.Text, IsIndexed: true } ? TextFields.With(field) : TextFields;
+        }
     }
 
     public byte[][] Words { get; }
@@ -48,6 +54,9 @@ internal sealed class Schema
     public string Name { get; }
 
     public Field[] Fields { get; }
+
+    /// <summary>The ones whose words are indexed.</summary>
+    public FieldSet TextFields { get; }
 
     public bool IsJson { get; private set; }
 
@@ -72,6 +81,9 @@ internal sealed class Schema
     }
 
     public bool IsStopWord(ReadOnlySpan<byte> term) => _stopWords.Contains(term);
+
+    /// <summary>The fields that index this field of a hash.</summary>
+    public FieldSet FieldsOf(ReadOnlySpan<byte> source) => _bySource.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(source, out var fields) ? fields : default;
 
     public bool Covers(ReadOnlySpan<byte> key)
     {

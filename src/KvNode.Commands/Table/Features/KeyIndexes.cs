@@ -136,6 +136,35 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
         }
     }
 
+    public void Amending(int database, ReadOnlySpan<byte> key)
+    {
+        using var paused = _view.Meter.Pause();
+        if (_events.IsWanted)
+        {
+            _events.Changing(database, key);
+        }
+
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Amending(database, key);
+            }
+        }
+    }
+
+    public void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    {
+        using var paused = _view.Meter.Pause();
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.ChangingMember(collection, member, value);
+            }
+        }
+    }
+
     public void Removing(int database, ReadOnlySpan<byte> key)
     {
         using var paused = _view.Meter.Pause();

@@ -21,6 +21,7 @@ public ref struct Collection
 
     private readonly KeyspaceView _view;
     private readonly ReadOnlySpan<byte> _key;
+    private readonly bool _hasExisted;
     private ValueLayout _layout;
     private KeyInfo _info;
 
@@ -59,6 +60,7 @@ public ref struct Collection
         IsWrongType = _info.Kind != _layout.Tag;
         if (!IsWrongType)
         {
+            _hasExisted = true;
             _id = ValueHead.CollectionId(stored);
             Items = ValueHead.ItemCount(stored);
             _inline = ValueHead.IsInline(stored) ? new InlineItems(_layout, stored) : default;
@@ -232,6 +234,7 @@ public ref struct Collection
     {
         var writer = Writer();
         writer.Meter.Write((long)member.Length + value.Length);
+        TellMember(writer, kind, member, value);
         Create();
         if (!TryDraft(writer) || !_inline.TryPut(kind, member, value, isNew))
         {
@@ -267,6 +270,7 @@ public ref struct Collection
     {
         var writer = Writer();
         writer.Meter.RemoveItem(member.Length);
+        TellMember(writer, kind, member, value: default);
         if (!TryDraft(writer) || !_inline.TryDelete(kind, member))
         {
             MoveToRecords(writer);
@@ -366,12 +370,12 @@ public ref struct Collection
         _info = _info with { Revision = writer.Revision };
         if (_inline.IsPresent && _inline.AgreesWith(Metadata))
         {
-            writer.PutHead(_key, _info, ref _inline, Metadata);
+            writer.PutHead(_key, _info, ref _inline, Metadata, isAmended: _hasExisted);
         }
         else
         {
             MoveToRecords(writer);
-            writer.PutHead(_key, _info, _id, Items, Metadata);
+            writer.PutHead(_key, _info, _id, Items, Metadata, isAmended: _hasExisted);
         }
 
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
@@ -403,6 +407,14 @@ public ref struct Collection
         BinaryPrimitives.WriteUInt64BigEndian(bounds[sizeof(ulong)..], id + 1);
         return view.Layers.ScanItems(
             id, new KeyRange { Start = bounds[..sizeof(ulong)], End = bounds[sizeof(ulong)..], HasEnd = true });
+    }
+
+    private readonly void TellMember(WriteView writer, byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
+    {
+        if (writer.KeyWatcher is { } watcher && _hasExisted && kind == Member && Database < StoreLimits.Databases)
+        {
+            watcher.ChangingMember(this, member, value);
+        }
     }
 
     /// <summary>The inline items as they are now, whatever is changed later.</summary>

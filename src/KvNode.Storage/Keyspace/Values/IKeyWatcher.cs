@@ -9,6 +9,15 @@ public interface IKeyWatcher
     /// <summary>The same for one of the many keys that go by a pattern. The key exists, and the command does nothing else to it.</summary>
     void Removing(int database, ReadOnlySpan<byte> key) => Changing(database, key);
 
+    /// <summary>The same for a collection that exists and stays. Of its members, only those differ that <see cref="ChangingMember"/> has named.</summary>
+    void Amending(int database, ReadOnlySpan<byte> key) => Changing(database, key);
+
+    /// <summary>A collection that exists gets or loses a member, or the member gets another value.</summary>
+    /// <param name="value">The new one; empty if the member goes.</param>
+    void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    {
+    }
+
     /// <summary>All keys of the database go.</summary>
     void Clearing(int database);
 

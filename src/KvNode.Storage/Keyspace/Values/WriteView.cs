@@ -235,7 +235,7 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
-        PutAgain(Database, key, stored, expireAtMs);
+        PutAgain(Database, key, stored, expireAtMs, isAmended: true);
         Watcher?.SetExpiry(Database, key, expireAtMs);
         return true;
     }
@@ -480,7 +480,7 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>Stores a value under another key or time of expiry. Its items stay where they are.</summary>
-    private void PutAgain(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long expireAtMs)
+    private void PutAgain(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long expireAtMs, bool isAmended = false)
     {
         if (ValueHead.Kind(stored) == ValueKind.String)
         {
@@ -488,16 +488,16 @@ public sealed partial class WriteView : KeyspaceView
         }
         else
         {
-            PutStored(database, key, stored, expireAtMs, ValueHead.Payload(stored));
+            PutStored(database, key, stored, expireAtMs, ValueHead.Payload(stored), isAmended);
         }
     }
 
     /// <param name="like">The new value has the type and the form of this one.</param>
-    private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload)
+    private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload, bool isAmended = false)
     {
         // The payload of a collection depends on its form.
         Meter.Write(key.Length);
-        BeginPut(database, key);
+        BeginPut(database, key, isAmended);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var (info, table) = (new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs), TableOf(database));
         var length = ValueHead.Write(head, info);
@@ -520,10 +520,19 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>Before a key is stored. The disk takes no longer one, and would refuse it when nobody knows any more which entry wrote it.</summary>
-    internal void BeginPut(int database, ReadOnlySpan<byte> key)
+    /// <param name="isAmended">See <see cref="IKeyWatcher.Amending"/>.</param>
+    internal void BeginPut(int database, ReadOnlySpan<byte> key, bool isAmended = false)
     {
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
-        KeyWatcher?.Changing(database, key);
+        if (isAmended)
+        {
+            KeyWatcher?.Amending(database, key);
+        }
+        else
+        {
+            KeyWatcher?.Changing(database, key);
+        }
+
         WrittenKeys?.NoteLoss(database, key);
         Journal.Note(database, key);
     }
@@ -637,10 +646,10 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Writes a collection's head: over the one before if that is of this batch, as a busy collection needs no more
     /// than one for each batch.</summary>
-    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, bool isAmended = false)
     {
         Meter.Write(key.Length);
-        BeginPut(Database, key);
+        BeginPut(Database, key, isAmended);
         StoreHead(key, info, id, count, metadata);
         WrittenKeys?.Note(Database, key);
     }
@@ -657,10 +666,10 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>Writes the head of a collection with its items. The items go on with the copy that is stored.</summary>
-    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ref InlineItems items, ReadOnlySpan<byte> metadata)
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ref InlineItems items, ReadOnlySpan<byte> metadata, bool isAmended = false)
     {
         Meter.Write(key.Length);
-        BeginPut(Database, key);
+        BeginPut(Database, key, isAmended);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.WriteInline(head, info, items.Items, metadata);
         PutKey(Table, key, head[..length], items.Bytes);

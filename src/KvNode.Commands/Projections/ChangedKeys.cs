@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Following;
+namespace KvNode.Commands.Projections;
 
 /// <summary>The keys that the store has named before it wrote them, in order, each with a note. Apply thread.</summary>
 /// <remarks>The owner looks later at what has become of them. So its records follow from the state, whatever the command was.</remarks>

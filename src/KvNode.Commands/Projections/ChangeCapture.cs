@@ -4,7 +4,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Following;
+namespace KvNode.Commands.Projections;
 
 /// <summary>In the order in which they can happen to one key in one step.</summary>
 internal enum KeyFate
@@ -15,12 +15,12 @@ internal enum KeyFate
     Evicted,
 }
 
-/// <param name="Index">For <see cref="Follower.KeyOf"/>.</param>
+/// <param name="Index">For <see cref="ChangeCapture.KeyOf"/>.</param>
 /// <param name="Info">Of a key that is gone, only the revision at which it went.</param>
 internal readonly record struct KeyChange(int Index, KeyFate Fate, KeyInfo Info);
 
 /// <summary>Finds out what each step has done to the keys of a prefix. Apply thread.</summary>
-internal abstract class Follower : IFollower
+internal abstract class ChangeCapture : IProjection
 {
     private const int KeptChanges = 256;
 
@@ -31,8 +31,8 @@ internal abstract class Follower : IFollower
     private bool _hasGap;
     private bool _hasLostTrack;
 
-    protected Follower(Followers all, byte[] name, int database, byte[] prefix) =>
-        (All, Name, Database, Prefix, Records, _order) = (all, name, database, prefix, new FollowerRecords(name), Compare);
+    protected ChangeCapture(ProjectionSet all, byte[] name, int database, byte[] prefix) =>
+        (All, Name, Database, Prefix, Records, _order) = (all, name, database, prefix, new ProjectionRecords(name), Compare);
 
     public byte[] Name { get; }
 
@@ -40,11 +40,13 @@ internal abstract class Follower : IFollower
 
     public byte[] Prefix { get; }
 
-    public FollowerRecords Records { get; }
+    public abstract byte[][] Prefixes { get; }
+
+    public ProjectionRecords Records { get; }
 
     public bool IsPending { get; private set; }
 
-    protected Followers All { get; }
+    protected ProjectionSet All { get; }
 
     /// <summary>This step may have changed keys of the prefix.</summary>
     protected bool HasChanges => _keys.Count > 0 || _hasGap;
@@ -56,7 +58,11 @@ internal abstract class Follower : IFollower
     public static bool IsOwn(KeyspaceView view, ReadOnlySpan<byte> key) => !HiddenKeys.MayBeIn(view) || IsOwn(SlotTable.In(view), ClusterSlots.Of(key));
 
     /// <summary><see cref="Take"/> is called for this step, also if no key changes.</summary>
-    public void Wake() => IsPending = All.HasPending = true;
+    public void Wake()
+    {
+        IsPending = true;
+        All.Wake(this);
+    }
 
     /// <summary>Something has happened that changes of single keys cannot tell.</summary>
     /// <param name="hasLostTrack">The records may be wrong now, so the walk begins anew.</param>

@@ -4,21 +4,21 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Following;
+namespace KvNode.Commands.Projections;
 
-/// <summary>The TTLs of a follower's keys, and the position of its walk. Expiry writes nothing, and each node forgets an expired key at its own time.
+/// <summary>The TTLs of a projection's keys, and the position of its walk. Expiry writes nothing, and each node forgets an expired key at its own time.
 /// So only these records tell all nodes alike that a key has expired.</summary>
-/// <remarks>PERSISTED, big-endian. One hash of the system database, at <c>l</c> and the follower's name:
+/// <remarks>PERSISTED, big-endian. One hash of the system database, at <c>l</c> and the projection's name:
 /// <code>
 /// 'k' key          -> time 8
 /// 'w'              -> the walk's next key; absent when the walk has ended
 /// 'x' time 8, key  -> nothing
 /// </code></remarks>
-internal sealed class FollowerRecords(byte[] follower)
+internal sealed class ProjectionRecords(byte[] projection)
 {
     private const int KeyAt = 1 + sizeof(long);
 
-    private readonly byte[] _name = [(byte)'l', .. follower];
+    private readonly byte[] _name = [(byte)'l', .. projection];
 
     // The apply thread's.
     private readonly ArrayBufferWriter<byte> _field = new();

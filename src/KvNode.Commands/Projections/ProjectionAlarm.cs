@@ -3,19 +3,19 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
-namespace KvNode.Commands.Following;
+namespace KvNode.Commands.Projections;
 
-/// <summary>Lets the leader log a step for each follower that needs one. Its timer runs only while there are followers. Any thread.</summary>
-internal sealed class FollowerAlarm
+/// <summary>Lets the leader log a step for each projection that needs one. Its timer runs only while there are projections. Any thread.</summary>
+internal sealed class ProjectionAlarm
 {
     public const string Step = "FOLLOW.STEP";
 
     private readonly Lock _lock = new();
-    private IFollower[] _followers = [];
+    private IProjection[] _projections = [];
     private ITimer? _timer;
     private int _isBusy;
 
-    private TimeSpan Period => _followers.Length == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(CommandLimits.FollowPollMilliseconds);
+    private TimeSpan Period => _projections.Length == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(CommandLimits.FollowPollMilliseconds);
 
     public void Start(IFeatureHost host, TimeProvider time)
     {
@@ -25,12 +25,12 @@ internal sealed class FollowerAlarm
         }
     }
 
-    public void Watch(IFollower[] followers)
+    public void Watch(IProjection[] projections)
     {
         lock (_lock)
         {
             var before = Period;
-            _followers = followers;
+            _projections = projections;
             if (Period != before)
             {
                 _ = _timer?.Change(Period, Period);
@@ -58,7 +58,7 @@ internal sealed class FollowerAlarm
         {
             for (var isTaken = true; isTaken && FindDue(host) is [_, ..] due;)
             {
-                var replies = await Task.WhenAll(due.Select(follower => host.ProposeAsync(CommandArgs.Encode(Encoding.ASCII.GetBytes(Step), follower.Name), isLong: true)));
+                var replies = await Task.WhenAll(due.Select(projection => host.ProposeAsync(CommandArgs.Encode(Encoding.ASCII.GetBytes(Step), projection.Name), isLong: true)));
                 isTaken = Array.TrueForAll(replies, static reply => reply is [(byte)'+', ..]);
             }
         }
@@ -68,7 +68,7 @@ internal sealed class FollowerAlarm
         }
     }
 
-    private IFollower[] FindDue(IFeatureHost host)
+    private IProjection[] FindDue(IFeatureHost host)
     {
         // The store is closed after Stop has returned.
         lock (_lock)
@@ -80,7 +80,7 @@ internal sealed class FollowerAlarm
 
             using var view = host.OpenView();
             var nowMs = host.State.IsClockHeld || SlotTable.In(view) is { IsSuspended: true } ? 0 : Math.Max(view.ClockMs, host.TimeMs);
-            return Array.FindAll(_followers, follower => follower.NeedsStep(view, nowMs));
+            return Array.FindAll(_projections, projection => projection.NeedsStep(view, nowMs));
         }
     }
 }

@@ -2,26 +2,37 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Following;
+namespace KvNode.Commands.Projections;
 
-/// <summary>Keeps replicated records about some keys of one database. <see cref="Followers"/> calls it. Apply thread.</summary>
+/// <summary>Replicated state that is derived from some keys of one database: a search index or a feed. <see cref="ProjectionSet"/> calls it. Apply thread.</summary>
 /// <remarks>It keeps nothing in memory from one step to the next, so a node that starts from a snapshot does the same. A step is one write,
 /// script or transaction.</remarks>
-internal interface IFollower
+internal interface IProjection
 {
-    /// <summary>Unique among all followers: the key of the owner's record in the system database.</summary>
+    /// <summary>Unique among all projections: the key of the owner's record in the system database.</summary>
     byte[] Name { get; }
 
     int Database { get; }
 
-    /// <summary>It has something to do at the end of this command or step. It sets <see cref="Followers.HasPending"/> too.</summary>
+    /// <summary>It hears only of keys that begin with one of these. They never change.</summary>
+    byte[][] Prefixes { get; }
+
+    /// <summary>It has something to do at the end of this command or step. It calls <see cref="ProjectionSet.Wake"/> when that begins.</summary>
     bool IsPending { get; }
 
-    /// <summary>A key of its database is about to be written.</summary>
+    /// <summary>One of its keys is about to be written.</summary>
     void Changing(WriteView view, ReadOnlySpan<byte> key);
 
     /// <inheritdoc cref="IKeyWatcher.Removing"/>
     void Removing(WriteView view, ReadOnlySpan<byte> key) => Changing(view, key);
+
+    /// <inheritdoc cref="IKeyWatcher.Amending"/>
+    void Amending(WriteView view, ReadOnlySpan<byte> key) => Changing(view, key);
+
+    /// <inheritdoc cref="IKeyWatcher.ChangingMember"/>
+    void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    {
+    }
 
     /// <summary>All keys of its database are about to go. Others may come in their place.</summary>
     /// <param name="isFlush">The command is FLUSHDB or FLUSHALL.</param>

@@ -1,0 +1,66 @@
+using KvNode.Commands.Search.Schemas;
+using KvNode.Commands.Types.Json;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Search.Records;
+
+/// <summary>Finds the fields of a schema whose matches a write of JSON changes. Apply thread.</summary>
+/// <remarks>It runs within the write, where no budget holds. So all comparisons of one command share a bound of their own.</remarks>
+internal sealed class JsonDifference
+{
+    private readonly WorkMeter _before = new();
+    private readonly WorkMeter _after = new();
+    private long _revision;
+
+    /// <param name="stored">The document as it is before the write.</param>
+    /// <param name="work">Of the paths in the new text.</param>
+    public FieldSet Find(Schema schema, in Collection stored, ReadOnlySpan<byte> text, out long work)
+    {
+        if (_revision != stored.View.Revision)
+        {
+            _revision = stored.View.Revision;
+            _before.Start(SearchLimits.ComparisonWorkMax);
+            _after.Start(SearchLimits.ComparisonWorkMax);
+        }
+
+        work = 0;
+        if (text.IsEmpty || Math.Max(_before.Work, _after.Work) > SearchLimits.ComparisonWorkMax || !stored.TryGet(Collection.Member, default, out var old))
+        {
+            return FieldSet.All;
+        }
+
+        var (changed, workBefore) = (default(FieldSet), _after.Work);
+        try
+        {
+            foreach (var field in schema.Fields)
+            {
+                changed = HaveEqualMatches(new JsonText(old, _before), new JsonText(text, _after), field.Path!) ? changed : changed.With(field);
+            }
+        }
+        catch (OverBudgetException)
+        {
+            return FieldSet.All;
+        }
+
+        work = _after.Work - workBefore;
+        return changed;
+    }
+
+    private static bool HaveEqualMatches(JsonText before, JsonText after, JsonPath path)
+    {
+        if (JsonPathWalk.Find(before, path, out var had) is not null || JsonPathWalk.Find(after, path, out var has) is not null || had.Count != has.Count)
+        {
+            return false;
+        }
+
+        for (var i = 0; i < had.Count; i++)
+        {
+            if (!before.At(had[i]).Bytes.SequenceEqual(after.At(has[i]).Bytes))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+}
