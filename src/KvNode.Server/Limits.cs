@@ -227,6 +227,9 @@ internal static class Limits
     /// <summary>A write that waits for that memory fails if no other client finishes its reply for so long.</summary>
     public static readonly TimeSpan ReplyRoomPatience = TimeSpan.FromSeconds(30);
 
+    /// <summary>The clients of an empty node wait so long for its search for a former cluster, in addition to <c>--leader-wait</c>.</summary>
+    public static readonly TimeSpan FirstChecksTimeMax = TimeSpan.FromSeconds(6);
+
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>
     public const int HeldReplyBytes = 1 * MiB;
 

@@ -169,6 +169,9 @@ internal static partial class Log
         + "once that has a leader. Otherwise start it on a new directory with --join. A restart on this directory keeps it as a cluster of its own")]
     public static partial void DiskLost(ILogger logger, string problem, long writes);
 
+    [LoggerMessage(2512, LogLevel.Warning, "This empty node serves no clients yet: {Problem}. For a new cluster, stop that node, or restart this one")]
+    public static partial void MemberExpectedHere(ILogger logger, string problem);
+
     [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]
     public static partial void OwnEntry(ILogger logger, string address, string reason);
 

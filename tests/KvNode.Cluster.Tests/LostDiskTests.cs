@@ -7,9 +7,11 @@ namespace KvNode.Cluster.Tests;
 /// <summary>The first node of a cluster has no <c>--join</c>, and starts again with an empty disk.</summary>
 public sealed class LostDiskTests
 {
+    private const string Secret = "0123456789abcdef0123456789abcdef";
+
     [Theory]
     [InlineData("--cluster-mode")]
-    [InlineData("--cluster-secret 0123456789abcdef0123456789abcdef --maxmemory 64mb")]
+    [InlineData($"--cluster-secret {Secret} --maxmemory 64mb")]
     public void ItRunsNoCommandOfAWaitingClientAndRejoins(string flags)
     {
         using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, .. flags.Split(' ')] });
@@ -28,10 +30,46 @@ public sealed class LostDiskTests
         cluster.WaitForVoters(3);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void OnOneMachineItWaitsAsLongAsAMemberLives(bool membersReturn)
+    {
+        using var cluster = Start(3);
+        var first = cluster.Nodes[0];
+        var others = cluster.Nodes.Skip(1).ToList();
+        Assert.Equal("+OK", Ask(first, "ACL", "SETUSER", "default", "-echo").ToString());
+        others.ForEach(static node => node.Pause());
+        first.Kill9();
+        first.Wipe();
+        first.Spawn();
+        _ = first.Process.LogWith("Listening on");
+        Assert.Equal("+PONG", Ask(first, "PING").ToString());
+        if (!membersReturn)
+        {
+            _ = first.Process.LogWith("has not called yet");
+            others.ForEach(static node => node.Kill9());
+            cluster.WaitUntil(() => Echo(first) == "\"ran\"", "it does not begin a new cluster");
+            return;
+        }
+
+        Assert.NotEqual("\"ran\"", Echo(first));
+        others.ForEach(static node => node.Resume());
+        cluster.WaitUntil(
+            () =>
+            {
+                var reply = Echo(first);
+                Assert.NotEqual("\"ran\"", reply);
+                return reply.StartsWith("-NOPERM", StringComparison.Ordinal);
+            },
+            "it does not get the users of its cluster");
+        cluster.WaitForVoters(3);
+    }
+
     [Fact]
     public void AfterAWriteItStopsServingAndKeepsItsFiles()
     {
-        using var cluster = Start(3);
+        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-secret", Secret] });
         var first = cluster.Nodes[0];
         first.Kill9();
         first.Wipe();

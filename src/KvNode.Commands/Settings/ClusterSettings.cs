@@ -135,7 +135,7 @@ internal sealed record ClusterSettings
             static settings => XInfoWords[(int)settings.XInfoFields],
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         new ClusterSetting(
-            "requirepass", "Password of the user `default`; without one, only clients on loopback or the Unix socket are served. Only its hash is kept.",
+            "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
         ClusterSetting.Word(
             "acl-pubsub-default", ["allchannels", "resetchannels"], "The channels that a new user or selector has, and a user after the rule `reset`.",

@@ -55,7 +55,6 @@ internal static class KvNodeHost
 
             earlier = Interlocked.Exchange(ref node, null)!;
             earlier.ForgetIfUnused();
-            options = options with { Join = earlier.MemberToJoin ?? options.Join };
         }
 
         Log.Stopped(log);

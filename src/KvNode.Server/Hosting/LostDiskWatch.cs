@@ -1,5 +1,4 @@
 using KvNode.Raft.Engine;
-using KvNode.Server.Http;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 
@@ -9,28 +8,26 @@ namespace KvNode.Server.Hosting;
 /// stops serving. If no client has written to it, it joins that cluster as a new member.</summary>
 /// <remarks>With <c>--cluster-mode</c> the shards see to this.</remarks>
 /// <param name="restart">Asks the node's owner to start a new node.</param>
-internal sealed class LostDiskWatch(RaftEngine engine, Store store, ILogger log, Action restart) : IReadinessCheck, IAsyncDisposable
+internal sealed class LostDiskWatch(RaftEngine engine, Store store, StartupGate gate, ILogger log, Action restart) : IAsyncDisposable
 {
     // Members call a missing one about once a second.
     private static readonly TimeSpan AdmissionDelay = TimeSpan.FromMilliseconds(1500);
 
+    private static readonly TimeSpan LocalPause = TimeSpan.FromMilliseconds(100);
+
     // A later call must not stop a cluster that is in use.
     private static readonly TimeSpan WatchTime = TimeSpan.FromMinutes(1);
 
+    private readonly Lock _lock = new();
     private readonly CancellationTokenSource _stop = new();
     private Task _watching = Task.CompletedTask;
     private volatile Task _checking = Task.CompletedTask;
-    private volatile string? _problem;
+    private volatile bool _isLost;
     private volatile string? _member;
     private long _firstRevision;
 
     /// <summary>Clients wait for this, so that the former cluster can call first.</summary>
     public Task Admission { get; private set; } = Task.CompletedTask;
-
-    public string? Problem => _problem;
-
-    /// <summary>Null unless the node can delete its state, and join this member. It is final once the engine has stopped.</summary>
-    public string? MemberToJoin => _member is not null && Revision == _firstRevision ? _member : null;
 
     private long Revision
     {
@@ -42,15 +39,24 @@ internal sealed class LostDiskWatch(RaftEngine engine, Store store, ILogger log,
     }
 
     /// <summary>Call it before the node listens.</summary>
-    /// <param name="mayHaveRemotePeers">False: it is most likely a single node, whose first start should not wait.</param>
-    public void Begin(NodeOptions options, StartupGate gate, bool mayHaveRemotePeers)
+    /// <param name="mayHaveRemotePeers">False: a former cluster runs on this machine, and shows itself. So a new node need not wait.</param>
+    public void Begin(NodeOptions options, Task listening, bool mayHaveRemotePeers)
     {
         if (engine.HasBootstrappedAlone && !options.IsClusterMode)
         {
             _firstRevision = Revision;
-            _stop.CancelAfter(WatchTime);
-            _watching = WatchAsync(new FormerClusterSearch(engine, options.Advertise), gate);
-            Admission = mayHaveRemotePeers ? AwaitCallsAsync() : Task.CompletedTask;
+            var search = new FormerClusterSearch(engine, options.Advertise);
+            _watching = WatchAsync(search);
+            Admission = AdmitAfterAsync(mayHaveRemotePeers ? AwaitRemoteCallAsync(listening) : AwaitLocalCallAsync(search));
+        }
+    }
+
+    /// <summary>Call it after the engine has stopped, because a write may be in flight until then.</summary>
+    public void OrderIfUnused(Rejoin rejoin)
+    {
+        if (_member is { } member && Revision == _firstRevision)
+        {
+            _ = rejoin.Begin(member, keepsId: false);
         }
     }
 
@@ -61,19 +67,48 @@ internal sealed class LostDiskWatch(RaftEngine engine, Store store, ILogger log,
         _stop.Dispose();
     }
 
-    private async Task AwaitCallsAsync()
+    private async Task AdmitAfterAsync(Task waiting)
     {
-        await Task.Delay(AdmissionDelay, RunningTime.Shared, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _checking;
+        lock (_lock)
+        {
+            if (!_isLost)
+            {
+                gate.Problem = null;
+                _stop.CancelAfter(WatchTime);
+            }
+        }
     }
 
-    private async Task WatchAsync(FormerClusterSearch search, StartupGate gate)
+    private async Task AwaitRemoteCallAsync(Task listening)
+    {
+        await listening.WaitAsync(_stop.Token);
+        await Task.Delay(AdmissionDelay, RunningTime.Shared, _stop.Token);
+    }
+
+    private async Task AwaitLocalCallAsync(FormerClusterSearch search)
+    {
+        if (!search.IsExpectedLocally())
+        {
+            return;
+        }
+
+        gate.Problem = "another node on this machine has a member at this address, and has not called yet";
+        Log.MemberExpectedHere(log, gate.Problem);
+        while (!_isLost && search.IsExpectedLocally())
+        {
+            await Task.Delay(LocalPause, _stop.Token);
+        }
+    }
+
+    private async Task WatchAsync(FormerClusterSearch search)
     {
         try
         {
             while (_member is null)
             {
-                _checking = CheckAsync(search, await search.NextCallerAsync(_stop.Token), gate);
+                _checking = CheckAsync(search, await search.NextCallerAsync(_stop.Token));
                 await _checking;
             }
         }
@@ -83,25 +118,29 @@ internal sealed class LostDiskWatch(RaftEngine engine, Store store, ILogger log,
         }
     }
 
-    private async Task CheckAsync(FormerClusterSearch search, string caller, StartupGate gate)
+    private async Task CheckAsync(FormerClusterSearch search, string caller)
     {
         if (engine.Status.Members.Count > 1 || await search.AskAsync(caller, _stop.Token) is not { } former)
         {
             return;
         }
 
-        if (_problem is null)
+        lock (_lock)
         {
-            gate.Close();
-            _stop.CancelAfter(Timeout.InfiniteTimeSpan);
-            _problem = $"{former.Member} says that a member of cluster {former.Id:x16} has this address, so a disk is lost";
-            Log.DiskLost(log, _problem, Revision - _firstRevision);
+            if (!_isLost)
+            {
+                var problem = $"{former.Member} says that a member of cluster {former.Id:x16} has this address, so a disk is lost";
+                gate.Close(problem);
+                _isLost = true;
+                _stop.CancelAfter(Timeout.InfiniteTimeSpan);
+                Log.DiskLost(log, problem, Revision - _firstRevision);
+            }
         }
 
         if (former.HasLeader)
         {
             _member = former.Member;
-            if (MemberToJoin is not null)
+            if (Revision == _firstRevision)
             {
                 restart();
             }

@@ -38,6 +38,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly KvStateMachine _machine;
     private readonly UserWatch _users;
     private readonly SettingsWatch _settings;
+    private readonly StartupGate _gate;
     private readonly StartupWatch _startup;
     private readonly LostDiskWatch _lostDisk;
     private readonly SnapshotFolder _snapshots;
@@ -63,7 +64,6 @@ internal sealed class Node : IAsyncDisposable
     private readonly Lock _leaderNews = new();
     private Task _founding = Task.CompletedTask;
     private Task _admission = Task.CompletedTask;
-    private StartupGate? _gate;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
@@ -125,21 +125,19 @@ internal sealed class Node : IAsyncDisposable
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
+        _gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
         _startup = new StartupWatch(_engine);
         _machine.Disk = () => _probes.OwnDisk;
         _machine.AnswerOfNode = question => _addresses.Answer(question) ?? _startup.AnswerMember(question);
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
-        _lostDisk = new LostDiskWatch(_engine, _store, log, Strand);
+        _lostDisk = new LostDiskWatch(_engine, _store, _gate, log, Strand);
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
 
     /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
     public Task Stranded => _stranded.Task;
-
-    /// <summary>After the node has stopped: the member that the next node must join, whatever its flags say. Usually null.</summary>
-    public string? MemberToJoin { get; private set; }
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop)
@@ -225,7 +223,7 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>After the node has stopped, because a leader may have sent it a write until then. The next start deletes a removed member.</summary>
     public void ForgetIfUnused()
     {
-        if (_engine.IsUnused || MemberToJoin is not null)
+        if (_engine.IsUnused)
         {
             _options.DeleteState();
         }
@@ -237,7 +235,7 @@ internal sealed class Node : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         var clock = Stopwatch.StartNew();
-        RefuseWaitingClients();
+        _gate.Abandon();
         await _lostDisk.DisposeAsync();
         await _watch.DisposeAsync();
         _memory.Dispose();
@@ -253,7 +251,7 @@ internal sealed class Node : IAsyncDisposable
         await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()));
         await _engine.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
-        MemberToJoin = _lostDisk.MemberToJoin;
+        _lostDisk.OrderIfUnused(_rejoin);
         _machine.Dispose();
         _store.Dispose();
         Log.Ended(_log, clients, log - clients, clock.ElapsedMilliseconds - log);
@@ -328,7 +326,7 @@ internal sealed class Node : IAsyncDisposable
             ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _probes, _addresses, _condition, _rejoin, _lostDisk, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls,
+            Parts = [_log, _probes, _addresses, _condition, _rejoin, _gate, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls,
                 .. _nodeFeatures.SelectMany(static feature => feature.Parts)],
         };
         var services = new SessionServices(
@@ -351,6 +349,7 @@ internal sealed class Node : IAsyncDisposable
             _answers)
         {
             ReplyRoom = new ReplyRoom(_options.AllClientsBytes / 2, Limits.ReplyRoomPatience),
+            Startup = _gate,
         };
         await ServeAsync(services, _control);
     }
@@ -360,17 +359,25 @@ internal sealed class Node : IAsyncDisposable
         await _users.BeginAsync(_engine, services.Proposer);
         await _settings.BeginAsync(_engine, services.Proposer);
         _startup.Begin(_users, _settings);
-        _gate = new StartupGate(_startup.Opened, TimeSpan.FromMilliseconds(_options.LeaderWaitMs));
-        _lostDisk.Begin(_options, _gate, mayHaveRemotePeers: !_security.LoopbackOnly);
+        _lostDisk.Begin(_options, _listening.Task, mayHaveRemotePeers: !_security.LoopbackOnly);
         _founding = EndFoundingAsync();
         EachFeature(feature => feature.Start(control, TimeProvider.System));
         _admission = Task.WhenAll([_lostDisk.Admission, .. _executor.State.Features.Select(static feature => feature.Admission)]);
-        services = services with { Startup = _gate, Admission = _admission };
+        _gate.FirstChecks = Task.WhenAny(OpenGateAsync(), Task.Delay(_admission.IsCompleted ? TimeSpan.Zero : Limits.FirstChecksTimeMax));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _listening.SetResult();
         _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+    }
+
+    private async Task OpenGateAsync()
+    {
+        await _admission;
+        if (await _startup.Opened)
+        {
+            _gate.Open();
+        }
     }
 
     private ulong ReleasedIndex()
@@ -417,7 +424,7 @@ internal sealed class Node : IAsyncDisposable
     {
         await _admission;
         await (_engine.IsFounding ? _startup.Opened : Task.CompletedTask);
-        await (_stranded.Task.IsCompleted || _lostDisk.Problem is not null ? new TaskCompletionSource().Task : Task.CompletedTask);
+        await (_stranded.Task.IsCompleted || _gate.Problem is not null ? new TaskCompletionSource().Task : Task.CompletedTask);
     }
 
     private void OnStranded()
@@ -430,17 +437,8 @@ internal sealed class Node : IAsyncDisposable
 
     private void Strand()
     {
-        RefuseWaitingClients();
+        _gate.Abandon();
         _ = _stranded.TrySetResult();
-    }
-
-    /// <summary>The wait for admission also ends when the node stops, and that must not admit anybody.</summary>
-    private void RefuseWaitingClients()
-    {
-        if (!_admission.IsCompleted)
-        {
-            _gate?.Close();
-        }
     }
 
     private void EachFeature(Action<IFeature> action) => _executor.State.Features.ToList().ForEach(action);

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Raft;
 using KvNode.Server.Admin;
+using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Http;
 
@@ -9,7 +10,7 @@ internal static class Health
 {
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
     /// <remarks>The first cluster of <c>--meet</c> may be an empty one that gets the flag node by node. Nobody can meet it before that restart has ended.</remarks>
-    public static string? Problem(INodeControl node) => Problem(node.Status) ?? node.State.StartCheck?.Waiting
+    public static string? Problem(INodeControl node) => node.Part<StartupGate>()?.Problem ?? Problem(node.Status) ?? node.State.StartCheck?.Waiting
         ?? (node.State.NewShard is { IsFirst: false } cluster ? cluster.Waiting : null);
 
     public static Task AnswerAsync(HttpResponse response, string? problem)

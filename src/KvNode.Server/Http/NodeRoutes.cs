@@ -10,7 +10,7 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
     {
         // Without a login, as those who ask have none: an orchestrator, a load balancer.
         "/livez" => Health.AnswerAsync(context.Response, problem: null),
-        "/readyz" => Health.AnswerAsync(context.Response, node.Part<IReadinessCheck>()?.Problem ?? Health.Problem(node)),
+        "/readyz" => Health.AnswerAsync(context.Response, Health.Problem(node)),
         "/metrics" => MeasureAsync(context),
         _ when sockets.IsFor(context.Request) => sockets.AnswerAsync(context),
         _ => RunAsync(context),

@@ -100,11 +100,15 @@ internal ref struct Dispatcher
             }
 
             _pass.Commands++;
-            var turn = status != ReadStatus.Command ? RefuseBytes(status)
-                : isStarting ? DispatchAtStartup(args)
-                : renames is not null && !renames.TryTranslate(ref args) ? RefuseGone(args)
-                : isCold ? DispatchIfWarm(args)
-                : _pass.IsSupervised ? DispatchSupervised(args) : Dispatch(args);
+            var turn = status switch
+            {
+                not ReadStatus.Command => RefuseBytes(status),
+                _ when isStarting => DispatchAtStartup(args),
+                _ when renames is not null && !renames.TryTranslate(ref args) => RefuseGone(args),
+                _ when isCold => DispatchIfWarm(args),
+                _ when _pass.IsSupervised => DispatchSupervised(args),
+                _ => Dispatch(args),
+            };
             if (turn == Turn.Next && Reply.Length > CommandLimits.ReplyChunkBytes)
             {
                 turn = SendChunk();
@@ -137,10 +141,13 @@ internal ref struct Dispatcher
         var args = _session.Held.Release();
         var hasMoves = _hasMoves;
         _hasMoves &= reason != HoldReason.Moves;
-        var turn = reason == HoldReason.Round ? PassReads.EndRound(ref _pass, _session.Held.Admitted!, args, _haveUsersChanged)
-            : reason == HoldReason.Startup ? DispatchAfterStartup(args)
-            : reason == HoldReason.ColdPages ? DispatchIfWarm(args)
-            : DispatchSupervised(args);
+        var turn = reason switch
+        {
+            HoldReason.Round => PassReads.EndRound(ref _pass, _session.Held.Admitted!, args, _haveUsersChanged),
+            HoldReason.Startup => DispatchAfterStartup(args),
+            HoldReason.ColdPages => DispatchIfWarm(args),
+            _ => DispatchSupervised(args),
+        };
         _hasMoves = hasMoves;
         return turn;
     }

@@ -86,7 +86,6 @@ internal sealed class Session : IDisposable
     {
         try
         {
-            await Services.Admission;
             await ServeAsync();
             await Connection.WhenDrainedAsync();
             if (Client.NextOwner is { } serve && !Connection.IsEnding)

@@ -1,6 +1,5 @@
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Admin;
@@ -35,12 +34,9 @@ internal sealed record SessionServices(
     /// <summary>For each socket loop, by its index; made when a client of the loop first needs them.</summary>
     public ReadRounds?[] Rounds { get; } = new ReadRounds?[SocketLoop.CountMax];
 
-    /// <inheritdoc cref="IFeature.Admission"/>
-    public Task Admission { get; init; } = Task.CompletedTask;
-
     public ReplyRoom ReplyRoom { get; init; } = new(Limits.OutputBufferBytes.Default, Limits.ReplyRoomPatience);
 
-    public StartupGate Startup { get; init; } = StartupGate.Open;
+    public StartupGate Startup { get; init; } = StartupGate.CreateOpen();
 
     public bool IsSentinelPort { get; private init; }
 
@@ -48,7 +44,7 @@ internal sealed record SessionServices(
     public SessionServices ForSentinelPort() => this with
     {
         IsSentinelPort = true,
-        Startup = StartupGate.Open,
+        Startup = StartupGate.CreateOpen(),
         Table = SentinelPort.Table,
         RespLimits = new RespLimits { ValueBytesMax = Limits.SentinelArgumentBytesMax, CommandBytesMax = 0 },
         Options = Options with { IsProtected = false, OutputBufferBytesMax = Limits.SentinelOutputBytesMax },

@@ -4,27 +4,50 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>Holds clients' commands until the node has its cluster's state. An empty state has no password and no settings, so it would
 /// admit anything. Any thread.</summary>
-/// <param name="opened">False: the node stops first.</param>
 /// <param name="patience"><c>--leader-wait</c>.</param>
-internal sealed class StartupGate(Task<bool> opened, TimeSpan patience)
+internal sealed class StartupGate(TimeSpan patience)
 {
+    private readonly TaskCompletionSource<bool> _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isClosed;
 
-    public static StartupGate Open { get; } = new(Task.FromResult(true), TimeSpan.Zero);
+    public bool IsOpen => _opened.Task is { IsCompletedSuccessfully: true, Result: true } && !_isClosed;
 
-    public bool IsOpen => opened.IsCompletedSuccessfully && opened.Result && !_isClosed;
+    /// <summary>The checks of an empty node, which take a few seconds at most. A client's patience begins after them.</summary>
+    public Task FirstChecks { get; set; } = Task.CompletedTask;
 
-    /// <summary>For good: the node's state may not be that of its cluster.</summary>
-    public void Close() => _isClosed = true;
+    /// <summary>The reason for which it is closed, if Raft's status does not show that.</summary>
+    public string? Problem { get; set; }
+
+    public static StartupGate CreateOpen()
+    {
+        var gate = new StartupGate(TimeSpan.Zero);
+        gate.Open();
+        return gate;
+    }
 
     /// <summary>It describes this node only, and does not wait.</summary>
     public static bool IsHealthCheck(CommandSpec command) =>
         command.Name is "PING" or "QUIT" or "INFO" or "ROLE" or "RAFT|INFO" or "RAFTSTATE" or "RAFTSTATS" or "RAFTLEADER" or "RAFTPEERS";
 
+    public void Open() => _opened.TrySetResult(true);
+
+    /// <summary>The node stops. A gate that is not open yet never opens.</summary>
+    public void Abandon() => _opened.TrySetResult(false);
+
+    /// <summary>For good: the node's state is not that of its cluster.</summary>
+    public void Close(string problem)
+    {
+        Problem = problem;
+        _isClosed = true;
+        Abandon();
+    }
+
     /// <returns>False: the gate is still closed.</returns>
     public async Task<bool> WaitAsync(CancellationToken gone)
     {
-        await ((Task)opened).WaitAsync(patience, gone).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        const ConfigureAwaitOptions Quietly = ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
+        await FirstChecks.WaitAsync(gone).ConfigureAwait(Quietly);
+        await ((Task)_opened.Task).WaitAsync(patience, gone).ConfigureAwait(Quietly);
         return IsOpen;
     }
 }

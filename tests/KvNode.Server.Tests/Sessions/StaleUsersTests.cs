@@ -84,20 +84,20 @@ public sealed class StaleUsersTests : IDisposable
     [InlineData("SET k new", "GET k", "new")]
     public async Task CommandsWaitForTheClustersStateAndAreJudgedByIt(string state, string commands, string expected)
     {
-        var opened = new TaskCompletionSource<bool>();
-        using var client = _node.Connect(_node.Services with { Startup = new StartupGate(opened.Task, Timeout.InfiniteTimeSpan) });
+        var gate = new StartupGate(Timeout.InfiniteTimeSpan);
+        using var client = _node.Connect(_node.Services with { Startup = gate });
         Assert.Equal("", client.AskUntil("+PONG\r\n", Pipeline("PING")));
         var reply = Task.Run(() => client.Run(commands), TestContext.Current.CancellationToken);
         Assert.True(SpinWait.SpinUntil(() => client.IsHeld, TimeSpan.FromMinutes(1)));
         Assert.Equal("+OK", _admin.Run(state));
-        opened.SetResult(true);
+        gate.Open();
         Assert.Equal(expected, await reply);
     }
 
     [Fact]
     public void WithoutThatStateTheyFailAndTheConnectionEnds()
     {
-        using var client = _node.Connect(_node.Services with { Startup = new StartupGate(new TaskCompletionSource<bool>().Task, TimeSpan.Zero) });
+        using var client = _node.Connect(_node.Services with { Startup = new StartupGate(TimeSpan.Zero) });
         Assert.Equal($"{Loading} +PONG {Loading}", Words(client.AskUntil("never", Pipeline("SELECT 1|PING|DEL k"))));
         AssertUnchanged();
     }

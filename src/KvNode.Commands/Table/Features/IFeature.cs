@@ -64,7 +64,8 @@ internal interface IFeature
     {
     }
 
-    /// <summary>Read once after <see cref="Start"/>. Clients wait until it completes, and other nodes do not. It never fails, and takes a few seconds at most.</summary>
+    /// <summary>Read once after <see cref="Start"/>. Commands wait until it completes; health checks and peers do not.
+    /// It never fails, and takes a few seconds at most.</summary>
     Task Admission => Task.CompletedTask;
 
     /// <summary>Whether it may keep keys of slots that the view's shard does not have. Any thread.</summary>

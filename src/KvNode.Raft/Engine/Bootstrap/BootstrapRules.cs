@@ -136,23 +136,37 @@ internal static class BootstrapRules
 
         foreach (var (address, node) in list.Select(static report => (report.Address, report.Status!)))
         {
-            var isSameList = node.List == own.List;
-#if PLANTED_BUGS
-            isSameList |= Planted.Is(Bug.IgnoresOtherLists);
-#endif
-            var twin = list.FirstOrDefault(other => other.Address != address && (other.Status!.Node == node.Node || other.Status.Address == node.Address));
-            var objection = node.Cluster != 0 ? $"it waits for {address}, whose cluster has not begun yet"
-                : !isSameList ? $"it waits for {address}, which has {(node.List == "" ? "no list in --join" : $"another list: --join {node.List}")}"
-                : twin is not null ? $"{address} and {twin.Address} are the same node, or have the same --advertise"
-                : node.Objection != "" ? $"it waits for {address}: {node.Objection}"
-                : null;
-            if (objection is not null)
+            if (ObjectionTo(address, node, own, list) is { } objection)
             {
                 return objection;
             }
         }
 
         return null;
+    }
+
+    private static string? ObjectionTo(string address, SeedStatus node, SeedStatus own, IReadOnlyList<SeedReport> list)
+    {
+        if (node.Cluster != 0)
+        {
+            return $"it waits for {address}, whose cluster has not begun yet";
+        }
+
+        var isSameList = node.List == own.List;
+#if PLANTED_BUGS
+        isSameList |= Planted.Is(Bug.IgnoresOtherLists);
+#endif
+        if (!isSameList)
+        {
+            return $"it waits for {address}, which has {(node.List == "" ? "no list in --join" : $"another list: --join {node.List}")}";
+        }
+
+        if (list.FirstOrDefault(other => other.Address != address && (other.Status!.Node == node.Node || other.Status.Address == node.Address)) is { } twin)
+        {
+            return $"{address} and {twin.Address} are the same node, or have the same --advertise";
+        }
+
+        return node.Objection == "" ? null : $"it waits for {address}: {node.Objection}";
     }
 
     private static FirstEntry FirstEntryOf(IReadOnlyList<SeedReport> list, ulong cluster)

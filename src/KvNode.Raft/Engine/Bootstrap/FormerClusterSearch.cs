@@ -25,6 +25,9 @@ public sealed class FormerClusterSearch
         _links.CalledByOtherCluster = caller => _ = _callers.Writer.TryWrite(caller);
     }
 
+    /// <summary>A node on this machine has a peer at this node's address, and will call. Only nodes without a secret and TLS show that.</summary>
+    public bool IsExpectedLocally() => MemberMark.Exists(_survey.First);
+
     /// <returns>The address of the next caller.</returns>
     public ValueTask<string> NextCallerAsync(CancellationToken cancellation) => _callers.Reader.ReadAsync(cancellation);
 

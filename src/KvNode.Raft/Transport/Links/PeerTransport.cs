@@ -504,8 +504,14 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         using var either = CancellationTokenSource.CreateLinkedTokenSource(link.Closing, _stopping.Token);
         var attempts = 0;
         var failingSince = 0L;
+        using var mark = new MemberMark();
         while (!either.IsCancellationRequested)
         {
+            if (_options.Security.LoopbackOnly && link.Address is { } address)
+            {
+                mark.MoveTo(address);
+            }
+
             long? connectedAt = null;
             try
             {

@@ -144,7 +144,7 @@ internal sealed class CommandLine
         AddSecurity();
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
             static (options, value) => options with { IsDebugAllowed = value });
-        AddSwitch("--protected-mode", "true", "While the user `default` has no password, only clients on loopback or the Unix socket are served.",
+        AddSwitch("--protected-mode", "true", "While the user `default` has no password, only local clients are served; at a wildcard address, only over loopback.",
             static (options, value) => options with { Security = options.Security with { IsProtected = value } });
         _ = AddChoice("--log-level", [("debug", LogLevel.Debug), ("info", LogLevel.Information), ("warning", LogLevel.Warning), ("error", LogLevel.Error)], "info",
             "Lowest log level that is written.", static (options, value) => options with { LogLevel = value });
