@@ -23,8 +23,8 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// <summary>The write runs before it waits, whatever its keys hold: it may have errors to answer. A read always does.</summary>
     public bool TriesFirst { get; init; }
 
-    /// <summary>A client takes nothing away from the others, and <see cref="Count"/> is asked for each, whatever the key holds.</summary>
-    public bool IsForAll { get; init; }
+    /// <summary>For a read: the command with only the key of this number. <see cref="Count"/> is asked with that for each client, whatever the key holds.</summary>
+    public Func<byte[][], int, byte[][]>? ReadOfKey { get; init; }
 
     /// <summary>For such a rule: whether a client may have an answer at this absent key. Null: none has.</summary>
     public Func<KeyspaceView, ReadOnlySpan<byte>, bool>? AnswersWithoutKey { get; init; }

@@ -162,7 +162,8 @@ public sealed class WaitingCommandTests : IAsyncLifetime
         var moves = new WaitingMoves();
         var (source, target) = (new WaitedKey(0, "\0source"u8.ToArray()), new WaitedKey(0, "\0target"u8.ToArray()));
         var waiter = new Waiter(null!, null!, [], firstKey: 1, keys: 1) { TargetKey = target };
-        waiter.Places.Add((source, source.Waiters.AddLast(waiter)));
+        var queue = new WaitQueue(new WaitQueueName(source, ListType.Tag, Group: null), BlockingListCommands.Table[0].Wait!, []);
+        waiter.Places.Add((queue, queue.Waiters.AddLast(waiter)));
         moves.Add(waiter);
         string[] commands = ["GET other", "SET target v", "LLEN source", "EXISTS other target", "DBSIZE"];
         Assert.Equal(commands[2..], commands.Where(Concerns));

@@ -14,7 +14,7 @@ internal static class StreamWaits
     /// <summary>Each client gets the entries behind its own id.</summary>
     public static WaitRule Reads { get; } = new(StreamType.Tag, static (args, out time) => TryReadTime(args, isGroup: false, out time), CountEntries)
     {
-        IsForAll = true,
+        ReadOfKey = ReadOfKey,
         AnswersWithoutKey = static (view, key) => EndedFeeds.EndOf(view, key) != default,
         Fix = FixIds,
     };
@@ -36,26 +36,23 @@ internal static class StreamWaits
         return isRight && milliseconds >= 0;
     }
 
-    private static long CountEntries(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args)
+    private static byte[][] ReadOfKey(byte[][] args, int number)
     {
         var (_, keys, _) = Find(args);
         var streams = (args.Length - keys) / 2;
-        using var stream = view.Stream(key);
-        for (var i = keys; i < keys + streams; i++)
-        {
-            if (!key.SequenceEqual(args[i]) || !StreamIds.TryParse(args[i + streams], missing: 0, out var id))
-            {
-                continue;
-            }
+        return [args[0], args[keys - 1], args[keys + number], args[keys + number + streams]];
+    }
 
-            var hasEntry = stream.Exists && id < stream.LastId && Count(stream.Scan(id.Next, StreamId.Last), most: 1) > 0;
-            if (hasEntry || EndedFeeds.FindMissed(view, key, stream, id) is not null)
-            {
-                return 1;
-            }
+    private static long CountEntries(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args)
+    {
+        if (!StreamIds.TryParse(args[^1], missing: 0, out var id))
+        {
+            return 0;
         }
 
-        return 0;
+        using var stream = view.Stream(key);
+        var hasEntry = stream.Exists && id < stream.LastId && Count(stream.Scan(id.Next, StreamId.Last), most: 1) > 0;
+        return hasEntry || EndedFeeds.FindMissed(view, key, stream, id) is not null ? 1 : 0;
     }
 
     /// <summary>Without the group the command has an error to answer.</summary>

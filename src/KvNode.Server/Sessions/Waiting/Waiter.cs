@@ -24,7 +24,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     public ReadOnlySpan<byte[]> Keys => Args.AsSpan(firstKey, keys);
 
     /// <summary>Its places at its keys, in the order in which the command names them.</summary>
-    public List<(WaitedKey Key, LinkedListNode<Waiter> Place)> Places { get; } = [];
+    public List<(WaitQueue Queue, LinkedListNode<Waiter> Place)> Places { get; } = [];
 
     /// <summary>The key to which BLMOVE moves its element; null for other commands.</summary>
     public byte[]? Target => Spec.KeyRules.FurtherAccess != KeyAccess.None && Spec.Keys.Last > firstKey ? Args[Spec.Keys.Last] : null;
@@ -35,8 +35,11 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Clients that came later have higher numbers.</summary>
     public long Number { get; set; }
 
-    /// <summary>Its command runs; null: it does not. Any key stands for all when the whole command runs.</summary>
-    public WaitedKey? RunsFor { get; set; }
+    /// <summary>Its command runs; null: it does not. Any queue stands for all when the whole command runs.</summary>
+    public WaitQueue? RunsFor { get; set; }
+
+    /// <summary>Its part of the reads in flight. <see cref="WaiterRuns"/> owns it.</summary>
+    public long ReadBytes { get; set; }
 
     /// <summary>Looks at its keys that are pending. Only the last one counts: it has the newest view.</summary>
     public int Looks { get; set; }
@@ -90,42 +93,4 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
         IsOver = true;
         _reply.SetResult(reply);
     }
-}
-
-/// <summary>A key that clients of this node wait for.</summary>
-internal sealed class WaitedKey(int database, byte[] name)
-{
-    public int Database { get; } = database;
-
-    /// <summary>The database's number and the key.</summary>
-    public byte[] Name { get; } = name;
-
-    public ReadOnlySpan<byte> Key => Name.AsSpan(1);
-
-    /// <summary>In the order in which they came.</summary>
-    public LinkedList<Waiter> Waiters { get; } = [];
-
-    /// <summary>Clients whose commands run for this key.</summary>
-    public int Running { get; set; }
-
-    /// <summary>Clients that wait to move an element to this key.</summary>
-    public int Movers { get; set; }
-
-    /// <summary>The number of its first write since it was looked at. Later writes of any key have higher numbers.</summary>
-    public long FirstWrite { get; set; }
-
-    /// <summary>It is being looked at.</summary>
-    public bool IsTaken { get; set; }
-
-    /// <summary>It is to be looked at.</summary>
-    public bool IsReady { get; set; }
-
-    /// <summary>Its clients whose rule <see cref="WaitRule.EndsWithKey"/>.</summary>
-    public int Dependents { get; set; }
-
-    /// <summary>Has the key looked at when it expires, or when something becomes due in it.</summary>
-    public Timer? Alarm { get; set; }
-
-    /// <summary>The alarm has rung since the last look.</summary>
-    public bool HasRung { get; set; }
 }

@@ -63,14 +63,14 @@ internal sealed class WaitingMoves
         {
             target.Movers++;
             Add(target);
-            Add(waiter.Places[0].Key);
+            Add(waiter.Places[0].Queue.Key);
             _any = true;
-            _hasChain |= target.Waiters.Count > 0;
+            _hasChain |= target.Queues.Count > 0;
         }
 
-        foreach (var (key, _) in waiter.Places)
+        foreach (var (queue, _) in waiter.Places)
         {
-            _hasChain |= key.Movers > 0;
+            _hasChain |= queue.Key.Movers > 0;
         }
     }
 
@@ -128,9 +128,12 @@ internal sealed class WaitingMoves
         var oldest = long.MaxValue;
         foreach (var key in _keys)
         {
-            if ((key.IsReady || key.IsTaken || key.Running > 0) && key.Waiters.First is { } first)
+            for (var place = key.Queues.First; place is { Value: { IsOfPops: true } queue }; place = place.Next)
             {
-                oldest = Math.Min(oldest, first.Value.Number);
+                if (queue.IsReady || queue.IsTaken || queue.Running > 0)
+                {
+                    oldest = Math.Min(oldest, queue.FirstNumber);
+                }
             }
         }
 

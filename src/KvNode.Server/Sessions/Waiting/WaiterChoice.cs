@@ -1,0 +1,159 @@
+using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Decides by a view whose commands find something. The lock of <see cref="WaitingClients"/> guards it.</summary>
+/// <param name="finish">Ends a wait with a reply.</param>
+/// <param name="ring">Gets a queue whose alarm has rung.</param>
+internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]> finish, TimerCallback ring)
+{
+    // A node's clock may be ahead of the log's. Its alarm then rings again, but not sooner than this.
+    private const int AlarmMillisecondsMin = 5;
+
+    /// <summary>The commands that must run, in this order.</summary>
+    public List<(Waiter Waiter, int Database, byte[][] Args)> Chosen { get; } = [];
+
+    /// <summary>Looks for a client that has just come, or has passed a read barrier.</summary>
+    public void Welcome(Waiter waiter, StoreReadView view)
+    {
+        if (--waiter.Looks > 0 || waiter.IsOver || waiter.RunsFor is not null)
+        {
+            return;
+        }
+
+        foreach (var (queue, _) in waiter.Places)
+        {
+            view.Database = queue.Key.Database;
+            if (view.Hides(queue.Key.Key))
+            {
+                SendAway(waiter, view);
+                return;
+            }
+
+            var exists = view.TryGetInfo(queue.Key.Key, out var info);
+            if (!waiter.IsBlocked && (waiter.Rule.TriesFirst || (exists && info.Kind != waiter.Rule.Kind)))
+            {
+                Run(waiter, queue, waiter.Args);
+                return;
+            }
+
+            Choose(queue, exists ? info : null, view);
+            if (waiter.RunsFor is not null)
+            {
+                return;
+            }
+        }
+
+        waiter.IsBlocked |= waiter.IsFresh;
+        if (waiter.LastWord is { } lastWord)
+        {
+            finish(waiter, lastWord);
+        }
+    }
+
+    /// <summary>Runs as many commands as find something, those of the longest waits first.</summary>
+    public void Choose(WaitQueue queue, StoreReadView view)
+    {
+        view.Database = queue.Key.Database;
+        if (view.Hides(queue.Key.Key))
+        {
+            // A command that runs has its place in the log, which decides.
+            foreach (var waiter in new List<Waiter>(queue.Waiters).FindAll(static waiter => waiter.RunsFor is null))
+            {
+                SendAway(waiter, view);
+            }
+        }
+        else if (queue.Waiters.Count > queue.Running)
+        {
+            Choose(queue, view.TryGetInfo(queue.Key.Key, out var info) ? info : null, view);
+        }
+    }
+
+    private static Waiter? FirstIdle(WaitQueue queue)
+    {
+        var place = queue.Waiters.First;
+        while (place is { Value.RunsFor: not null })
+        {
+            place = place.Next;
+        }
+
+        return place?.Value;
+    }
+
+    /// <summary>So many of the queue's clients have an answer, which may be an error.</summary>
+    private static long CountAnswers(WaitQueue queue, KeyInfo? info, StoreReadView view)
+    {
+        var rule = queue.Rule;
+        var key = queue.Key.Key;
+        if (info?.Kind == rule.Kind || (queue.IsOfRead && (info is not null || rule.AnswersWithoutKey?.Invoke(view, key) == true)))
+        {
+            return rule.Count(view, key, queue.Args);
+        }
+
+        return rule.EndsWithKey ? long.MaxValue : 0;
+    }
+
+    private void Choose(WaitQueue queue, KeyInfo? info, StoreReadView view)
+    {
+        if (queue.Rule.EndsWithKey && info is { } found && found.Kind == queue.Rule.Kind)
+        {
+            SetAlarm(queue, found.ExpireAtMs > 0 ? found.ExpireAtMs : long.MaxValue, view);
+        }
+
+        // A command that runs will take its part. If it does not, its reply has the queue looked at again.
+        var left = CountAnswers(queue, info, view) - (queue.IsOfPops ? queue.Running : 0);
+        for (var place = queue.Waiters.First; left > 0 && place is { Value: var waiter }; place = place.Next)
+        {
+            var isIdle = waiter.RunsFor is null;
+            if (isIdle)
+            {
+                Run(waiter, queue, queue.IsOfPops && waiter.IsBlocked ? waiter.ArgsFor(queue.Key) : waiter.Args);
+            }
+
+            // Each consumer of a group runs once when it comes, so only those ahead in the queue count.
+            if (isIdle || !queue.IsOfPops)
+            {
+                left--;
+            }
+        }
+    }
+
+    /// <summary>Only an entry moves the state's clock. So when the time has come, one command runs, and the next look finds what is due.</summary>
+    private void SetAlarm(WaitQueue queue, long expireAtMs, StoreReadView view)
+    {
+        var dueAtMs = Math.Min(expireAtMs, queue.Rule.DueAtMs?.Invoke(view, queue.Key.Key, queue.Args) ?? long.MaxValue);
+        var hasRung = queue.HasRung;
+        queue.HasRung = false;
+        if (dueAtMs == long.MaxValue || dueAtMs <= view.ClockMs || FirstIdle(queue) is not { } first)
+        {
+            return;
+        }
+
+        var leftMs = dueAtMs - (clusterMs?.Invoke() ?? view.ClockMs);
+        if (hasRung && leftMs <= 0)
+        {
+            Run(first, queue, first.Args);
+            return;
+        }
+
+        queue.Alarm ??= new Timer(ring, queue, Timeout.Infinite, Timeout.Infinite);
+        _ = queue.Alarm.Change(Math.Clamp(leftMs, AlarmMillisecondsMin, int.MaxValue), Timeout.Infinite);
+    }
+
+    /// <summary>Ends a wait whose slot has left.</summary>
+    private void SendAway(Waiter waiter, StoreReadView view)
+    {
+        using var reply = new RespWriter();
+        _ = ShardCheck.Admits(view, waiter.Spec, CommandReader.Parse(CommandArgs.Encode(waiter.Args)), reply);
+        finish(waiter, reply.Written.ToArray());
+    }
+
+    private void Run(Waiter waiter, WaitQueue queue, byte[][] args)
+    {
+        waiter.RunsFor = queue;
+        queue.Running++;
+        Chosen.Add((waiter, queue.Key.Database, args));
+    }
+}

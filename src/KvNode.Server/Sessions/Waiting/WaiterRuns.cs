@@ -1,0 +1,127 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The command of a waiting client, ready for the proposer.</summary>
+internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, long ReplyBytes)
+{
+    public static WaiterRun Of(Waiter waiter, byte[][] args, StoreReadView view, bool holdsLongValues)
+    {
+        var raw = CommandArgs.Encode(args);
+        var command = CommandReader.Parse(raw);
+        var cost = waiter.Spec.Cost.Work?.Invoke(command, view) ?? 0;
+        if (waiter.Spec is ReadCommand)
+        {
+            return new WaiterRun(waiter, raw, cost, ReplyBytes: cost);
+        }
+
+        return new WaiterRun(waiter, raw, cost, holdsLongValues ? ReplyRoom.Estimate(waiter.Spec, command, view) : 0);
+    }
+}
+
+/// <summary>Gives the chosen commands of waiting clients to the proposer. Any thread, but not under the lock of <see cref="WaitingClients"/>, because the
+/// engine may answer at once.</summary>
+/// <remarks>One entry of a stream can wake all clients. Their reads go in waves, so the replies need bounded memory and other clients get their turn.</remarks>
+/// <param name="refuse">Gets the reply to a command that does not run.</param>
+internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refuse) : IThreadPoolWorkItem
+{
+    private readonly Lock _lock = new();
+    private readonly Queue<WaiterRun> _reads = new();
+    private long _readBytes;
+
+    public void Begin(WaiterRun run)
+    {
+        if (run.ReplyBytes >= Limits.ReservedReplyBytesMin)
+        {
+            _ = ProposeWithRoomAsync(run);
+        }
+        else if (run.Waiter.Spec is WriteCommand)
+        {
+            Propose(run);
+        }
+        else
+        {
+            lock (_lock)
+            {
+                _reads.Enqueue(run);
+            }
+
+            Execute();
+        }
+    }
+
+    /// <summary>The client's command has its reply.</summary>
+    public void End(Waiter waiter)
+    {
+        if (waiter.ReadBytes == 0)
+        {
+            return;
+        }
+
+        using var locked = _lock.EnterScope();
+        _readBytes -= waiter.ReadBytes;
+        waiter.ReadBytes = 0;
+        if (_readBytes == 0 && _reads.Count > 0)
+        {
+            // Behind the work items that send the replies of this wave.
+            _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        }
+    }
+
+    /// <summary>Proposes the reads that have room.</summary>
+    public void Execute()
+    {
+        while (TryTakeRead(out var run))
+        {
+            Propose(run);
+        }
+    }
+
+    private bool TryTakeRead(out WaiterRun run)
+    {
+        using var locked = _lock.EnterScope();
+        run = default;
+        if (_readBytes >= Limits.WokenReadsBytesMax || !_reads.TryDequeue(out run))
+        {
+            return false;
+        }
+
+        run.Waiter.ReadBytes = Math.Max(run.ReplyBytes + run.Raw.Length, Limits.WokenReadBytesMin);
+        _readBytes += run.Waiter.ReadBytes;
+        return true;
+    }
+
+    private void Propose(WaiterRun run)
+    {
+        var waiter = run.Waiter;
+        if (waiter.Refusal?.Invoke() is { } refusal)
+        {
+            refuse(waiter, refusal);
+        }
+        else if (waiter.Spec is WriteCommand)
+        {
+            proposer.AddLoneWrite(waiter.Sink, run.Raw, WriteCost.Of(run.Cost));
+        }
+        else
+        {
+            proposer.AddLoneRead(waiter.Sink, run.Raw);
+        }
+    }
+
+    /// <summary>See <see cref="ReplyRoom"/>.</summary>
+    private async Task ProposeWithRoomAsync(WaiterRun run)
+    {
+        using var refusal = new RespWriter();
+        if (run.Waiter.Connection is not { } connection || await connection.TryReserveReplyAsync(run.ReplyBytes, refusal))
+        {
+            Propose(run);
+        }
+        else
+        {
+            refuse(run.Waiter, refusal.Written.ToArray());
+        }
+    }
+}

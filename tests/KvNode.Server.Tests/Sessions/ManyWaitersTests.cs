@@ -1,0 +1,94 @@
+using KvNode.Commands.Table;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>The work for blocked clients is linear in their number.</summary>
+public sealed class ManyWaitersTests : IDisposable
+{
+    private const int Clients = 2000;
+
+    private readonly LoneNode _node = new();
+    private int _looks;
+    private int _proposed;
+
+    public void Dispose() => _node.Dispose();
+
+    [Theory]
+    [InlineData("XREAD BLOCK 0 STREAMS s 1-1", 4, "XADD s * f v", Clients)]
+    [InlineData("XREAD BLOCK 0 STREAMS s 1-#", 4, "XADD s 2-1 f v", Clients)]
+    [InlineData("XREADGROUP GROUP g c# BLOCK 0 STREAMS s >", 7, "XADD s * f v", 1)]
+    [InlineData("BLPOP list 0", 1, "RPUSH list a b c", 3)]
+    public async Task EachClientCostsAFewLooks(string command, int keyAt, string write, int served)
+    {
+        using var client = _node.Connect();
+        Assert.Equal("1-1 +OK", client.Run("XADD s 1-1 f v|XGROUP CREATE s g $"));
+        var waiters = new List<Waiter>();
+        for (var i = 1; i <= Clients; i++)
+        {
+            waiters.Add(Block(command.Replace("#", $"{i}", StringComparison.Ordinal), keyAt));
+            if (i % 20 == 0)
+            {
+                Assert.Equal("+OK", client.Run("SET other 1"));
+            }
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => waiters.TrueForAll(static waiter => waiter.IsBlocked), TimeSpan.FromMinutes(1)));
+        _ = client.Run(write);
+        _ = await Task.WhenAll(waiters.Take(served).Select(static waiter => waiter.Reply)).WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+        Assert.Equal(served, waiters.Count(static waiter => waiter.IsOver));
+        Assert.InRange(_looks, 1, 10 * Clients);
+    }
+
+    [Fact]
+    public async Task TheReadsThatOneEntryWakesRunInWaves()
+    {
+        const int EntryBytes = 20_000;
+        using var client = _node.Connect();
+        var waiters = Enumerable.Range(0, 500).Select(_ => Block("XREAD BLOCK 0 STREAMS s 0", keyAt: 4)).ToList();
+        _node.AfterNextSeal = _node.HoldBatches;
+        _ = client.Run($"XADD s * f {new string('v', EntryBytes)}");
+        Assert.True(SpinWait.SpinUntil(() => Volatile.Read(ref _proposed) > 0, TimeSpan.FromMinutes(1)));
+        var areAllInFlight = SpinWait.SpinUntil(() => Volatile.Read(ref _proposed) > (Limits.WokenReadsBytesMax / EntryBytes) + 1, TimeSpan.FromMilliseconds(200));
+        _node.ReleaseBatches();
+        var replies = await Task.WhenAll(waiters.Select(static waiter => waiter.Reply)).WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+        Assert.False(areAllInFlight);
+        Assert.All(replies, static reply => Assert.True(reply.Length > EntryBytes));
+    }
+
+    private Waiter Block(string command, int keyAt)
+    {
+        byte[][] args = [.. command.Split(' ').Select(Wire.Bytes)];
+        Assert.True(CommandTable.Default.TryFind(args[0], out var spec));
+        var waiter = new Waiter(spec, Counting(spec.Wait!), args, keyAt, keys: 1) { IsFresh = true };
+        waiter.Sink = new Replies(_node.Services.Waiting, waiter);
+        waiter.Refusal = () =>
+        {
+            _ = Interlocked.Increment(ref _proposed);
+            return null;
+        };
+        _node.Services.Waiting.Add(waiter, database: 0);
+        return waiter;
+    }
+
+    private WaitRule Counting(WaitRule rule) => new(rule.Kind, rule.TryReadTime, (view, key, args) => Look(rule.Count(view, key, args)))
+    {
+        TriesFirst = rule.TriesFirst,
+        EndsWithKey = rule.EndsWithKey,
+        ReadOfKey = rule.ReadOfKey,
+        Queue = rule.Queue is null ? null : args => Look(rule.Queue(args)),
+    };
+
+    private T Look<T>(T result)
+    {
+        _ = Interlocked.Increment(ref _looks);
+        return result;
+    }
+
+    private sealed class Replies(WaitingClients waiting, Waiter waiter) : OwnReplies
+    {
+        protected override void Take(ReadOnlySpan<byte> replies, int operations) => waiting.Take(waiter, replies.ToArray());
+    }
+}
