@@ -1,4 +1,6 @@
 using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;
 
@@ -58,6 +60,35 @@ public sealed class UnseenWorkTests : IDisposable
             return new MeasuredTime(walk, _node.LongestApply, TimeMax);
         });
     });
+
+    /// <summary>The disk has such a member as a chain of 2,000 links. The members <c>first</c> and <c>last</c> are in the write buffer.</summary>
+    [Theory]
+    [InlineData("ZRANGEBYSCORE z 2 2", "*1 $1 m")]
+    [InlineData("ZREVRANGEBYSCORE z 2 2", "*1 $1 m")]
+    [InlineData("ZRANGEBYSCORE z (2 (3", "*0")]
+    [InlineData("ZCOUNT z 2 2", ":1")]
+    [InlineData("ZRANGE z 0 0", "*1 $5 first")]
+    [InlineData("ZREVRANGE z 0 0", "*1 $4 last")]
+    [InlineData("ZRANK z first", ":0")]
+    [InlineData("HKEYS neighbor", "*1 $1 f")]
+    [InlineData("ZRANK many 20", ":20")]
+    [InlineData("ZRANK many 1001", ":1002")]
+    public void AWalkDoesNotReadALongMemberBesideIt(string read, string expected)
+    {
+        _ = Eval("local a, z = ('a'):rep(1e6), ('z'):rep(1e6) c('HSET', 'neighbor', 'f', long) "
+            + "c('ZADD', 'z', 1, a, 2, 'm', 3, z) "
+            + "c('ZADD', 'many', 10.5, a) for i = 1, 4200 do c('ZADD', 'many', i, i) end c('ZRANK', 'many', 4000) c('ZADD', 'many', 1000.5, z)");
+        _node.Store.Checkpoint();
+        _ = Eval("c('ZADD', 'z', 0, 'first', 4, 'last') c('ZRANK', 'many', 4000)");
+        using var view = _node.Store.OpenView();
+        using var reply = new RespWriter();
+        var args = CommandReader.Parse(CommandArgs.Encode([.. read.Split(' ').Select(Wire.Bytes)]));
+        Assert.True(CommandTable.Default.TryFindRow(args, out var row));
+        var links = view.Layers.Disk.LinksPassed;
+        _node.Services.Executor.Read((ReadCommand)row, args, view, reply);
+        Assert.Equal(expected, Wire.Text(reply.Written).ReplaceLineEndings(" ").Trim());
+        Assert.InRange(view.Layers.Disk.LinksPassed - links, 0, 8);
+    }
 
     /// <summary>Each of them does work that only level 3 charges in full.</summary>
     [Theory]

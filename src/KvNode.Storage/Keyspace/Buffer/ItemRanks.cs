@@ -19,6 +19,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
     /// <summary>A count ends a stretch earlier if its names are so long together.</summary>
     public const int StretchBytes = 1024 * 1024;
 
+    /// <summary>It does from here on if the next one has a short start. A search for a short name does not pay for the long ones that it passes.</summary>
+    public const int ShortStretchBytes = 32 * 1024;
+
     /// <summary>A stretch starts at no longer name. So one byte more of an item's name decides its stretch, and the rest is not kept.</summary>
     public const int NameBytesMax = 65 * 1024;
 
@@ -304,6 +307,12 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private void Apply(byte[] name, int difference)
     {
         var stretch = StretchOf(name);
+        if (difference > 0 && name.Length > Layout.LinkBytes)
+        {
+            // A long name fills its stretch as many short ones do.
+            _limits[stretch] = Math.Max(1, _limits[stretch] - (name.Length * StretchItems / ShortStretchBytes));
+        }
+
         _items += difference;
         IsLost |= _counts.Count > (2L * _countedStretches) + ((_items + ItemsMin) / AverageItemsMin);
         if (difference > 0 && stretch == _counts.Count - 1 && _counts[stretch] >= StretchItems
@@ -361,6 +370,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
 /// <summary>Counts items by stretches, in their order.</summary>
 internal sealed class ItemCounter
 {
+    // The starts stay in memory, so they are a small part of the names.
+    private const int BytesPerStartByte = 256;
+
     private readonly ArrayBufferWriter<byte> _last = new();
     private long _bytes;
 
@@ -377,7 +389,8 @@ internal sealed class ItemCounter
     {
         var length = name.Length;
         name = ItemRanks.Cut(name);
-        var isFull = Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems || _bytes >= ItemRanks.StretchBytes;
+        var isFull = Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems || _bytes >= ItemRanks.StretchBytes
+            || (_bytes >= ItemRanks.ShortStretchBytes && _bytes >= BytesPerStartByte * Last.CommonPrefixLength(name));
         if (isFull && ItemRanks.TrySeparate(Last, name, out var start))
         {
             _bytes = 0;

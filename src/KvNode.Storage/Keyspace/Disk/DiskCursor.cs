@@ -20,6 +20,10 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         None,
         EmptyKey,
         Record,
+
+        // On a link: the key is the least or the greatest behind it, and only its beginning is assembled.
+        LeastOfLink,
+        GreatestOfLink,
     }
 
     /// <summary>The part of the record at the position that is known to match its checksum.</summary>
@@ -51,6 +55,14 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private bool _disposed;
 
     public byte Table { get; } = table;
+
+    /// <summary>Moves and seeks read only the beginning of a long key. The caller calls <see cref="Complete"/> before it uses the record or moves on.</summary>
+    public bool IsLazy { get; set; }
+
+    /// <summary>The cursor is lazy, and has not read all of its key.</summary>
+    public bool IsPartial => _place > Place.Record;
+
+    private int LandingBytes => IsLazy ? Layout.LinkBytes : int.MaxValue;
 
     /// <summary>The whole key.</summary>
     public ReadOnlySpan<byte> Key => _place switch
@@ -108,6 +120,18 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         _ => throw NotOnAKey(),
     };
 
+    /// <summary>The key, or enough of its beginning to order it against another one.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ReadOnlySpan<byte> KeyBeside(scoped ReadOnlySpan<byte> other) => IsPartial ? ReadUntilDifferent(other) : Key;
+
+    public void Complete()
+    {
+        if (IsPartial)
+        {
+            ReadOn(int.MaxValue);
+        }
+    }
+
     public bool SeekFirst()
     {
         if (TryGetEmptyKey(out _))
@@ -123,7 +147,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     public bool SeekLast()
     {
         _depth = 0;
-        return _keys.SeekLast() ? LandBackward() : TurnToEmptyKey();
+        return _keys.SeekLast() ? LandBackward(LandingBytes) : TurnToEmptyKey();
     }
 
     /// <summary>Goes to the least key that is equal to <paramref name="key"/> or greater.</summary>
@@ -134,16 +158,18 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             return SeekFirst();
         }
 
-        _depth = 0;
-        var target = Layout.FirstPhysical(key);
-        if (!_keys.SeekAtOrAfter(target))
+        if (TrySeekRecord(key))
+        {
+            return LandForward(LandingBytes);
+        }
+
+        if (_depth == 0)
         {
             return Lose();
         }
 
-        return !Layout.IsLink(target) || !_keys.Key.SequenceEqual(target)
-            ? LandForward()
-            : SeekInBuckets(key);
+        Leave();
+        return StepForward();
     }
 
     /// <summary>Goes to the greatest key that is less than <paramref name="key"/>.</summary>
@@ -154,7 +180,18 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             return Lose();
         }
 
-        return SeekAtOrAfter(key) ? MovePrevious() : SeekLast();
+        if (TrySeekRecord(key))
+        {
+            return StepBackward();
+        }
+
+        if (_depth == 0)
+        {
+            return SeekLast();
+        }
+
+        Leave();
+        return LandBackward(LandingBytes);
     }
 
     /// <summary>Goes to a random record of the table; from a link, to the least key behind it. It never finds the empty key.</summary>
@@ -162,7 +199,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     public bool SeekRandom(Random random, out double odds)
     {
         _depth = 0;
-        return _keys.SeekRandom(random, out odds) ? LandForward() : Lose();
+        return _keys.SeekRandom(random, out odds) ? LandForward(LandingBytes) : Lose();
     }
 
     public bool MoveNext() => _place switch
@@ -180,6 +217,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         if (!_disposed)
         {
             _disposed = true;
+            IsLazy = false;
             _place = Place.None;
             if (_linksPassed > 0)
             {
@@ -228,10 +266,36 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private bool FirstRecord()
     {
         _depth = 0;
-        return _keys.SeekFirst() ? LandForward() : Lose();
+        return _keys.SeekFirst() ? LandForward(LandingBytes) : Lose();
     }
 
-    /// <summary>Follows the key's links as far as they exist. Called with <c>_keys</c> on the key's first link.</summary>
+    private ReadOnlySpan<byte> ReadUntilDifferent(scoped ReadOnlySpan<byte> other)
+    {
+        while (IsPartial)
+        {
+            var known = _key.AsSpan(0, PrefixBytes(_depth));
+            if (!other.StartsWith(known))
+            {
+                return known;
+            }
+
+            ReadOn(2 * known.Length);
+        }
+
+        return Key;
+    }
+
+    private void ReadOn(int bytes) => _ = _place == Place.LeastOfLink ? LandForward(bytes) : LandBackward(bytes);
+
+    /// <summary>Follows the key's links as far as they exist, and goes to the first record or link there that is not less.</summary>
+    /// <returns>False: everything at that depth is less.</returns>
+    private bool TrySeekRecord(ReadOnlySpan<byte> key)
+    {
+        _depth = 0;
+        var target = Layout.FirstPhysical(key);
+        return _keys.SeekAtOrAfter(target) && (!Layout.IsLink(target) || !_keys.Key.SequenceEqual(target) || SeekInBuckets(key));
+    }
+
     private bool SeekInBuckets(ReadOnlySpan<byte> key)
     {
         Span<byte> physical = stackalloc byte[Layout.LinkBytes];
@@ -241,24 +305,29 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             var target = Layout.BucketPhysical(physical, _path[_depth - 1], key[PrefixBytes(_depth)..]);
             if (!_buckets!.SeekAtOrAfter(target) || !InBucket())
             {
-                // Everything in this bucket is less.
-                Leave();
-                return StepForward();
+                return false;
             }
 
             if (!Layout.IsLink(target) || !_buckets.Key.SequenceEqual(target))
             {
-                return LandForward();
+                return true;
             }
         }
     }
 
     /// <summary>From a record just moved to: into buckets as long as it is a link, to the least key.</summary>
-    private bool LandForward()
+    /// <param name="bytes">It stops at a link when it has so much of the key.</param>
+    private bool LandForward(int bytes)
     {
         Span<byte> id = stackalloc byte[Layout.BucketIdBytes];
         while (Layout.IsLink(Level().Key))
         {
+            if (PrefixBytes(_depth) >= bytes)
+            {
+                _place = Place.LeastOfLink;
+                return true;
+            }
+
             Enter();
 
             // A chain that was written at once has its buckets side by side. A step finds the next one faster than a search, and reads ahead.
@@ -278,11 +347,17 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     }
 
     /// <summary>The same to the greatest key.</summary>
-    private bool LandBackward()
+    private bool LandBackward(int bytes)
     {
         Span<byte> next = stackalloc byte[Layout.BucketIdBytes];
         while (Layout.IsLink(Level().Key))
         {
+            if (PrefixBytes(_depth) >= bytes)
+            {
+                _place = Place.GreatestOfLink;
+                return true;
+            }
+
             Enter();
             BinaryPrimitives.WriteUInt64BigEndian(next, _path[_depth - 1] + 1);
             var found = _buckets!.SeekAtOrAfter(next)
@@ -330,12 +405,12 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
                     return Lose();
                 }
 
-                return Layout.IsLink(_keys.Key) ? LandForward() : Arrive();
+                return Layout.IsLink(_keys.Key) ? LandForward(LandingBytes) : Arrive();
             }
 
             if (_buckets!.MoveNext() && InBucket())
             {
-                return LandForward();
+                return LandForward(LandingBytes);
             }
 
             Leave();
@@ -348,12 +423,12 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             if (_depth == 0)
             {
-                return _keys.MovePrevious() ? LandBackward() : TurnToEmptyKey();
+                return _keys.MovePrevious() ? LandBackward(LandingBytes) : TurnToEmptyKey();
             }
 
             if (_buckets!.MovePrevious() && InBucket())
             {
-                return LandBackward();
+                return LandBackward(LandingBytes);
             }
 
             Leave();
@@ -372,6 +447,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             throw Damaged("a link's value is not a bucket id, or the chain is too long");
         }
 
+        _reader.LinksPassed++;
         if (++_linksPassed > PromptLinksMax && Table == Tables.Items)
         {
             _reader.EndWalkIfPrompt();

@@ -197,6 +197,9 @@ internal sealed class DiskReader(
     /// <summary>LMDB's records and pages of one table.</summary>
     public LmdbStatistics StatisticsOf(byte table) => _transaction.Statistics(_databases[table]);
 
+    /// <summary>The links of long keys that cursors have followed. Only tests of cost read it.</summary>
+    internal long LinksPassed { get; set; }
+
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));

@@ -11,6 +11,9 @@ internal sealed class MergedCursor(
     // A jump over user keys seeks in each run of the buffers, and takes as long as so many steps.
     private const int StepsOfJump = 24;
 
+    // The same for the way through one link of a long key on the disk, and back.
+    private const int StepsOfLink = 40;
+
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
     private readonly BufferCursor? _flushing = flushing;
@@ -98,7 +101,7 @@ internal sealed class MergedCursor(
     {
         if (_dead.IsOpen)
         {
-            _stepsLost++;
+            _stepsLost += 1 + (_diskLive ? KeyOf(_current).Length / Layout.LinkBytes * StepsOfLink : 0);
             JumpOverDead();
         }
 
@@ -149,7 +152,13 @@ internal sealed class MergedCursor(
         {
             // Only the disk is left, so there is nothing to compare.
             _diskLive = StepDisk();
-            return (_diskLive && !PastEnd(_disk!.Key)) || End();
+            if (!_diskLive || IsDiskPastEnd())
+            {
+                return End();
+            }
+
+            _disk!.Complete();
+            return true;
         }
 
         if (!_begun)
@@ -222,6 +231,8 @@ internal sealed class MergedCursor(
 
     private void SeekAll()
     {
+        // Nobody pays for a key that the walk does not reach, however long it is.
+        _disk?.IsLazy = true;
         _top?.ShowsUndone = _dead.Jumps;
         _flushing?.ShowsUndone = _dead.Jumps;
         if (_descending)
@@ -250,8 +261,10 @@ internal sealed class MergedCursor(
             nearest = Layer.Flushing;
         }
 
-        if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.Key, nearest)))
+        _diskLive = _diskLive && !(_disk!.IsPartial && IsDiskPastEnd());
+        if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.KeyBeside(KeyOf(nearest)), nearest)))
         {
+            _disk!.Complete();
             nearest = Layer.Disk;
         }
 
@@ -264,6 +277,8 @@ internal sealed class MergedCursor(
         var order = key.SequenceCompareTo(buffer.Key);
         return order == 0 ? buffer.IsUndone : order > 0 == _descending;
     }
+
+    private bool IsDiskPastEnd() => PastEnd(_disk!.KeyBeside(_descending ? _start : _end));
 
     private bool PastEnd(ReadOnlySpan<byte> key)
     {
@@ -288,7 +303,7 @@ internal sealed class MergedCursor(
     {
         var isTop = _current == Layer.Top || (_topLive && _top!.Key.SequenceEqual(key));
         var isFlushing = _current == Layer.Flushing || (_flushingLive && _flushing!.Key.SequenceEqual(key));
-        var isDisk = _current == Layer.Disk || (_diskLive && _disk!.Key.SequenceEqual(key));
+        var isDisk = _current == Layer.Disk || (_diskLive && _disk!.KeyBeside(key).SequenceEqual(key));
         _topLive = isTop ? StepTop() : _topLive;
         _flushingLive = isFlushing ? StepFlushing() : _flushingLive;
         _diskLive = isDisk ? StepDisk() : _diskLive;
