@@ -190,9 +190,14 @@ internal static class CommandLimits
     /// <summary>Most bytes of stored values that one write of cluster level 1 may go through; one value of any length always.</summary>
     public const long WriteCostMax = 128L * MiB;
 
-    /// <summary>The same over all writes in flight: beyond, a write that reads values waits. With <see cref="WriteCostMax"/> it
-    /// bounds how long an entry takes to apply.</summary>
-    public const long CostInFlightMax = 64L * MiB;
+    /// <summary>A write with a higher estimate waits for its client's earlier commands, and is estimated again.</summary>
+    public const long PipelinedCostMax = 64L * MiB;
+
+    /// <summary>A paced batch begins no further write at this load of the meter: about 10 ms of Redis, or 8 MB. PERSISTED: it decides what entries do.</summary>
+    public const long BatchLoadMax = 10_000_000;
+
+    /// <summary>The load of a step of the interpreter. PERSISTED likewise.</summary>
+    public const int ScriptStepLoad = 10;
 
     /// <summary>A write that costs more is never applied by the thread that serves the clients.</summary>
     public const long PromptCostMax = 1L * MiB;

@@ -84,11 +84,6 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? Check(ReadOnlySpan<byte> payload);
 
-    /// <summary>Another node's payload has entered the log, and may be applied with the entry of this index. Cheap; within a turn.</summary>
-    void Expect(ulong index, ReadOnlySpan<byte> payload)
-    {
-    }
-
     /// <summary>Parts of the state are not in memory, so <see cref="Warm"/> is worth a call. Cheap; any thread.</summary>
     bool IsCold => false;
 

@@ -200,6 +200,15 @@ internal static class Limits
     /// <summary>Large writes on their way, over all clients; beyond, further ones are not read to their end.</summary>
     public static int LargeCommandsBytesMax => FullQueueBytes >> ProtocolLimits.Halvings;
 
+    /// <summary>A connection with so many bytes of paced commands reads no more until they are answered.</summary>
+    public const int BacklogBytesMax = 1024 * KiB;
+
+    /// <summary>The same over all connections. Beyond, each has one such command.</summary>
+    public static int AllBacklogsBytesMax => UncommittedBytesMax / 2;
+
+    /// <summary>A lane has at most so many paced batches of light connections, and as many of heavy ones.</summary>
+    public const int PacedBatchesMax = 2;
+
     /// <summary>Reads that wait together and are more than this run on a thread that nothing else waits for.</summary>
     public const int LongReadsBytes = 64 * KiB;
 
@@ -208,15 +217,6 @@ internal static class Limits
 
     /// <summary>Each of these two on a node with enough memory.</summary>
     public const int FullQueueBytes = 64 * MiB;
-
-    /// <summary>Later writes to the same key pay for a value of this size while it is in flight.</summary>
-    public const int PendingValueSizeMin = 16 * 1024;
-
-    /// <summary>The keys of such values share so many slots.</summary>
-    public const int PendingValueSlots = 4096;
-
-    /// <summary>Behind so many outstanding operations, the gate looks at the sizes of a script's keys.</summary>
-    public const int UntriedScriptsMax = 16;
 
     /// <summary>Behind a command for a served slot, the gate lets so many of the same pipeline pass without a look at theirs.</summary>
     public const int UnseenCommandsMax = 15;

@@ -30,6 +30,8 @@ public sealed class EqualWorkTests : IDisposable
 
     private static readonly string[] Keys = ["hash", "set", "zset", "list", "stream", "text", "small", "few", "a", "b"];
 
+    private static readonly byte[] Index = Words("SEARCH.CHANGE *1\r\n$1\r\ns\r\n FT.CREATE i PREFIX 1 s SCHEMA 1 TEXT 2 NUMERIC a TAG");
+
     private readonly TempDirectory _directory = new("equal-work");
 
     public void Dispose() => _directory.Dispose();
@@ -50,8 +52,9 @@ public sealed class EqualWorkTests : IDisposable
 
             for (var round = 0; round < Rounds; round++)
             {
-                byte[][] fill = [.. Fill(), Words($"FEED {(round % 4 < 2 ? "DROP feed" : "CREATE feed  VALUES MAXLEN 50")}"), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
+                byte[][] fill = [.. Fill(), Index, Words($"FEED {(round % 4 < 2 ? "DROP feed" : "CREATE feed  VALUES MAXLEN 50")}"), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
                 Array.ForEach(nodes, node => node.Apply(fill));
+                Assert.True(nodes[0].Machine.State.HasIndexes);
                 nodes[0].CountRanks();
                 RunRound(nodes, fuzz, random);
                 Assert.Equal(nodes[0].Digest, nodes[1].Digest);
@@ -113,13 +116,17 @@ public sealed class EqualWorkTests : IDisposable
             // The nodes put the entries into other batches, and a meter shows only the last of a batch.
             var commands = Enumerable.Range(0, random.Next(1, 4)).Select(_ => Next(fuzz, random)).ToArray();
             byte[][] entries = [.. commands.Select(step => Transaction([.. Padding(random), .. step.Select(static words => Wire.Encode(words).Raw)]))];
+
+            // A write without a budget has a load too.
+            entries = [.. Next(fuzz, random).Select(static words => Wire.Encode(words).Raw).Where(IsWrite), .. entries];
+            Array.ForEach(nodes, static node => node.LoadBefore = node.Machine.Executor.Load);
             Array.ForEach(entries, entry => nodes[0].Apply([entry]));
             foreach (var node in nodes[1..])
             {
                 node.Apply(entries);
                 Assert.True(
                     nodes[0].Counted == node.Counted,
-                    $"{nodes[0].Counted} and {node.Counted} at {node}: {string.Join("; ", commands[^1].Select(CommandFuzz.Describe))}");
+                    $"{nodes[0].Counted} and {node.Counted} at {node}: {string.Join("; ", entries.Select(static raw => Wire.Text(raw).ReplaceLineEndings(" ")))}");
             }
 
             done += entries.Length;
@@ -133,6 +140,8 @@ public sealed class EqualWorkTests : IDisposable
     /// <summary>Often a write that leaves little of the least budget. So the meter also throws in the middle of small commands.</summary>
     private static byte[][] Padding(Random random) => random.Next(2) == 0 ? []
         : [Words($"EVAL redis.call('BITCOUNT','padding',0,ARGV[1]) 0 {PaddingBytes - random.Next(4000, 24_000)}")];
+
+    private static bool IsWrite(byte[] raw) => CommandTable.Default.TryFindRow(CommandReader.Parse(raw), out var row) && row is WriteCommand;
 
     private static bool IsAboutData(CommandSpec row) =>
         row is WriteCommand or ReadCommand or ChunkedCommand && !row.Flags.HasFlag(CommandFlags.Admin) && row.Group.Name is not ("server" or "codis")
@@ -194,12 +203,14 @@ public sealed class EqualWorkTests : IDisposable
 
         public int Refusals { get; private set; }
 
-        public (long Work, long Bytes, long Revision) Counted
+        public long LoadBefore { get; set; }
+
+        public (long Work, long Bytes, long Revision, long Load) Counted
         {
             get
             {
                 var view = Machine.Writer;
-                return (view.Meter.Work, view.Meter.WrittenBytes, view.Revision);
+                return (view.Meter.Work, view.Meter.WrittenBytes, view.Revision, Machine.Executor.Load - LoadBefore);
             }
         }
 

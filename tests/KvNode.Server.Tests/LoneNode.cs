@@ -112,6 +112,12 @@ internal sealed class LoneNode : IDisposable
         set => _engine.Barrier = value;
     }
 
+    /// <summary>The outcome of the next batches with writes; null: they are applied.</summary>
+    public ProposalStatus? WriteFailure
+    {
+        set => _engine.WriteFailure = value;
+    }
+
     /// <summary>The cluster level of the next entries.</summary>
     public int Level
     {
@@ -134,6 +140,12 @@ internal sealed class LoneNode : IDisposable
     public Action AfterNextSeal
     {
         set => _engine.AfterNextSeal = value;
+    }
+
+    /// <summary>Hears of each entry of this node's clients after it is applied, and before it is answered.</summary>
+    public Action<CommittedEntry>? AfterEntry
+    {
+        set => _engine.AfterEntry = value;
     }
 
     /// <summary>Another node has acknowledged these writes. This one applies them only when it asks for a barrier or proposes something.</summary>
@@ -211,6 +223,9 @@ internal sealed class LoneNode : IDisposable
 
         /// <summary>False: the node has closed the connection.</summary>
         public bool IsOpen => !_running.IsCompleted;
+
+        /// <summary>As CLIENT KILL does.</summary>
+        public void Kill() => _session.Connection.Stop();
 
         /// <summary>Sends commands at once and takes everything that is answered; returns the end of it, without the reply
         /// to a last command of its own.</summary>
@@ -363,6 +378,8 @@ internal sealed class LoneNode : IDisposable
 
         public string? LeaderRefusal { get; set; }
 
+        public ProposalStatus? WriteFailure { get; set; }
+
         public bool CanMoveClock { get; set; } = true;
 
         public ProposalStatus Barrier { get; set; } = ProposalStatus.Committed;
@@ -374,6 +391,8 @@ internal sealed class LoneNode : IDisposable
         public NodeStatus Status { get; set; } = FakeNode.OfLeader;
 
         public Action? AfterNextSeal { get; set; }
+
+        public Action<CommittedEntry>? AfterEntry { get; set; }
 
         public Func<byte[]?>? HostAnswer { get; set; }
 
@@ -483,6 +502,12 @@ internal sealed class LoneNode : IDisposable
                 return;
             }
 
+            if (WriteFailure is { } failure)
+            {
+                batch.Complete(new ProposalOutcome(failure));
+                return;
+            }
+
             if ((WriteRefusal ?? LeaderRefusal) is { } refusal)
             {
                 batch.Complete(new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal));
@@ -491,11 +516,13 @@ internal sealed class LoneNode : IDisposable
 
             MostWrites = Math.Max(MostWrites, EntryHeader.Read(payload.Span).Count);
             IsLastLong = _machine.IsLong(payload.Span);
-            _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs, WriteMemory))], []);
+            var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs, WriteMemory));
+            _machine.Apply([entry], []);
             var took = Posix.ThreadTime() - began;
             _worked += took;
             Longest = took > Longest ? took : Longest;
             LargestBuffer = Math.Max(LargestBuffer, _bufferBytes());
+            AfterEntry?.Invoke(entry);
             batch.Complete(new ProposalOutcome(ProposalStatus.Committed));
         }
     }

@@ -195,36 +195,6 @@ public sealed class ScriptTests
             StringComparison.Ordinal);
     }
 
-    /// <summary>A node keeps few compiled scripts. A pipeline that runs more of them in turn has each compiled again.</summary>
-    [Fact]
-    public void AScriptThatWasCompiledAgainCostsMore()
-    {
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        var shas = Enumerable.Range(0, 5).Select(i => client.Ask("SCRIPT", "LOAD", $"return {i} --{Guid.NewGuid()}{new string('-', 1_000_000)}")[5..45]).ToArray();
-        foreach (var sha in shas)
-        {
-            _ = client.Ask("EVALSHA", sha, "0");
-        }
-
-        var (raw, ranges) = Wire.Encode([.. new[] { "EVALSHA", shas[0], "0" }.Select(Wire.Bytes)]);
-        Assert.InRange(ScriptCosts.Estimate(new CommandArgs(raw, ranges)), CommandLimits.CostInFlightMax / 2, long.MaxValue);
-    }
-
-    [Fact]
-    public void OneNewOrLongScriptIsInFlight()
-    {
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        var source = $"while ARGV[1] do end return '{Guid.NewGuid()}'";
-        var (raw, ranges) = Wire.Encode([.. new[] { "EVAL", source, "0" }.Select(Wire.Bytes)]);
-        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > CommandLimits.CostInFlightMax);
-        _ = client.Ask("EVAL", source, "0");
-        Assert.InRange(ScriptCosts.Estimate(new CommandArgs(raw, ranges)), 0, raw.Length * ScriptCosts.CompileCost);
-        Assert.StartsWith("-ERR script used more", client.Ask("EVAL", source, "0", "x"), StringComparison.Ordinal);
-        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > CommandLimits.CostInFlightMax);
-    }
-
     [Theory]
     [InlineData("return redis.call('xread', 'block', 0, 'streams', 's', '$')", "xread")]
     [InlineData("return redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', 's', '>')", "XREADGROUP")]

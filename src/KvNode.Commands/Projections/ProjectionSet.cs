@@ -172,7 +172,7 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
             return false;
         }
 
-        using var paused = view.Meter.Pause();
+        using var exempt = view.Meter.Exempt();
         var slots = SlotTable.In(view);
         foreach (var projection in slots == _slots ? [] : _all)
         {

@@ -40,7 +40,7 @@ internal static class FunctionCommands
         {
             Syntax = "[REPLACE] function-code",
             Complexity = "O(1) (considering compilation time is redundant)",
-            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
+            Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
             Event = KeyEvent.None,
@@ -65,7 +65,7 @@ internal static class FunctionCommands
         {
             Syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
             Complexity = "O(N) where N is the number of functions on the payload",
-            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
+            Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
             Tips = OfShards,
             Event = KeyEvent.None,
         },
@@ -113,6 +113,8 @@ internal static class FunctionCommands
             cx.State.Sink?.WatchFunctions(cx.Db);
         }
 
+        // The meter does not see how long a library takes to load.
+        cx.Db.Meter.AddExemptWork(CommandLimits.BatchLoadMax);
         change(ref cx);
     };
 

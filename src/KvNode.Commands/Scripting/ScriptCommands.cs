@@ -75,7 +75,7 @@ internal static class ScriptCommands
             Complexity = ComplexityOf(named),
             Since = since,
             HiddenFlags = CommandFlags.Write,
-            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
+            Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
             LogForm = RunAsCommands.LogForm,
             KeyRules = new() { CountAt = KeyCountAt, Notes = NotesOf(named, "RW and UPDATE") },
             Check = check,
@@ -111,7 +111,7 @@ internal static class ScriptCommands
             Syntax = "script",
             Complexity = "O(N) with N being the length in bytes of the script body.",
             HiddenFlags = CommandFlags.Write,
-            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
+            Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = static (args, reply) => IsShort(args[2], reply),
             Event = KeyEvent.None,
@@ -190,7 +190,7 @@ internal static class ScriptCommands
     {
         if (!isNamed)
         {
-            return SourceFits(args, reply) ? Compile(args, scripts, view, used, reply, ScriptName.Of(args[1]), args[1]) : null;
+            return SourceFits(args, reply) ? Compile(scripts, view, used, reply, ScriptName.Of(args[1]), args[1]) : null;
         }
 
         if (!KeysFit(args, reply))
@@ -207,16 +207,18 @@ internal static class ScriptCommands
             return null;
         }
 
-        return Compile(args, scripts, view, used, reply, name, source, known);
+        return Compile(scripts, view, used, reply, name, source, known);
     }
 
     /// <inheritdoc cref="Find"/>
     /// <param name="known">The compiled source, if the caller has found it.</param>
     private static CompiledScript? Compile(
-        CommandArgs args, ScriptRunner scripts, KeyspaceView view, ScriptUse? used, RespWriter reply, ScriptName name, ReadOnlySpan<byte> source,
+        ScriptRunner scripts, KeyspaceView view, ScriptUse? used, RespWriter reply, ScriptName name, ReadOnlySpan<byte> source,
         CompiledScript? known = null)
     {
-        var error = used?.AddSource(view, name.Text, source.Length) ?? (known ??= scripts.Compile(args, name, source)).Error;
+        // Some node may have to compile it again.
+        view.Meter.AddExemptWork(source.Length);
+        var error = used?.AddSource(view, name.Text, source.Length) ?? (known ??= scripts.Compile(name, source)).Error;
         if (error is null)
         {
             return known;
@@ -256,7 +258,7 @@ internal static class ScriptCommands
     private static void Load(ref WriteContext cx)
     {
         var source = cx.Args[2];
-        if (IsShort(source, cx.Reply) && Compile(cx.Args, cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, cx.Reply, ScriptName.Of(source), source) is { Name: var name })
+        if (IsShort(source, cx.Reply) && Compile(cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, cx.Reply, ScriptName.Of(source), source) is { Name: var name })
         {
             _ = ScriptStore.Add(cx.Db, name.Hash, source, isLoaded: true);
             cx.Reply.Bulk(name.Digits);

@@ -57,6 +57,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         set => _reply.BytesMax = (int)Math.Max(RespWriter.KeepBytesMax, value);
     }
 
+    /// <summary>The moment before a script that may write.</summary>
+    public WriteMark Mark { get; set; }
+
     public ScriptWatch Watch { get; } = new(state);
 
     public ScriptSlots Slots { get; } = new();
@@ -281,7 +284,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             {
                 case WriteCommand write:
                     HasWritten = true;
-                    _writes!.BeginInnerCommand();
+                    _writes!.ReclaimSince(Mark);
+                    _writes.BeginInnerCommand();
                     var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client };
                     _reply.BeginWrite();
                     write.RunAndNotify(ref writing);

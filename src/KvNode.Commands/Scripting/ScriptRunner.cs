@@ -62,15 +62,13 @@ internal sealed class ScriptRunner : IFeature
     public CompiledScript? FindScript(ReadOnlySpan<byte> digits) => _scripts.Find(digits);
 
     /// <summary>Compiles a source, or remembers that it has.</summary>
-    /// <param name="args">The command that brings or names it. The next one of its kind may find it forgotten again.</param>
-    public CompiledScript Compile(CommandArgs args, ScriptName name, ReadOnlySpan<byte> source)
+    public CompiledScript Compile(ScriptName name, ReadOnlySpan<byte> source)
     {
         if (_scripts.Find(name.Digits) is not { } known)
         {
             _ = Script.TryCompile(source, out var script, out var error);
             known = new CompiledScript(name, script, error);
             _scripts.Add(name.Digits, known, source.Length);
-            ScriptCosts.Note(args, steps: 0, (long)source.Length * ScriptCosts.CompileCost);
             _knowsReaders |= script?.Flags.HasFlag(ScriptFlags.NoWrites) == true;
         }
 
@@ -185,25 +183,19 @@ internal sealed class ScriptRunner : IFeature
         host.Renames = ofCluster.Renames;
         host.HasNoSpace = hasNoSpace && !flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
-        var mark = writes?.Mark() ?? default;
+        host.Mark = writes?.Mark() ?? default;
         var messages = channels?.Mark() ?? 0;
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
-        var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes + (writes?.ConvertedBytes ?? 0));
         var outcome = script.Run(host, keys, arguments, settings);
-        if (writes is not null)
-        {
-            var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes + writes.ConvertedBytes - written);
-            ScriptCosts.Note(args, outcome.Steps, level < ClusterLevel.Second ? host.Walked - walked : counted);
-        }
-
+        writes?.Meter.AddExemptWork(outcome.Steps * CommandLimits.ScriptStepLoad);
         used?.Steps += outcome.Steps;
         used?.Walked = host.Walked;
         NoteSlots(script, args, host.Slots, reply);
         var isVoid = table is not null && IsVoidInShard(host, used, level, isLogged: writes is not null, ref outcome);
         if (isVoid || outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
-            writes?.UndoTo(mark);
+            writes?.UndoTo(host.Mark);
             channels?.UndoTo(messages);
         }
         else if (writes is not null)

@@ -212,7 +212,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     /// <summary>As <see cref="Update"/>, but it keeps the records of unchanged fields where it can.</summary>
     private (long Work, long Bytes, bool Exists) Amend(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, long pathWork)
     {
-        using var paused = view.Meter.Pause();
+        using var exempt = view.Meter.Exempt();
         using var selected = new SelectedDatabase(view, Database);
         if (changed == FieldSet.All || !view.TryGetInfo(key, out var info) || !IsDocument(info) || !CanKeep(view, key, changed, out var record))
         {
@@ -241,7 +241,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     /// <returns>The cost, which the meter has not counted, and whether the key is a document.</returns>
     private (long Work, long Bytes, bool Exists) Update(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default)
     {
-        using var paused = view.Meter.Pause();
+        using var exempt = view.Meter.Exempt();
         using var selected = new SelectedDatabase(view, Database);
         var (work, bytes, document) = (view.Meter.Work, view.Meter.WrittenBytes, search.Document);
         document.Read(view, schema, key, changed, record, isStamped: search.KeepsFields);

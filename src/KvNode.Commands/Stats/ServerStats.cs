@@ -108,6 +108,8 @@ internal sealed class ServerStats
 
     public ErrorCounts Errors { get; } = new();
 
+    public EntryStats Entries { get; } = new();
+
     public CommandLog SlowLog { get; } = new();
 
     public CommandLog LargeRequests { get; } = new() { Threshold = ClusterSettings.Default.LargeRequestBytes };
@@ -238,6 +240,7 @@ internal sealed class ServerStats
         (ExpiredFields, EvictedScripts, Saves, LogRewrites, OverLimit) = (0, 0, 0, 0, default);
         HeapPeakBytes = 0;
         Errors.Clear();
+        Entries.Clear();
         Reads.Clear();
         Writes.Clear();
         Array.ForEach(_commands, static command => command.Clear());

@@ -20,7 +20,7 @@ internal static class RunAsCommands
         {
             Syntax = "username command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
-            Cost = new() { Work = ScriptCosts.Work },
+            Cost = new() { Work = CommandCost.OfScript },
             IsSecret = static (args, at) => at >= CommandAt && CommandTable.Default.TryFindRow(args.From(CommandAt), out var inner)
                 && inner.IsSecret?.Invoke(args.From(CommandAt), at - CommandAt) == true,
         },
@@ -29,7 +29,7 @@ internal static class RunAsCommands
         {
             Syntax = "command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
-            Cost = new() { Work = ScriptCosts.Work },
+            Cost = new() { Work = CommandCost.OfScript },
         },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)

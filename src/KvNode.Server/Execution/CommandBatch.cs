@@ -35,7 +35,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private bool[] _isRead = new bool[64];
     private int _operations;
     private bool _isLong;
-    private long _size;
+    private long _estimate;
+    private ProposalOutcome _outcome;
     private bool _mayBeOvertaken;
     private bool _isUrgent;
     private BatchTimes _times;
@@ -67,11 +68,17 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
 
-    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.Table.Costs.CommandCost"/>.</summary>
-    public long Cost { get; private set; }
+    /// <summary>The sources of a paced batch, in the order of their runs; empty for a plain batch.</summary>
+    public List<Backlog> Backlogs { get; } = [];
 
-    /// <summary>Its slots in <see cref="PendingValues"/>.</summary>
-    public List<int> PendingSlots { get; } = [];
+    /// <summary>Of paced writes, in the unit of <see cref="WorkMeter.Load"/>.</summary>
+    public long ExpectedLoad { get; set; }
+
+    /// <summary>Null: it has waited for no other batch.</summary>
+    public LoadInFlight? CountedIn { get; set; }
+
+    /// <inheritdoc cref="EntryHeader.RepeatsWrites"/>
+    public bool RepeatsWrites { get; set; }
 
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
     public RespWriter Replies { get; } = new() { WriteBytesMax = owner.ReplyBytesMax };
@@ -90,8 +97,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
     {
         _isLong |= cost.IsLong;
-        _size = Math.Max(_size, cost.Size);
-        Cost += cost.Work;
+        _estimate += cost.Estimate;
         MakeRoomForHeader();
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
         AddOperation(sink, sink.ArrivedAt, read: false);
@@ -189,8 +195,9 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         var hasLogins = hasUsers && level >= ClusterLevel.Fourth && _users.HasLogins;
         if (_payloadLength > 0)
         {
-            var isLong = _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong;
-            new EntryHeader(Writes, isLong) { Size = _size, HasUsers = hasUsers, HasLogins = hasLogins }.Write(_payload);
+            var isLong = _isLong || Math.Max(_estimate, ExpectedLoad) > CommandLimits.PromptCostMax || ReadsAreLong;
+            var isPaced = Backlogs.Count > 0 && level >= ClusterLevel.Fourth;
+            new EntryHeader(Writes, isLong) { HasUsers = hasUsers, HasLogins = hasLogins, IsPaced = isPaced, RepeatsWrites = RepeatsWrites }.Write(_payload);
         }
 
         var trailerBytes = hasUsers ? _users.WriteTrailer(_payload.AsSpan(_payloadLength), hasLogins) : 0;
@@ -207,7 +214,35 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public ReadOnlySpan<byte> Reads => _reads.AsSpan(0, _readsLength);
 
     /// <summary>Notes where the replies of run <paramref name="index"/> end.</summary>
-    public void EndRun(int index) => _runs[index].ReplyEnd = Replies.Length;
+    public void EndRun(int index, long load = 0, TimeSpan time = default)
+    {
+        ref var run = ref _runs[index];
+        run.ReplyEnd = Replies.Length;
+        run.Load = load;
+        run.Time = time;
+    }
+
+    /// <summary>Drops the operations from one on, which stay in their backlogs.</summary>
+    /// <param name="index">The run of that operation.</param>
+    /// <param name="done">The operations of the run before it.</param>
+    /// <returns>The number of writes among them.</returns>
+    public int Postpone(int operation, int index, int done)
+    {
+        _runs[index].Operations = done;
+        _runs[index].Writes = _isRead.AsSpan(operation - done, done).Count(false);
+        var kept = done > 0 ? index + 1 : index;
+        Array.Clear(_runs, kept, _runCount - kept);
+        _runCount = kept;
+        return _isRead.AsSpan(operation.._operations).Count(false);
+    }
+
+    /// <summary>Closes a batch that is never proposed. <see cref="Deliver"/> answers it with this failure.</summary>
+    public void Refuse(ProposalOutcome outcome)
+    {
+        Backlogs.Clear();
+        _ = Close();
+        _outcome = outcome;
+    }
 
     /// <summary>
     /// Puts what has been gathered so far aside until <see cref="Deliver"/>, in pieces, and begins the buffer anew: it
@@ -268,6 +303,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     public override void Complete(ProposalOutcome outcome)
     {
+        _outcome = outcome;
         owner.End(this, outcome);
         owner.Latency?.NoteIfSlow(this);
         var deliveries = owner.Lane(lane).Deliveries;
@@ -278,17 +314,26 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         }
 
         deliveries.DeliverAll();
-        if (outcome.Status != ProposalStatus.Committed)
-        {
-            Replies.Reset();
-            owner.Failures.Answer(this, outcome);
-        }
-
         Deliver();
     }
 
     /// <summary>Hands the replies to the connections. The earlier batches of its lane are delivered.</summary>
     public void Deliver()
+    {
+        if (_outcome.Status != ProposalStatus.Committed)
+        {
+            Replies.Reset();
+            owner.Failures.Answer(this, _outcome);
+        }
+
+        var refused = Backlogs.Count > 0 ? owner.Lane(lane).Pacer.End(this, _outcome) : null;
+        DeliverRuns();
+        owner.Latency?.Count(this);
+        owner.Lane(lane).Return(this);
+        refused?.ForEach(static batch => batch.Deliver());
+    }
+
+    private void DeliverRuns()
     {
         var (start, next) = (0, 0);
         for (var i = 0; i < _runCount; i++)
@@ -315,14 +360,18 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
                 BufferPool.Return(held.Bytes);
             }
 
+            if (MeasuredPrice.IsBeyondPlain(run.Load, run.Writes, _payloadLength))
+            {
+                // Only the sink of a plain or large batch has a backlog. Its next writes are paced.
+                run.Sink.Backlog?.Price.Learn(run.Operations, run.Load, run.Time);
+            }
+
             var isPart = i + 1 < _runCount && ReferenceEquals(_runs[i + 1].Sink, run.Sink);
             run.Sink.Deliver(Replies.Written[start..run.ReplyEnd], run.Operations, isPart);
             start = run.ReplyEnd;
         }
 
         _held.Clear();
-        owner.Latency?.Count(this);
-        owner.Lane(lane).Return(this);
     }
 
     /// <summary>Makes the batch as new, keeping buffers of ordinary size.</summary>
@@ -336,13 +385,16 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         _readsLength = 0;
         _payloadLength = 0;
         _isLong = false;
-        _size = 0;
+        _estimate = 0;
         _mayBeOvertaken = false;
         _isUrgent = false;
         _times = default;
         _writesDatabase = 0;
         _readsDatabase = 0;
-        Cost = 0;
+        Backlogs.Clear();
+        ExpectedLoad = 0;
+        CountedIn = null;
+        RepeatsWrites = false;
         Writes = 0;
         Sealed = false;
         Replies.Reset();
@@ -381,8 +433,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         return false;
     }
 
-    // Room for the header, which is written when the batch is closed.
-    private void MakeRoomForHeader()
+    /// <summary>Makes the batch an entry. The header is written when the batch is closed.</summary>
+    public void MakeRoomForHeader()
     {
         if (_payloadLength == 0)
         {
@@ -455,7 +507,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
         _loop = _runCount == 0 || _loop is not null ? sink.Loop : null;
         var login = sink.Login;
-        _login = _users.NoteLogin(login);
+        _login = _users.NoteLogin(login, sink.UsersRevision);
         _runs[_runCount++] = new Run { Sink = sink, Login = login, Operations = 1, Writes = writes, ArrivedAt = arrivedAt };
     }
 
@@ -474,6 +526,12 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
         /// <summary>End of the run's replies in <see cref="Replies"/>.</summary>
         public int ReplyEnd;
+
+        /// <summary>The measured <see cref="WorkMeter.Load"/> of its writes.</summary>
+        public long Load;
+
+        /// <summary>Measured only in a paced batch.</summary>
+        public TimeSpan Time;
     }
 }
 

@@ -7,19 +7,21 @@ namespace KvNode.Server.Execution;
 /// </summary>
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
-/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands, 8: with logins),
-/// <see cref="Size"/> in 4 KiB u16, command count u32.</remarks>
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands, 8: with logins,
+/// 16: paced, 32: repeats writes), u16 that is ignored (releases 1.1.0 and 1.2.0 write a hint there), command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
     public const int Bytes = 8;
     public const byte Version = 1;
 
-    private const int SizeUnit = 4096;
     private const byte LongFlag = 1;
     private const byte NoRevisionsFlag = 2;
     private const byte UsersFlag = 4;
     private const byte LoginsFlag = 8;
-    private const byte AllFlags = LongFlag | NoRevisionsFlag | UsersFlag | LoginsFlag;
+    private const byte PacedFlag = 16;
+    private const byte RepeatsFlag = 32;
+    private const byte ShortFlags = UsersFlag | LoginsFlag | PacedFlag | RepeatsFlag;
+    private const byte AllFlags = LongFlag | NoRevisionsFlag | ShortFlags;
 
     /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
     public bool HasNoRevisions { get; init; }
@@ -30,20 +32,24 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     /// <summary>These also say by which users the commands were admitted. Only at cluster level 4 and above.</summary>
     public bool HasLogins { get; init; }
 
-    /// <summary>The largest <see cref="WriteCost.Size"/> of the commands. It only paces the writes of other nodes; release 1.0.0 writes 0, and
-    /// does not read it.</summary>
-    public long Size { get; init; }
+    /// <summary>No further command begins once the load has reached its limit. The node of their clients proposes the rest again. Only at cluster
+    /// level 4 and above.</summary>
+    public bool IsPaced { get; init; }
+
+    /// <summary>An earlier batch has postponed some of the commands. It changes no result.</summary>
+    public bool RepeatsWrites { get; init; }
 
     public void Write(Span<byte> target)
     {
         target[0] = Version;
         target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0) | (HasUsers ? UsersFlag : 0) | (HasLogins ? LoginsFlag : 0));
-        BinaryPrimitives.WriteUInt16LittleEndian(target[2..], (ushort)Math.Min(Size / SizeUnit, ushort.MaxValue));
+        target[1] |= (byte)((IsPaced ? PacedFlag : 0) | (RepeatsWrites ? RepeatsFlag : 0));
+        target[2..4].Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
 
     /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
-    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~(UsersFlag | LoginsFlag)) != 0;
+    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~ShortFlags) != 0;
 
     /// <summary>The commands of a payload that nobody has checked; empty if they cannot be found.</summary>
     public static ReadOnlySpan<byte> CommandsOf(ReadOnlySpan<byte> payload)
@@ -56,9 +62,6 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
         var trailerBytes = (payload[1] & UsersFlag) == 0 ? 0 : BatchUsers.MeasureTrailer(payload[Bytes..]);
         return trailerBytes < 0 ? default : payload[Bytes..^trailerBytes];
     }
-
-    /// <summary>The <see cref="Size"/> of a payload that nobody has checked.</summary>
-    public static long SizeIn(ReadOnlySpan<byte> payload) => payload.Length < Bytes ? 0 : (long)BinaryPrimitives.ReadUInt16LittleEndian(payload[2..]) * SizeUnit;
 
     /// <exception cref="InvalidDataException">The payload was written by something else or by a newer version.</exception>
     public static EntryHeader Read(ReadOnlySpan<byte> payload)
@@ -81,6 +84,8 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
             HasNoRevisions = (payload[1] & NoRevisionsFlag) != 0,
             HasUsers = (payload[1] & UsersFlag) != 0,
             HasLogins = (payload[1] & LoginsFlag) != 0,
+            IsPaced = (payload[1] & PacedFlag) != 0,
+            RepeatsWrites = (payload[1] & RepeatsFlag) != 0,
         };
     }
 }

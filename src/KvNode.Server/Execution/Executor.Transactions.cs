@@ -76,7 +76,7 @@ internal sealed partial class Executor
             return hasRefused;
         }
 
-        before.Undo(Stats);
+        Undo(before, view);
         SkipCommands(commands, count, ref rest, view);
         replies.Batch?.TakeBack(replies.Run, replyAt);
         replies.Writer.Error(refusal);
@@ -121,12 +121,12 @@ internal sealed partial class Executor
             if (spec is WriteCommand)
             {
                 var errors = replies.Writer.Errors;
-                refusal = TryWrite(WriteOf(spec, args), args, (WriteView)view, replies, level, commands.ScriptBudget, budget);
+                refusal = TryWrite(EntryCheck.WriteOf(spec, args), args, (WriteView)view, replies, level, commands.ScriptBudget, budget);
                 hasRefused |= replies.Writer.Errors != errors;
             }
             else
             {
-                CheckRead(spec, args);
+                EntryCheck.CheckRead(spec, args);
                 hasReader = hasReader && TryReadWithinBudget(commands, spec!, args, view, replies, ref ofReads);
             }
         }
@@ -210,38 +210,9 @@ internal sealed partial class Executor
         var database = commands.Database;
         for (; count > 0; count--)
         {
-            CheckInner(commands.Next(ref rest, view, out var args), args);
+            EntryCheck.CheckInner(commands.Next(ref rest, view, out var args), args);
         }
 
         commands.Database = database;
-    }
-
-    private void CheckTransaction(scoped CommandArgs header, ref ReadOnlySpan<byte> rest)
-    {
-        for (var count = TransactionHeader.ReadCount(header); count > 0; count--)
-        {
-            CheckInner(_writes.Parse(ref rest, ref _checkRanges, out var args), args);
-        }
-    }
-
-    /// <exception cref="InvalidDataException">The command has no place in a transaction.</exception>
-    private static void CheckInner(CommandSpec? spec, in CommandArgs args)
-    {
-        if (spec is WriteCommand)
-        {
-            _ = WriteOf(spec, args);
-        }
-        else
-        {
-            CheckRead(spec, args);
-        }
-    }
-
-    private static void CheckRead(CommandSpec? spec, in CommandArgs args)
-    {
-        if (spec is not (ReadCommand or ChunkedCommand) || !spec.ArityFits(args.Count))
-        {
-            throw new InvalidDataException("a transaction in the log holds a command that has no place there");
-        }
     }
 }

@@ -31,8 +31,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     // The users of the present entry's remaining commands. Empty unless users have changed since these were admitted.
     private ReadOnlyMemory<LoggedUser> _staleUsers;
 
-    // The engine's.
-    private ArgRange[] _checkRanges = new ArgRange[16];
+    // The present batch begins no write at this load.
+    private long _loadMax;
+
+    /// <summary>The <see cref="WorkMeter.Load"/> of all writes so far. Apply thread.</summary>
+    public long Load { get; private set; }
+
+    /// <summary>Batches that have postponed writes, or have repeated such. Apply thread.</summary>
+    public long SplitBatches { get; private set; }
 
     public ServerStats Stats { get; } = stats.Counting(table.Stats);
 
@@ -144,11 +150,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.BeginCommands(header.HasNoRevisions);
         _writes.Begin();
         _staleUsers = header.HasLogins && BatchUsers.RevisionIn(payload) < State.Users.StoredRevision ? BatchUsers.Read(payload, header) : default;
+        _loadMax = header.IsPaced ? Load + CommandLimits.BatchLoadMax : long.MaxValue;
         var rest = EntryHeader.CommandsOf(payload);
+        int postponed;
         if (batch is null)
         {
             var nobody = new Replies(discard);
-            for (var i = 0; i < header.Count; i++)
+            for (postponed = header.Count; postponed > 0 && Load < _loadMax; postponed--)
             {
                 discard.Reset();
                 ApplyNext(ref rest, view, nobody, stamp.Level);
@@ -156,10 +164,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
         else
         {
-            RunBatch(ref rest, batch, view, view, stamp.Level);
+            postponed = RunBatch(ref rest, batch, view, view, stamp.Level);
         }
 
-        Invariant.Check(rest.IsEmpty, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
+        Stats.Entries.PostponedWrites += postponed;
+        SplitBatches += postponed > 0 || header.RepeatsWrites ? 1 : 0;
+        Invariant.Check(rest.IsEmpty || postponed > 0, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
         using var paused = view.Meter.Pause();
         State.Users.EndEntry(view, stamp.Level);
         State.Sink?.EndEntry(view);
@@ -187,40 +197,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var noWrites = ReadOnlySpan<byte>.Empty;
         view.ResetEarliestExpiry();
-        RunBatch(ref noWrites, batch, view, writes: null, level: 0);
-    }
-
-    /// <summary>The reason why another node's payload cannot be applied; null when it can. The engine's thread.</summary>
-    public string? Check(ReadOnlySpan<byte> payload)
-    {
-        try
-        {
-            var header = EntryHeader.Read(payload);
-            if (header.HasLogins)
-            {
-                BatchUsers.Check(payload, header);
-            }
-
-            var rest = EntryHeader.CommandsOf(payload);
-            for (var count = header.Count; count > 0; count--)
-            {
-                var spec = _writes.Parse(ref rest, ref _checkRanges, out var args);
-                if (spec is TransactionCommand)
-                {
-                    CheckTransaction(args, ref rest);
-                }
-                else
-                {
-                    _ = WriteOf(spec, args);
-                }
-            }
-
-            return rest.IsEmpty ? null : "a batch of writes holds more than the commands it counts";
-        }
-        catch (Exception e) when (e is InvalidDataException or OverflowException)
-        {
-            return e.Message;
-        }
+        _ = RunBatch(ref noWrites, batch, view, writes: null, level: 0);
     }
 
     /// <summary>Notes a timed command if it took long.</summary>
@@ -289,12 +266,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     /// <param name="view">The state for the reads.</param>
     /// <param name="writes">The same, to write to; null for a batch without writes.</param>
-    private void RunBatch(ref ReadOnlySpan<byte> rest, CommandBatch batch, KeyspaceView view, WriteView? writes, int level)
+    /// <returns>The number of writes that it has postponed.</returns>
+    private int RunBatch(ref ReadOnlySpan<byte> rest, CommandBatch batch, KeyspaceView view, WriteView? writes, int level)
     {
         _reads.Begin();
         var reads = batch.Reads;
         var replies = batch.Replies;
         var operation = 0;
+        var postponed = 0;
         var haveUsersChanged = batch.UsersRevision < State.Users.Revision;
         for (var r = 0; r < batch.Runs.Length; r++)
         {
@@ -307,8 +286,16 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             var replyTo = new Replies(replies, batch, r);
             var firstDatabase = _reads.Database;
             var ofRun = reads;
+            var load = Load;
+            var began = batch.Backlogs.Count > 0 ? Stopwatch.GetTimestamp() : 0;
             for (var i = 0; i < batch.Runs[r].Operations; i++)
             {
+                if (Load >= _loadMax && !batch.IsRead(operation))
+                {
+                    postponed = batch.Postpone(operation, r, done: i);
+                    break;
+                }
+
                 if (replies.Length > Limits.HeldReplyBytes)
                 {
                     open = batch.HandOver(r);
@@ -329,7 +316,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
                 }
             }
 
-            batch.EndRun(r);
+            batch.EndRun(r, Load - load, began == 0 ? default : Stopwatch.GetElapsedTime(began));
             if (batch.IsOld(r, view.EarliestExpiryMs))
             {
                 batch.NoteOld(new OldReads(r, ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database), view.EarliestExpiryMs);
@@ -337,10 +324,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
             view.ResetEarliestExpiry();
         }
+
+        return postponed;
     }
 
     private void ApplyNext(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
+        var load = Load;
         var spec = _writes.Next(ref rest, view, out var args);
         if (!_staleUsers.IsEmpty && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
         {
@@ -350,7 +340,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
-        else if (WriteOf(spec, args) is var command && !LoggedSlots.Admits(command, args, view, replies.Writer, level))
+        else if (EntryCheck.WriteOf(spec, args) is var command && !LoggedSlots.Admits(command, args, view, replies.Writer, level))
         {
             // Nothing is executed, and no revision is taken.
         }
@@ -365,8 +355,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
         if (view.KeyWatcher == State.Indexes)
         {
+            var exempt = view.Meter.ExemptWork;
             State.Indexes.EndStep(view);
+            Load += view.Meter.ExemptWork - exempt;
         }
+
+        Stats.Entries.NoteStep(Load - load);
     }
 
     private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level)
@@ -387,11 +381,18 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
         catch (OverBudgetException e)
         {
-            before.Undo(Stats);
+            Undo(before, view);
             _ = replies.Writer.TryEndWrite();
             replies.Writer.Truncate(replyAt);
             replies.Writer.Error(RefusalOf(command, args, replies, before.Budget, e, BudgetStep.Write));
         }
+    }
+
+    /// <summary>A refused step is the last of a paced batch, wherever within a command the meter has ended it.</summary>
+    private void Undo(in UndoPoint before, WriteView view)
+    {
+        Load += Math.Max(view.Meter.Work, CommandLimits.BatchLoadMax);
+        before.Undo(Stats);
     }
 
     /// <summary>Counts the command as failed.</summary>
@@ -442,7 +443,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         reply.BeginWrite();
         var messages = Channels.Mark();
         (view.IsWriting, reply.FollowsRedis70) = (true, level < ClusterLevel.Second);
-        command.RunAndNotify(ref cx);
+        Load += RunAndMeasure(command, ref cx);
         (view.IsWriting, reply.FollowsRedis70) = (false, false);
         if (Channels.Mark() != messages)
         {
@@ -471,13 +472,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
     }
 
-    /// <exception cref="InvalidDataException">It is no write command that this program knows.</exception>
-    private static WriteCommand WriteOf(CommandSpec? spec, in CommandArgs args) =>
-        spec is WriteCommand command && command.ArityFits(args.Count) ? command :
-            // Skipping what another version wrote would let this node's state differ from the log's.
-            throw new InvalidDataException(args.Count == 0
-                ? "a log entry holds a malformed command"
-                : "a log entry holds a command this program does not know; it is too old for this log, or was built without a feature");
+    private static long RunAndMeasure(WriteCommand command, ref WriteContext cx)
+    {
+        var before = cx.Db.Meter.Load;
+        command.RunAndNotify(ref cx);
+
+        // A change of the settings or the users makes each node read what it has in memory of them.
+        return command.Flags.HasFlag(CommandFlags.Admin) && command.IsNeverRefused ? 0 : cx.Db.Meter.Load - before;
+    }
 
     /// <param name="rechecked">Null: no user has changed since the read was admitted.</param>
     private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies, ClientLogin? rechecked)

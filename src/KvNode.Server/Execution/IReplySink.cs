@@ -28,6 +28,15 @@ internal interface IReplySink
     /// <summary>The login by which these operations were admitted; null: they need no rights.</summary>
     ClientLogin? Login => null;
 
+    /// <inheritdoc cref="ClientLogin.UsersRevision"/>
+    long UsersRevision => Login?.UsersRevision ?? long.MaxValue;
+
+    /// <summary>Null: its writes are never paced.</summary>
+    Backlog? Backlog => null;
+
+    /// <summary>The client has left, or the node ends its connection. Any thread.</summary>
+    bool IsEnding => false;
+
     /// <summary>The client that waits for the replies, also if its session takes them first.</summary>
     ClientInfo? Waiter => Info;
 
@@ -43,6 +52,9 @@ internal interface IReplySink
     /// <summary>Its next reads have found an expired key. They may run again later if nothing else is outstanding behind them. The caller holds
     /// its lane's lock.</summary>
     bool MayRepeat(int reads) => false;
+
+    /// <summary>Completes when no CLIENT PAUSE holds its writes. Any thread.</summary>
+    Task WhenUnpausedAsync() => Task.CompletedTask;
 
     /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
     void CutOff(string reason);

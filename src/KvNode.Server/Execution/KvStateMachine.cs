@@ -21,6 +21,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     private readonly EntryWarmer _lookout = new(store, executor.Table);
     private readonly EntryWarmer _warmer = new(store, executor.Table);
 
+    private readonly EntryCheck _check = new(executor.Table);
+
     // Of the last applied entry.
     private ulong _term;
 
@@ -48,9 +50,6 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     /// <summary>Answers the other members' questions about this node, such as that for its addresses, and null to others. Any thread.</summary>
     public Func<ReadOnlySpan<byte>, byte[]?>? AnswerOfNode { get; set; }
-
-    /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
-    public PendingValues Pending { get; } = new(executor.Table);
 
     public EntryId Durable
     {
@@ -90,13 +89,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public bool IsLong(ReadOnlySpan<byte> payload) =>
         !payload.IsEmpty && (EntryHeader.MayBeLong(payload) || (store.HasColdPages && _lookout.MayWait(payload)));
 
-    public void Expect(ulong index, ReadOnlySpan<byte> payload) => Pending.Expect(index, payload);
-
     public bool IsCold => store.HasColdPages;
 
     public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads) => _warmer.Warm(payloads);
 
-    public string? Check(ReadOnlySpan<byte> payload) => executor.Check(payload);
+    public string? Check(ReadOnlySpan<byte> payload) => _check.FindFault(payload);
 
     public bool ApplyMayWait => store.BatchMayWait;
 
@@ -112,6 +109,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Indexes.Watch(view, executor.Channels.Events);
         executor.State.WatchValues(view);
         executor.Watches.BeginBatch(view, entries[^1].Id.Index);
+        var (load, bufferedBytes) = (executor.Load, view.BufferedBytes);
+        view.Meter.HeldBytesPeak = 0;
         var hasWritten = false;
         foreach (ref readonly var entry in entries)
         {
@@ -148,11 +147,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         }
 
         executor.EndStretch(Environment.TickCount64 - beganMs);
+        executor.Stats.Entries.NoteEntry(executor.Load - load, view.BufferedBytes - bufferedBytes + view.Meter.HeldBytesPeak);
         var last = entries[^1];
         executor.State.Filter?.EndBatch(last.Id.Index);
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
         executor.Watches.Keys.EndBatch();
-        Pending.NoteApplied(last.Id.Index);
         NoteLookups(executor.Stats.Settings);
         HoldClock();
         executor.Channels.Release();

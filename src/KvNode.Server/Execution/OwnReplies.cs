@@ -38,6 +38,8 @@ internal abstract class OwnReplies : IReplySink
 
     public IErrorCounter? Counter { get; init; }
 
+    public virtual Backlog? Backlog => null;
+
     public virtual ClientInfo? Waiter => null;
 
     public virtual long ArrivedAt { get; init; }

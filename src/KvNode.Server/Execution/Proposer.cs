@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands;
-using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
@@ -17,7 +16,11 @@ namespace KvNode.Server.Execution;
 internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 {
     private readonly ProposerLane?[] _lanes = new ProposerLane?[SocketLoop.CountMax];
+
+    // Paced large writes have their own turns, because their bytes may cross a slow link.
+    private readonly LoadInFlight _large = new(engine);
     private long _bytesInFlight;
+    private long _backlogBytes;
     private long _largeBytesInFlight;
     private volatile bool _wasRefused;
 
@@ -33,17 +36,17 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <summary>The bytes of this node's commands that wait for the log, without the large writes.</summary>
     public long BytesInFlight => Volatile.Read(ref _bytesInFlight);
 
+    /// <summary>The bytes of all backlogs. They hold up no plain write.</summary>
+    public long BacklogBytes => Volatile.Read(ref _backlogBytes);
+
     /// <summary>True when so much waits for the log that a connection must wait before it adds more.</summary>
     /// <param name="receivedBytes">Bytes of the connection's next command that have arrived.</param>
     public bool IsOverloaded(int receivedBytes) => receivedBytes < CommandLimits.LargeCommandBytes
         ? BytesInFlight > Limits.UncommittedBytesMax
         : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
 
-    /// <summary>A client's write that costs anything needs room here.</summary>
-    public CostInFlight InFlight { get; } = new();
-
-    /// <summary>The state machine adds the writes of other nodes.</summary>
-    public PendingValues Pending { get; init; } = new(CommandTable.Default);
+    /// <summary>The paced batches of heavy connections.</summary>
+    public LoadInFlight Heavy { get; } = new(engine);
 
     /// <summary>The leader did not take the last write, or will not take the next one, mostly because its disk is full. Batches that are refused fail as a
     /// whole, so reads have others then, and each connection waits for its write.</summary>
@@ -77,9 +80,17 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         Interlocked.Add(ref _largeBytesInFlight, raw.Length);
         var batch = new CommandBatch(this);
         batch.AddLargeWrite(sink, raw, cost);
-        NoteCost(batch, raw, cost);
         Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes - raw.Length);
-        engine.Propose(batch);
+        if (cost.IsPaced && sink.Backlog is { } backlog)
+        {
+            var guess = cost.IsLong ? CommandLimits.BatchLoadMax / Limits.PacedBatchesMax : raw.Length;
+            batch.ExpectedLoad = Math.Max(guess, Math.Max(cost.Load, backlog.Price.Load));
+            _large.Propose(batch);
+        }
+        else
+        {
+            engine.Propose(batch);
+        }
     }
 
     /// <summary>Adds one write, large or not. Not within a turn. The connection adds nothing more until it is answered.</summary>
@@ -102,7 +113,6 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     {
         var batch = new CommandBatch(this);
         batch.AddUrgentWrite(sink, raw, cost);
-        NoteCost(batch, raw, cost);
         Interlocked.Add(ref _bytesInFlight, batch.HeldBytes);
         engine.Propose(batch);
     }
@@ -130,34 +140,13 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             _wasRefused = !_wasRefused;
         }
 
-        if (batch.PendingSlots.Count > 0)
-        {
-            Pending.Release(batch.PendingSlots);
-        }
-
-        if (batch.Cost > 0)
-        {
-            InFlight.Remove(batch.Cost);
-        }
+        batch.CountedIn?.End(batch, outcome);
     }
 
     /// <summary>A batch has gained or given up so many bytes.</summary>
     public void NoteBytes(long bytes, bool isLarge = false) => Interlocked.Add(ref isLarge ? ref _largeBytesInFlight : ref _bytesInFlight, bytes);
 
-    /// <summary>Counts a write that has been added to a batch.</summary>
-    public void NoteCost(CommandBatch batch, ReadOnlySpan<byte> raw, in WriteCost cost)
-    {
-        if (cost.Work > 0)
-        {
-            InFlight.Add(cost.Work);
-        }
-
-        var size = Math.Max(cost.Size, raw.Length);
-        if (size >= Limits.PendingValueSizeMin)
-        {
-            Pending.Add(raw, size, batch.PendingSlots);
-        }
-    }
+    public void NoteBacklog(long bytes) => Interlocked.Add(ref _backlogBytes, bytes);
 
     /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
     private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)

@@ -23,23 +23,37 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
 
     public LoopDeliveries Deliveries { get; } = new();
 
+    /// <summary>The first turn makes it.</summary>
+    public Pacer Pacer => field ??= new Pacer(proposer, this, engine);
+
     /// <summary>Begins a connection's turn: no other operations of this lane come between. Pair with <see cref="EndTurn"/>.</summary>
     public void BeginTurn() => _lock.Enter();
 
     public void EndTurn()
     {
+        Pacer.ProposeWaiting();
         CountBytes();
         _lock.Exit();
     }
 
     /// <summary>Adds a write. Within a turn.</summary>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
+    /// <param name="followsOthers">The connection has outstanding operations.</param>
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default, bool followsOthers = false)
     {
+        if (sink.Backlog is { } backlog)
+        {
+            var isPaced = cost.IsPaced || MeasuredPrice.IsBeyondPlain(backlog.Price.Load, writes: 1, raw.Length);
+            if (isPaced || backlog.Count > 0)
+            {
+                AddToBacklog(backlog, raw, cost with { IsPaced = isPaced }, followsOthers);
+                return;
+            }
+        }
+
         var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
         batch.AddWrite(sink, raw, cost);
-        proposer.NoteCost(batch, raw, cost);
         EndAdding(batch, before, isNew: !isOpen);
     }
 
@@ -49,9 +63,15 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     /// </summary>
     /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
     /// <param name="earlier">The batch of the connection's outstanding reads. While it is open and no entry, it takes the read however full it is.</param>
-    /// <returns>The read's batch.</returns>
-    public CommandBatch AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false, CommandBatch? earlier = null)
+    /// <returns>The read's batch; null: it waits in the connection's backlog.</returns>
+    public CommandBatch? AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false, CommandBatch? earlier = null)
     {
+        if (sink.Backlog is { Count: > 0 } backlog)
+        {
+            Pacer.Add(backlog, raw, cost: default, isRead: true);
+            return null;
+        }
+
         var isOpen = IsOpen(needsClock) && (_open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft || (_open == earlier && _open.PayloadBytes == 0));
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
@@ -107,6 +127,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
                 _open = null;
             }
 
+            Pacer.NoteSealed(batch);
             return batch.Close(engine.ClusterLevel);
         }
     }
@@ -125,6 +146,31 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
                 _pool.Push(batch);
             }
         }
+    }
+
+    public CommandBatch RentBatch()
+    {
+        lock (_pool)
+        {
+            return _pool.Count > 0 ? _pool.Pop() : new CommandBatch(proposer, index);
+        }
+    }
+
+    private void AddToBacklog(Backlog backlog, ReadOnlySpan<byte> raw, in WriteCost cost, bool followsOthers)
+    {
+        if (backlog.Count == 0 && followsOthers)
+        {
+            backlog.FollowsOthers = true;
+            if (_open is { PayloadBytes: 0 } reads)
+            {
+                // The connection's reads could not run again behind this write.
+                var before = reads.HeldBytes;
+                reads.MakeRoomForHeader();
+                EndAdding(reads, before, isNew: false);
+            }
+        }
+
+        Pacer.Add(backlog, raw, cost, isRead: false);
     }
 
     private void EndAdding(CommandBatch batch, int bytesBefore, bool isNew)
@@ -153,9 +199,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
 
     private CommandBatch Open()
     {
-        lock (_pool)
-        {
-            return _open = _pool.Count > 0 ? _pool.Pop() : new CommandBatch(proposer, index);
-        }
+        Pacer.IsBeforePlainBatch = true;
+        return _open = RentBatch();
     }
 }

@@ -198,7 +198,7 @@ internal sealed class SizeLimit
     private long RoomOfClient(ClusterSettings settings)
     {
         var roomOfNode = Math.Max((settings.MaxMemoryBytes - Bytes) / FreeShare, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
-        var left = roomOfNode - _proposer.BytesInFlight;
+        var left = roomOfNode - _proposer.BytesInFlight - _proposer.BacklogBytes;
         return Math.Max(left, Math.Clamp(left + roomOfNode, 0, settings.MaxMemoryBytes / ClientShare));
     }
 

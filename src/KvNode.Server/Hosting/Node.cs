@@ -311,7 +311,6 @@ internal sealed class Node : IAsyncDisposable
                 IsClusterMode = _options.IsClusterMode,
             })
         {
-            Pending = _machine.Pending,
             ReplyBytesMax = Math.Max(_options.OutputBufferBytes, _options.Memory.BufferBytesMax),
             Latency = new BatchLatency(CommandTable.Default, _stats),
         };

@@ -168,38 +168,12 @@ internal sealed class ClientConnection : IDisposable
         }
     }
 
-    /// <summary>Waits for a write's turn and for room among the writes in flight, and proposes it.</summary>
-    /// <param name="findCost">Its cost behind the writes that are in flight now.</param>
-    /// <param name="forSubscribers">It first waits until the subscribers have caught up.</param>
-    /// <returns>False when the client went away meanwhile: nothing was proposed.</returns>
-    public async ValueTask<bool> TryProposeInTurnAsync(Func<WriteCost> findCost, Action<WriteCost> propose, bool forSubscribers = false)
+    /// <inheritdoc cref="IReplySink.WhenUnpausedAsync"/>
+    public async Task WhenUnpausedAsync()
     {
-        while (!Output.Closed && forSubscribers && _services.Node.Channels.IsBehind)
+        while (_services.Node.Pause.Holds(writes: true))
         {
-            await Task.Delay(1);
-        }
-
-        var inFlight = _services.Proposer.InFlight;
-        await inFlight.WaitForTurnAsync();
-        try
-        {
-            while (!Output.Closed)
-            {
-                var cost = findCost();
-                if (inFlight.TryFindRoom(cost.Work, out var change))
-                {
-                    propose(cost);
-                    return true;
-                }
-
-                await change;
-            }
-
-            return false;
-        }
-        finally
-        {
-            inFlight.EndTurn();
+            _ = await _services.Node.Pause.WaitAsync(Gone);
         }
     }
 

@@ -59,7 +59,6 @@ internal sealed class DeferredRunner(
             return;
         }
 
-        var version = services.Proposer.Pending.Version;
         var isAnswered = command.IsSlow ? await TryAnswerAsideAsync(command) : TryAnswer(command);
         if (isAnswered || (spec.Wait is { } rule && await blocked.TryRunAsync(command, rule)))
         {
@@ -68,7 +67,7 @@ internal sealed class DeferredRunner(
 
         await (spec switch
         {
-            WriteCommand => WriteAsync(command, version),
+            WriteCommand => WriteAsync(command),
             TransactionCommand => transaction.WatchAsync(command),
             _ => AnswerAsync(command),
         });
@@ -123,8 +122,7 @@ internal sealed class DeferredRunner(
         }
     }
 
-    // A write that costs much enters the log when those in flight leave room, and its client's next command waits for it.
-    private async ValueTask WriteAsync(PendingCommand command, long version)
+    private async ValueTask WriteAsync(PendingCommand command)
     {
         using var refusal = connection.NewReply();
         if (!await connection.TryReserveReplyAsync(command.ReplyBytes, refusal))
@@ -133,15 +131,16 @@ internal sealed class DeferredRunner(
             return;
         }
 
-        var estimated = invoker.CostOf(command);
-        _ = await connection.TryProposeInTurnAsync(
-            () => estimated.Behind(services.Proposer.Pending.SizeFor(command.Spec, command.Args, version), command.Spec),
-            cost =>
-            {
-                connection.Replies.Expect(1);
-                invoker.Propose(command, sink, cost);
-            },
-            forSubscribers: command.Spec.Flags.HasFlag(CommandFlags.PubSub));
+        while (!connection.Output.Closed && command.Spec.Flags.HasFlag(CommandFlags.PubSub) && services.Node.Channels.IsBehind)
+        {
+            await Task.Delay(1);
+        }
+
+        if (!connection.Output.Closed)
+        {
+            connection.Replies.Expect(1);
+            invoker.Propose(command, sink);
+        }
     }
 
     private async ValueTask AnswerAsync(PendingCommand command)

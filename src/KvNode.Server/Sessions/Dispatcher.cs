@@ -8,7 +8,6 @@ using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -63,8 +62,7 @@ internal ref struct Dispatcher
         _services.Node.Monitors.ShowLate(_client.Info);
         if (_pass.Outstanding == 0)
         {
-            _session.Sink.LongestWriteBytes = 0;
-            _session.Sink.AddedBytes = _session.Sink.WrittenBytes = _session.Sink.PoppedBytes = 0;
+            _session.Sink.WrittenBytes = _session.Sink.PoppedBytes = 0;
             _session.Sink.LastReads = null;
         }
         else if (!_pass.TryFollowReads())
@@ -88,7 +86,7 @@ internal ref struct Dispatcher
             }
 
             if (_pass.Outstanding > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _connection.Replies.KeptBytes > CommandLimits.ReplyChunkBytes
-                || _session.Sink.WrittenBytes > roomBytes)
+                || _session.Sink.WrittenBytes > roomBytes || _session.Sink.Backlog.MustDrain)
             {
                 return Turn.Full;
             }
@@ -310,7 +308,7 @@ internal ref struct Dispatcher
 
             if (!_services.Store.HoldsLongValues)
             {
-                return PassWrites.Write(ref _pass, spec, args, cost: default);
+                return PassWrites.Write(ref _pass, spec, args);
             }
         }
 
@@ -347,7 +345,7 @@ internal ref struct Dispatcher
         {
             Route.TransactionStep => PassTransactions.RunStep(ref _pass, (TransactionCommand)spec, args),
             Route.Queue => Enqueue(spec, args),
-            Route.Write => PassWrites.Write(ref _pass, spec, args, WriteCost.Of(spec, estimate: 0, untouched: 0)),
+            Route.Write => PassWrites.Write(ref _pass, spec, args),
             Route.EstimatedWrite => PassWrites.WriteWithinCost(ref _pass, spec, args),
             Route.Script => PassWrites.RunScript(ref _pass, spec, args),
             Route.ReadForm => DispatchByRoute(PassWrites.ReadRowOf(ref _pass, spec), CommandReader.Parse(ReadForm.Rename(spec, args))),

@@ -107,18 +107,18 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         services.Executor.Read((ReadCommand)spec!, args, view, reply);
     }
 
-    /// <summary>The cost of a write that the gate has estimated.</summary>
-    public WriteCost CostOf(PendingCommand write)
+    /// <param name="estimate">0: the write is plain.</param>
+    public WriteCost CostOf(CommandSpec spec, CommandArgs args, long estimate)
     {
-        using var view = reader.OpenView();
-        return WriteCost.Of(write.Spec, write.Cost, CommandCost.OfUntouched(write.Spec, write.Args, view));
+        var cost = WriteCost.Of(spec, args, estimate, services.Store);
+        return cost.IsLong ? cost.AtLevel(gate.Level, CommandCost.CopiesKeys(spec)) : cost;
     }
 
     /// <summary>Gives a write to the log. The client adds nothing more until it is answered.</summary>
-    public void Propose(PendingCommand write, IReplySink sink, WriteCost cost)
+    public void Propose(PendingCommand write, IReplySink sink)
     {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
-        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, cost);
+        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, CostOf(write.Spec, write.Args, write.Cost));
     }
 
     private void ConfirmLogin()
@@ -143,7 +143,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
             }
         }
 
-        var inner = new InnerReply(services, connection, reader);
+        var inner = new InnerReply(services, connection, reader) { MayBePaced = true };
         ProposeInner(CommandArgs.Encode(words), inner);
         return await inner.WaitAsync();
     }
@@ -157,7 +157,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         }
         else if (command.Spec is WriteCommand)
         {
-            Propose(command, inner, CostOf(command));
+            Propose(command, inner);
         }
         else
         {

@@ -19,9 +19,6 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>The replies that are made here.</summary>
     public readonly RespWriter Reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
 
-    /// <summary>That of <see cref="PendingValues"/>, as it was before the pass opened a view.</summary>
-    public readonly long PendingVersion = session.Services.Proposer.Pending.Version;
-
     // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
     [ThreadStatic]
     private static ColdPages? t_unwanted;
@@ -123,6 +120,9 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
             _adding = true;
         }
     }
+
+    /// <summary>Adds a write that is not large, after <see cref="Owe"/>.</summary>
+    public readonly void AddWrite(scoped ReadOnlySpan<byte> raw, in WriteCost cost) => Lane.AddWrite(Sink, raw, cost, followsOthers: Outstanding > 1);
 
     /// <summary>Before the first command. A read in a batch that is no entry runs again if it finds an expired key, so nothing may pass it.</summary>
     /// <returns>False: the commands must wait for the client's outstanding reads.</returns>

@@ -88,14 +88,13 @@ internal static class PassTransactions
         }
 
         var cost = isPlain ? transaction.CostOfArguments
-            : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.CostInFlightMax, pass.Session.Gate.Level);
+            : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.PipelinedCostMax, pass.Session.Gate.Level);
         return transaction.HasWrites ? TryWrite(ref pass, transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(ref pass, transaction);
     }
 
     private static bool TryWrite(ref Pass pass, QueuedTransaction transaction, long estimate)
     {
-        var cost = pass.Session.Transaction.CostOf(estimate, pass.PendingVersion, pass.Sink.AddedBytes);
-        if ((cost.Work > 0 && !PassWrites.HasRoomFor(ref pass, cost)) || pass.Services.Proposer.ExpectsRefusal
+        if (estimate > CommandLimits.PipelinedCostMax || pass.Services.Proposer.ExpectsRefusal
             || pass.Session.Transaction.ReplyBytesOf(estimate) >= Limits.ReservedReplyBytesMin)
         {
             return false;
@@ -104,8 +103,7 @@ internal static class PassTransactions
         pass.Owe(isWrite: true);
         pass.Sink.LastReads = null;
         pass.Sink.WrittenBytes += transaction.Length + Limits.StoredKeyBytes;
-        pass.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
-        pass.Lane.AddWrite(pass.Sink, transaction.Seal(), cost);
+        pass.AddWrite(transaction.Seal(), pass.Session.Transaction.CostOf(estimate));
         return true;
     }
 

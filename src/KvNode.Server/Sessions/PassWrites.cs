@@ -7,10 +7,11 @@ using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>Adds a write or a script of a pass to the batch, with its estimated cost. One that has no room now is deferred.</summary>
+/// <summary>Adds a write or a script of a pass to its lane, with its estimated cost.</summary>
 internal static class PassWrites
 {
-    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, in WriteCost cost)
+    /// <param name="estimate">0: it is plain.</param>
+    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, long estimate = 0)
     {
         // The bytes of a large one take a way of their own, on which it could pass the writes before it.
         if (pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct)
@@ -19,7 +20,7 @@ internal static class PassWrites
             return pass.Defer(spec, args);
         }
 
-        return Add(ref pass, spec, args.Raw, cost);
+        return Add(ref pass, args.Raw, pass.Session.Invoker.CostOf(spec, args, estimate));
     }
 
     /// <returns>False: the client must take its replies first. Beyond its output buffer it would be cut off, and lose what it has popped.</returns>
@@ -33,17 +34,15 @@ internal static class PassWrites
         return pass.Sink.PoppedBytes <= pass.Services.Options.OutputBufferBytesMax / 4;
     }
 
-    private static Turn Add(ref Pass pass, CommandSpec spec, ReadOnlySpan<byte> raw, in WriteCost cost)
+    private static Turn Add(ref Pass pass, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         pass.Owe(isWrite: true);
         var sink = pass.Sink;
         sink.LastReads = null;
         sink.WrittenBytes += raw.Length + Limits.StoredKeyBytes;
-        sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
-        sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.Cost.GrownLength is not null) ? raw.Length : 0;
         if (raw.Length < CommandLimits.LargeCommandBytes)
         {
-            pass.Lane.AddWrite(sink, raw, cost);
+            pass.AddWrite(raw, cost);
             return Turn.Next;
         }
 
@@ -68,21 +67,15 @@ internal static class PassWrites
             return pass.Defer(spec, args, isSlow: CommandCost.IsLong(args));
         }
 
-        if (pass.Outstanding >= Limits.UntriedScriptsMax && !CommandCost.IsLong(args) && ScriptCosts.TryBeginTrial(spec, args, pass.Estimates()))
-        {
-            return pass.Defer(spec, args);
-        }
-
         if (!CommandCost.IsPlain(spec, args, pass.Services.Store.HoldsLongValues))
         {
             return WriteWithinCost(ref pass, spec, args);
         }
 
-        var cost = BehindPending(ref pass, WriteCost.Of(spec.Cost.Work is null ? 0 : ScriptCosts.Estimate(args), isLong: true), spec, args);
-        return HasRoomFor(ref pass, cost) ? WriteLogForm(ref pass, spec, args, cost) : pass.Defer(spec, args);
+        return WriteLogForm(ref pass, spec, args, estimate: 0);
     }
 
-    /// <summary>A write whose work its own length does not bound; one that costs too much for now waits by itself.</summary>
+    /// <summary>A write whose work its own length does not bound; one that costs very much waits by itself.</summary>
     public static Turn WriteWithinCost(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
         if ((CommandCost.ReadsValues(spec, args) || spec.Cost.Work is not null) && CommandCost.IsLong(args))
@@ -96,28 +89,26 @@ internal static class PassWrites
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        // The copied value may be one that the same pipeline has just written.
-        var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level) + (spec.Cost.CopiesValue ? pass.Sink.LongestWriteBytes : 0);
-        var cost = BehindPending(ref pass, WriteCost.Of(spec, estimate, CommandCost.OfUntouched(spec, args, view)), spec, args)
-            .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, pass.Sink.AddedBytes);
-        return HasRoomFor(ref pass, cost) ? WriteLogForm(ref pass, spec, args, cost)
-            : pass.Defer(spec, args, isSlow: cost.Work > CommandLimits.CostInFlightMax && !spec.Cost.AppliesSlowly);
+        var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level);
+        if (estimate > CommandLimits.PipelinedCostMax)
+        {
+            return pass.Defer(spec, args, isSlow: !spec.Cost.AppliesSlowly);
+        }
+
+        return WriteLogForm(ref pass, spec, args, estimate);
     }
 
-    private static WriteCost BehindPending(ref Pass pass, in WriteCost cost, CommandSpec spec, CommandArgs args) =>
-        cost.Behind(pass.Services.Proposer.Pending.SizeFor(spec, args, pass.PendingVersion), spec);
-
-    public static bool HasRoomFor(ref Pass pass, in WriteCost cost) => pass.Services.Proposer.InFlight.HasRoomFor(cost.Work);
-
     /// <summary>Adds a write that may stand in the log otherwise than the client sent it.</summary>
-    private static Turn WriteLogForm(ref Pass pass, CommandSpec spec, CommandArgs args, in WriteCost cost)
+    private static Turn WriteLogForm(ref Pass pass, CommandSpec spec, CommandArgs args, long estimate)
     {
         if (pass.Client.LogFormOf(spec, args) is not { } raw)
         {
-            return Write(ref pass, spec, args, cost);
+            return Write(ref pass, spec, args, estimate);
         }
 
-        return raw.Length >= CommandLimits.LargeCommandBytes || pass.Services.Proposer.ExpectsRefusal ? pass.Defer(spec, args) : Add(ref pass, spec, raw, cost);
+        return raw.Length >= CommandLimits.LargeCommandBytes || pass.Services.Proposer.ExpectsRefusal
+            ? pass.Defer(spec, args)
+            : Add(ref pass, raw, pass.Session.Invoker.CostOf(spec, args, estimate));
     }
 
     public static CommandSpec ReadRowOf(ref Pass pass, CommandSpec write)

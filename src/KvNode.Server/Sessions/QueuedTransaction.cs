@@ -77,6 +77,9 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     /// <summary>Its commands of which <see cref="CommandCost.CopiesKeys"/> is true.</summary>
     public int Copies { get; private set; }
 
+    /// <summary>One of its commands <see cref="WriteCommand.NeedsBudget"/>.</summary>
+    public bool HasBudgetedWrite { get; private set; }
+
     /// <summary>To estimate its cost would keep others waiting.</summary>
     public bool IsLong => _arguments > CommandLimits.PromptArgumentsMax || _length > CommandLimits.PromptBytesMax;
 
@@ -138,6 +141,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
         _inView++;
         HasWrites |= spec is WriteCommand;
         TakesSpace |= spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace);
+        HasBudgetedWrite |= spec is WriteCommand write && write.NeedsBudget(args);
         Copies += CommandCost.CopiesKeys(spec) ? 1 : 0;
         _cost.Add(spec, args);
         return true;
@@ -177,6 +181,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
         _locals.Clear();
         HasWrites = TakesSpace = false;
         Copies = 0;
+        HasBudgetedWrite = false;
         _cost = default;
     }
 

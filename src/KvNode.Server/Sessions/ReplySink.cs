@@ -30,13 +30,13 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
 
     public bool HasKept => _replies.KeptBytes > 0;
 
-    /// <summary>Bytes of the longest write that is outstanding, or of one before them. The session's thread.</summary>
-    public int LongestWriteBytes { get; set; }
+    public long UsersRevision => connection.Login.UsersRevision;
 
-    /// <summary>Bytes of the writes that add to their values, since nothing was outstanding. The session's thread.</summary>
-    public long AddedBytes { get; set; }
+    public Backlog Backlog => field ??= new Backlog(this);
 
-    /// <summary>About what all writes since then add to the size of the data. The session's thread.</summary>
+    public bool IsEnding => connection.IsEnding;
+
+    /// <summary>About what the writes add to the size of the data, since nothing was outstanding. The session's thread.</summary>
     public long WrittenBytes { get; set; }
 
     /// <summary>About what the pops since then return. The session's thread.</summary>
@@ -46,6 +46,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     public CommandBatch? LastReads { get; set; }
 
     public bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
+
+    public Task WhenUnpausedAsync() => connection.WhenUnpausedAsync();
 
     public void CutOff(string reason) => connection.CutOff(reason);
 
@@ -82,6 +84,11 @@ internal class InnerReply(SessionServices services, ClientConnection connection,
     public override int Database => connection.Info.Database;
 
     public override string User => connection.Info.User;
+
+    /// <summary>False for a client that waits, which keeps its place among the others.</summary>
+    public bool MayBePaced { get; init; }
+
+    public override Backlog? Backlog => MayBePaced ? field ??= new Backlog(this) : null;
 
     public override ClientInfo Waiter => connection.Info;
 

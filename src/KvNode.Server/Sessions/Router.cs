@@ -17,7 +17,7 @@ internal enum Route
     /// <summary>It joins the proposer's batch. Its own length bounds its work.</summary>
     Write,
 
-    /// <summary>It joins the batch if its estimated cost allows that now.</summary>
+    /// <summary>It is estimated and paced.</summary>
     EstimatedWrite,
 
     /// <summary>A write whose time nobody knows before. A script that only reads needs no entry.</summary>

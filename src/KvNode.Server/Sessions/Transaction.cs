@@ -22,9 +22,6 @@ internal sealed class Transaction(
     private readonly QueuedTransaction _queued = client.Queued;
     private UserRights? _rightsAtMulti;
 
-    // As it was before the estimate.
-    private long _pendingVersion;
-
     private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid;
 
     private int ArgumentsMax => gate.Level < ClusterLevel.Second ? EstimateLimits.TransactionArgumentsMax : Limits.TransactionArgumentsMax;
@@ -136,16 +133,12 @@ internal sealed class Transaction(
         connection.Replies.Answer(reply.Written);
     }
 
-    /// <summary>The cost of the queued commands behind the writes in flight.</summary>
-    /// <param name="version">See <see cref="PendingValues.Version"/>.</param>
-    /// <param name="addedBytes">See <see cref="ReplySink.AddedBytes"/>.</param>
-    public WriteCost CostOf(long estimate, long version, long addedBytes)
+    /// <summary>The cost of the queued commands.</summary>
+    public WriteCost CostOf(long estimate)
     {
-        var cost = WriteCost.Of(estimate, _queued.AppliesSlowly).WithCopies(_queued.Copies, addedBytes);
-
-        // To look at all keys of a long one would keep others waiting.
-        return _queued.IsLong ? cost with { Work = Math.Max(cost.Work, _queued.Copies > 0 ? CommandLimits.CostInFlightMax : 0) }
-            : cost.Behind(services.Proposer.Pending, version, services.Table, _queued.Commands);
+        var isLong = _queued.AppliesSlowly || _queued.HasBudgetedWrite || WriteCost.HasWatchers(services.Store);
+        var isPaced = isLong || !_queued.IsPlain(services.Store.HoldsLongValues);
+        return new WriteCost(estimate, isLong, isPaced).AtLevel(gate.Level, _queued.Copies > 0);
     }
 
     /// <summary>The stored bytes that the queued commands may return. The estimate of a script is its time, and says nothing about that.</summary>
@@ -156,7 +149,6 @@ internal sealed class Transaction(
     /// <param name="staysOpen">The caller repeats EXEC, or calls <see cref="End"/>.</param>
     public async ValueTask ExecuteAsync(bool staysOpen)
     {
-        _pendingVersion = services.Proposer.Pending.Version;
         using var reply = connection.NewReply();
         connection.Replies.Expect(1);
         try
@@ -171,7 +163,7 @@ internal sealed class Transaction(
             {
                 await ReadAsync(reply, isPart: false);
             }
-            else if (isAdmitted && await TryWriteAsync(sink, cost))
+            else if (isAdmitted && TryWrite(sink, cost))
             {
                 return;
             }
@@ -262,8 +254,17 @@ internal sealed class Transaction(
         return true;
     }
 
-    private ValueTask<bool> TryWriteAsync(IReplySink target, long estimate) => connection.TryProposeInTurnAsync(
-        () => CostOf(estimate, _pendingVersion, addedBytes: 0), cost => services.Proposer.AddLoneWrite(target, _queued.Seal(), cost));
+    /// <returns>False when the client has gone: nothing was proposed.</returns>
+    private bool TryWrite(IReplySink target, long estimate)
+    {
+        if (connection.Output.Closed)
+        {
+            return false;
+        }
+
+        services.Proposer.AddLoneWrite(target, _queued.Seal(), CostOf(estimate));
+        return true;
+    }
 
     /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
     private async ValueTask ReadAsync(RespWriter reply, bool isPart)
@@ -306,8 +307,9 @@ internal sealed class Transaction(
                 Counter = new ClientStandIn(client.Info),
                 ArrivedAt = connection.Timer.ArrivedAt,
                 Login = connection.Login,
+                MayBePaced = true,
             };
-            others.Raw(await TryWriteAsync(inner, cost) ? await inner.WaitAsync() : []);
+            others.Raw(TryWrite(inner, cost) ? await inner.WaitAsync() : []);
         }
 
         if (!others.Written.StartsWith("*"u8) || others.Written.StartsWith("*-"u8))

@@ -1,136 +1,225 @@
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Stats;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Execution;
+using KvNode.Raft;
+using KvNode.Storage.Snapshots;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>Writes whose work depends on stored data share an entry only while it stays short and small.</summary>
-public sealed class PacingTests
+/// <summary>An entry stays short whatever its writes were expected to cost, and each write runs once and in its order.</summary>
+public sealed class PacingTests : IDisposable
 {
-    private const int ValueBytes = 12 << 20;
-    private const int Copies = 16;
+    // It counts its calls. With the argument 1 it has nearly a third of a batch's load, which no estimate shows.
+    private const string Script = "EVAL redis.call('BITCOUNT','zeros',0,ARGV[1]*12000000)return(redis.call('INCR',KEYS[1])) 1";
 
-    // Five copies fit among the writes in flight, beside the commands that make their source.
-    private const int WritesMax = 9;
+    private readonly LoneNode _node = new(readsLocally: false);
+    private readonly List<LoneNode.LoneClient> _clients = [];
+    private readonly LoneNode.LoneClient _client;
+    private readonly TempDirectory _directory = new("pacing");
 
-    /// <summary>The key <c>big</c> is stored before, so only the first command of the pipeline finds something.</summary>
-    [Theory]
-    [InlineData("COPY big k", "COPY k c REPLACE")]
-    [InlineData("BITOP OR k big", "BITOP NOT c k")]
-    [InlineData("SETRANGE k 12582912 x", "BITOP NOT c k")]
-    [InlineData("RENAME big k", "COPY k c REPLACE")]
-    [InlineData("COPY big k", "MULTI;COPY k c REPLACE;EXEC")]
-    [InlineData("MULTI;COPY big k;EXEC", "COPY k c REPLACE")]
-    [InlineData("COPY big a;COPY a b;RENAME b k", "COPY k c REPLACE")]
-    [InlineData("SWAPDB 0 1;SELECT 1", "COPY big c REPLACE")]
-    public void CopiesPayForWhatTheirPipelineIsAboutToMake(string make, string copy)
+    // It gets the log, and has no clients.
+    private readonly MachineNode _other;
+    private Action? _afterEntry;
+
+    public PacingTests()
     {
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        _ = client.Ask(Wire.Encode("SET"u8.ToArray(), "big"u8.ToArray(), Enumerable.Repeat((byte)'x', ValueBytes).ToArray()).Raw);
-        Assert.DoesNotContain("-", client.Ask([.. Encode(make), .. Repeat(copy, Copies)]), StringComparison.Ordinal);
-        Assert.InRange(node.MostWrites, 1, WritesMax);
+        _other = new MachineNode(_directory.Sub("other"));
+        _node.AfterEntry = entry =>
+        {
+            _other.Machine.Apply([entry with { Proposal = null }], []);
+            _afterEntry?.Invoke();
+        };
+        _client = Connect();
+        _ = _client.Ask(Encode("SETRANGE zeros 12000000 x"));
+    }
+
+    private EntryStats Entries => _node.Services.Stats.Entries;
+
+    private long Commands
+    {
+        get
+        {
+            // A pass counts its commands at its end, for which this waits.
+            _ = _node.Turns.Worked;
+            return _node.Services.Stats.CommandsProcessed.Value;
+        }
+    }
+
+    public void Dispose()
+    {
+        _clients.ForEach(static client => client.Dispose());
+        _node.Dispose();
+        _other.Dispose();
+        _directory.Dispose();
     }
 
     [Fact]
-    public void AScriptThatWasShortIsTriedOnALargeKey()
+    public void APipelineOfAppendsToADocumentGetsSmallEntries()
     {
-        const string Script = "EVAL redis.call('COPY',KEYS[1],'paced','REPLACE') 1";
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        _ = client.Ask(Wire.Encode("SET"u8.ToArray(), "big"u8.ToArray(), Enumerable.Repeat((byte)'x', ValueBytes / 4).ToArray()).Raw);
-        for (var i = 0; i < 100; i++)
+        var appends = Soak.IsOn ? 10_000 : 1000;
+        var replies = _client.Ask([.. Encode("JSON.SET chat $ []"), .. Repeat($"JSON.ARRAPPEND chat $ \"{new string('m', 198)}\"", appends)]);
+        Assert.EndsWith($":{appends - 1}\r\n*1\r\n:{appends}\r\n", replies, StringComparison.Ordinal);
+        RequireShortEntries();
+        Assert.InRange(Entries.BytesPeak, 1, 10 * 200 * appends);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3000)]
+    public void ANewClientAndOneThatTurnsCostlyAreMeasured(int cheapCalls)
+    {
+        _ = _client.Ask(Repeat($"{Script} cheap 0", cheapCalls));
+        Assert.Equal(Counting(100), _client.Ask(Repeat($"{Script} n 1", 100)));
+        RequireShortEntries();
+
+        // The first batch shows the price, so no write enters the log a third time.
+        Assert.InRange(Entries.PostponedWrites, 0, 100);
+    }
+
+    /// <param name="watcher">It makes the short writes costly.</param>
+    [Theory]
+    [InlineData("FT.CREATE i PREFIX 1 a SCHEMA text TEXT", "RENAME a b;RENAME b a")]
+    [InlineData("FEED CREATE feed a VALUES", "SETBIT a:text 1 0;SETBIT a:text 1 1")]
+    public void IndexesAndFeedsCount(string watcher, string writes)
+    {
+        var text = string.Join(',', Enumerable.Range(0, 3000).Select(static i => $"aratherlongword{i}"));
+        Assert.DoesNotContain("-", _client.Ask(Encode($"{watcher};HSET a text {text};SET a:text {text}")), StringComparison.Ordinal);
+        Entries.Clear();
+        Assert.DoesNotContain("-", Connect().Ask(Repeat(writes, 40)), StringComparison.Ordinal);
+        Assert.InRange(Entries.StepWorkPeak, 3 * text.Length, long.MaxValue);
+        RequireShortEntries();
+    }
+
+    [Theory]
+    [InlineData(ClusterLevel.Third, "COPY k c REPLACE")]
+    [InlineData(ClusterLevel.Third, "MULTI;BITOP NOT c k;EXEC")]
+    [InlineData(ClusterLevel.Fourth, "COPY k c REPLACE")]
+    [InlineData(ClusterLevel.Fourth, "MULTI;BITOP NOT c k;EXEC")]
+    public void CopiesOfAnotherNodesValueGetSmallEntries(int level, string copy)
+    {
+        _node.Level = level;
+        _node.AfterEntry = null;
+        _ = _client.Ask(Repeat(copy, 30));
+        _node.Miss("SETRANGE a 4000000 x", "BITOP NOT k a");
+        Assert.DoesNotContain("-", _client.Ask(Repeat(copy, 30)), StringComparison.Ordinal);
+        Assert.InRange(Entries.WorkPeak, 4_000_000, (level < ClusterLevel.Fourth ? 8 : 2) * Entries.StepWorkPeak);
+    }
+
+    [Fact]
+    public void BelowLevel4NoWriteIsPostponed()
+    {
+        _node.Level = ClusterLevel.Third;
+        Assert.Equal(Counting(50), Connect().Ask(Repeat($"{Script} n 1", 50)));
+        Assert.Equal(0, Entries.PostponedWrites);
+        Assert.InRange(_node.MostWrites, 1, 6);
+    }
+
+    [Fact]
+    public async Task ACheapClientPassesManyCostlyOnes()
+    {
+        var costly = Enumerable.Range(0, 40).Select(_ => Connect()).ToList();
+        costly.ForEach(static client => client.Ask(Encode($"{Script} cheap 0")));
+        _node.HoldBatches();
+        var commands = Commands;
+        var asked = costly.ConvertAll(static client => client.Begin(Repeat($"{Script} n 1", 3)));
+        WaitFor(() => Commands == commands + (4 * costly.Count));
+        var cheap = Connect().Begin(Encode("LTRIM list 0 1;INCRBY n 0"));
+        WaitFor(() => Commands == commands + (4 * costly.Count) + 3);
+        _node.ReleaseBatches();
+        Assert.Matches(@"^\+OK\r\n:1?\d\r\n$", await cheap);
+        _ = await Task.WhenAll(asked);
+        Assert.Equal("$3\r\n120\r\n", _client.Ask("GET", "n"));
+        RequireShortEntries();
+    }
+
+    [Fact]
+    public void PostponedWritesKeepTheirPlaceAmongAllKindsOfCommands() => Seeds.Run(nameof(PostponedWritesKeepTheirPlaceAmongAllKindsOfCommands), random =>
+    {
+        var clients = Enumerable.Range(0, 6).Select(_ => Connect()).ToList();
+        for (var round = 0; round < 8; round++)
         {
-            _ = client.Ask(Encode($"{Script} none"));
+            var pipelines = clients.ConvertAll(_ => Mixed($"k{random.NextInt64()}", random));
+            var asked = clients.Zip(pipelines, static (client, pipeline) => client.Begin(Encode(pipeline.Commands))).ToList();
+            Assert.Equal(pipelines.Select(static pipeline => pipeline.Replies), asked.Select(static task => task.GetAwaiter().GetResult()));
         }
 
-        _ = client.Ask(Repeat($"{Script} big", 60));
-        Assert.InRange(node.MostWrites, 1, 30);
+        Assert.InRange(Entries.PostponedWrites, 1, long.MaxValue);
+        Assert.Equal(0, _node.Services.Proposer.BacklogBytes);
+        RequireShortEntries();
+    });
+
+    [Fact]
+    public void PlainWritesThatProveCostlyArePaced()
+    {
+        _ = _client.Ask("HSET", "h", "f", new string('v', 900_000));
+        _ = _client.Ask(Encode("HSETNX h f v"));
+        _ = _client.Ask(Repeat("HSETNX h f v", 500));
+        RequireShortEntries();
     }
 
     [Fact]
-    public async Task CopiesPayForManySmallWritesBeforeThem()
+    public void CheapWritesShareTheirEntry()
     {
-        const int Members = 3000;
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        node.HoldBatches();
-        var asked = client.Begin([.. Enumerable.Range(0, Members).SelectMany(static i => Encode($"SADD s {i}")), .. Repeat("SUNIONSTORE c s", 120)]);
-        WaitFor(() => node.Services.Stats.CommandsProcessed.Value > Members);
-        node.ReleaseBatches();
-        _ = await asked;
-        Assert.InRange(node.MostWrites, 1, Members + 100);
-    }
-
-    [Theory]
-    [InlineData("SADD s m;SUNIONSTORE c s c;SET k v;COPY k l REPLACE;RENAME l m")]
-    [InlineData("SETBIT b 99000000 1;SETBIT b 5 1;EXPIRE b 100;APPEND b x;SET k v")]
-    public async Task CheapWritesDoNotWaitForEachOther(string five)
-    {
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        node.HoldBatches();
-        var asked = client.Begin(Repeat(five, 100));
-        WaitFor(() => node.Services.Stats.CommandsProcessed.Value >= 500);
-        node.ReleaseBatches();
-        _ = await asked;
+        _ = Connect().Ask(Repeat("SADD s m;SUNIONSTORE c s c;SET k v;COPY k l REPLACE;RENAME l m", 100));
+        Assert.InRange(_node.MostWrites, 10, 500);
+        Assert.Equal(0, Entries.PostponedWrites);
     }
 
     [Fact]
     public void TheApplyThreadRunsEvenASmallCopy()
     {
-        using var node = new LoneNode();
-        using var client = node.Connect();
-        _ = client.Ask(Encode("SUNIONSTORE c s"));
-        Assert.True(node.IsLastEntryLong);
+        _ = _client.Ask(Encode("SUNIONSTORE c s"));
+        Assert.True(_node.IsLastEntryLong);
     }
 
     [Fact]
-    public void AnotherNodesLargeWriteCountsForItsKeysUntilItIsApplied()
+    public async Task WritesThatWaitBehindAnOpenOutcomeAreNotExecuted()
     {
-        const long Size = 8 << 20;
-        var pending = new PendingValues(CommandTable.Default);
-        var header = new byte[EntryHeader.Bytes];
-        new EntryHeader(1, IsLong: true) { Size = Size }.Write(header);
-        var before = pending.Version;
-        pending.Expect(index: 7, [.. header, .. Encode("SUNIONSTORE k big")[0]]);
-        pending.NoteApplied(6);
-        Assert.Equal(Size, SizeFor("COPY k c", pending.Version));
+        var replies = await BeginCostlyAsync(afterEntry: () => _node.WriteFailure = ProposalStatus.Unknown);
+        Assert.Matches(@"^(:\d\r\n)+(-UNKNOWN .*\n){1,2}(-CLUSTERDOWN .*\n)+$", replies);
+        Assert.Equal(20, replies.Count('\n'));
+    }
 
-        // Keys share slots, so a few others may pay too.
-        Assert.InRange(Enumerable.Range(0, 100).Count(i => SizeFor($"COPY a{i} b{i}", before) > 0), 0, 20);
-        pending.NoteApplied(7);
-        Assert.Equal(0, SizeFor("COPY k c", pending.Version));
-        Assert.Equal(Size, SizeFor("COPY k c", before));
+    [Fact]
+    public async Task TheCostlyWritesOfAKilledClientEnd()
+    {
+        var replies = await BeginCostlyAsync(afterEntry: _client.Kill);
+        Assert.Matches(@"^(:\d\r\n)+(-TRYAGAIN .*\n)+$", replies);
+        Assert.Equal(replies.Split('\n').Last(static line => line.StartsWith(':')) + "\n", Connect().Ask("INCRBY", "n", "0"));
+    }
 
-        long SizeFor(string command, long version)
+    [Fact]
+    public async Task APauseHoldsPostponedWrites()
+    {
+        var pause = _node.Services.Node.Pause;
+        var asked = BeginCostlyAsync(afterEntry: () => pause.Begin(int.MaxValue, holdsAll: false));
+        WaitFor(() => pause.IsOn);
+        var reader = Connect();
+        _ = Assert.Single(Enumerable.Range(0, 5).Select(_ => reader.Ask("GET", "n")).Distinct());
+        _afterEntry = null;
+        pause.End();
+        Assert.Equal(Counting(20), await asked);
+    }
+
+    private static (string Commands, string Replies) Mixed(string key, Random random)
+    {
+        var count = 0;
+        var steps = Enumerable.Range(0, 60).Select(i => random.Next(12) switch
         {
-            var args = CommandReader.Parse(Encode(command)[0]);
-            Assert.True(CommandTable.Default.TryFindRow(args, out var spec));
-            return pending.SizeFor(spec, args, version);
-        }
+            0 or 1 => ($"{Script} {key} 1", $":{++count}\r\n"),
+            2 => ($"{Script} {key} 0", $":{++count}\r\n"),
+            3 => ($"MULTI;{Script} {key} 1;EXEC", $"+OK\r\n+QUEUED\r\n*1\r\n:{++count}\r\n"),
+            4 => ($"SELECT 1;INCR {key}:{i};EXISTS {key};SELECT 0", "+OK\r\n:1\r\n:0\r\n+OK\r\n"),
+            5 => ("PING", "+PONG\r\n"),
+            < 9 => ($"GET {key}", count == 0 ? "$-1\r\n" : $"${$"{count}".Length}\r\n{count}\r\n"),
+            _ => ($"INCR {key}", $":{++count}\r\n"),
+        }).ToList();
+        return (string.Join(';', steps.Select(static step => step.Item1)), string.Concat(steps.Select(static step => step.Item2)));
     }
 
-    [Fact]
-    public void AWriteOfAnyCostGetsItsTurnBeforeLaterOnes()
-    {
-        var inFlight = new CostInFlight();
-        inFlight.Add(CommandLimits.CostInFlightMax / 2);
-        Assert.True(inFlight.WaitForTurnAsync().IsCompleted);
-        Assert.False(inFlight.TryFindRoom(long.MaxValue, out var room));
-        Assert.False(inFlight.HasRoomFor(1));
-        var later = inFlight.WaitForTurnAsync();
-        inFlight.Remove(CommandLimits.CostInFlightMax / 2);
-        Assert.True(room.IsCompleted);
-        Assert.True(inFlight.TryFindRoom(long.MaxValue, out _));
-        Assert.False(later.IsCompleted);
-        inFlight.EndTurn();
-        Assert.True(later.IsCompleted);
-        inFlight.EndTurn();
-        Assert.True(inFlight.HasRoomFor(1));
-    }
+    private static string Counting(int last) => string.Concat(Enumerable.Range(1, last).Select(static i => $":{i}\r\n"));
 
     private static void WaitFor(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, TimeSpan.FromMinutes(1)));
 
@@ -138,4 +227,27 @@ public sealed class PacingTests
 
     private static byte[][] Encode(string commands) =>
         [.. commands.Split(';').Select(static command => CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]))];
+
+    /// <summary>Twenty writes, of which all are admitted before the first one runs.</summary>
+    private Task<string> BeginCostlyAsync(Action afterEntry)
+    {
+        var commands = Commands;
+        _node.AfterNextSeal = () => WaitFor(() => Commands > commands + 20);
+        _afterEntry = afterEntry;
+        return _client.Begin(Repeat($"{Script} n 1", 20));
+    }
+
+    private LoneNode.LoneClient Connect()
+    {
+        _clients.Add(_node.Connect());
+        return _clients[^1];
+    }
+
+    private void RequireShortEntries()
+    {
+        Assert.InRange(Entries.WorkPeak, 1, CommandLimits.BatchLoadMax + Entries.StepWorkPeak);
+        Assert.Equal(_node.Services.Executor.Load, _other.Executor.Load);
+        var ended = TestContext.Current.CancellationToken;
+        Assert.Equal(_node.Store.ComputeDigest(ended), _other.Store.ComputeDigest(ended));
+    }
 }

@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Table.Costs;
 
 /// <summary>Estimates the cost of a command before it runs, without the copying of its own bytes. Every node must apply a write that is in the
-/// log, and again at every start. So the gate limits the cost in flight, and at cluster level 1 refuses a write that costs too much.</summary>
+/// log, and again at every start. So a costly write shares its entry with few others, and cluster level 1 refuses one that costs too much.</summary>
 /// <remarks>The unit is a byte of a stored value that is looked at: at worst 5 ns. The estimate knows the state as this node has it: writes in
 /// flight may still change it, by no more bytes than are in flight.</remarks>
 internal static class CommandCost
@@ -20,6 +20,9 @@ internal static class CommandCost
     /// <summary>So few keys cost no more than the command's way to the log.</summary>
     public const int FewArguments = 16;
 
+    /// <summary>For the rows that run or compile scripts. Only a run shows their work.</summary>
+    public static CommandWork OfScript { get; } = static (_, _) => 0;
+
     /// <summary>True when the command's own length bounds its work, or it looks at one value that is not long: there is nothing to
     /// estimate.</summary>
     public static bool IsPlain(CommandSpec spec, CommandArgs args, bool storeHoldsLongValues) =>
@@ -30,16 +33,6 @@ internal static class CommandCost
     /// <summary>It makes a value from other keys, which stay: so each such command can need their time and memory again.</summary>
     public static bool CopiesKeys(CommandSpec spec) => spec is WriteCommand && (spec.KeyRules.TargetWordFrom > 0
         || spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.ReadOnly) || (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite) && !spec.Cost.LeavesItems));
-
-    /// <summary>It gives a value another name or database, and does not go through its items.</summary>
-    public static bool MovesKeys(CommandSpec spec) =>
-        spec.Cost.LeavesItems && (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite) || spec.Reach.LeavesDatabase is not null);
-
-    public static bool SwapsDatabases(CommandSpec spec) => spec.Reach.LeavesDatabase is not null && !spec.HasKeys;
-
-    /// <summary>The size of a value that a command leaves in a key without going through it: it moves one, or extends a string by zeros.</summary>
-    public static long OfUntouched(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? OfKey(view, args[1])
-        : spec.Cost.LengthAfter?.Invoke(args) is > 0 and var length && length > OfKey(view, args[1]) ? length : 0;
 
     /// <summary>The size of the largest value among the command's keys.</summary>
     public static long OfLargestKey(CommandSpec spec, CommandArgs args, KeyspaceView view)
@@ -60,7 +53,7 @@ internal static class CommandCost
     public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
     {
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
-        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
+        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.PipelinedCostMax : 0);
         var work = level < ClusterLevel.Second ? spec.Level1.Work ?? spec.Cost.Work : spec.Cost.Work ?? spec.Cost.OptionWork?.Work;
         if (level >= ClusterLevel.Second && spec.Cost.Parts is { } parts)
         {
@@ -105,7 +98,7 @@ internal static class CommandCost
 
     /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
     public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram) =>
-        Estimate(spec, args, view, level) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
+        Estimate(spec, args, view, level) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.PipelinedCostMax : 0);
 
     /// <summary>The part that does not depend on what is stored.</summary>
     public static long OfArguments(CommandArgs args) => OfArguments(args.Count);

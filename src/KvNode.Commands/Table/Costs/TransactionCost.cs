@@ -57,7 +57,7 @@ internal struct TransactionCost
     {
         var grown = new Dictionary<int, Grown>();
         var ranges = new ArgRange[16];
-        var (cost, ofScripts) = (0L, 0L);
+        var cost = 0L;
         while (!commands.IsEmpty && cost <= most)
         {
             var parsed = CommandReader.TryParse(commands, ref ranges, out var args, out var consumed);
@@ -68,11 +68,10 @@ internal struct TransactionCost
             {
                 view.Database = database;
             }
-            else if (ReferenceEquals(spec!.Cost.Work, ScriptCosts.Work))
+            else if (ReferenceEquals(spec!.Cost.Work, CommandCost.OfScript))
             {
                 // The scripts share one budget.
                 cost += CommandCost.OfArguments(args);
-                ofScripts = Math.Min(ofScripts + ScriptCosts.Estimate(args), CommandLimits.CostInFlightMax + 1);
             }
             else
             {
@@ -81,8 +80,7 @@ internal struct TransactionCost
             }
         }
 
-        // Scripts may delay a transaction, but nobody refuses it because of them.
-        return Math.Max(cost, ofScripts);
+        return cost;
     }
 
     /// <summary>Estimates what a command does with the transaction's own earlier writes to its keys: the view does not show them.</summary>
@@ -121,7 +119,7 @@ internal struct TransactionCost
         if (text > 0 && spec.Cost.MultipliesLengths)
         {
             var values = Math.Min(text + ofValues, int.MaxValue);
-            text = Math.Min(values * values, CommandLimits.CostInFlightMax);
+            text = Math.Min(values * values, CommandLimits.PipelinedCostMax);
         }
 
         if (spec is WriteCommand)

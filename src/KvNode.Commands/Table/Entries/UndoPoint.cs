@@ -26,7 +26,7 @@ internal readonly struct UndoPoint
     {
         (_view, _state, _channels) = (view, state, channels);
         Budget = (state.Budget ??= WorkBudget.In(view, default)) with { Memory = state.EntryMemory };
-        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= ClusterLevel.Third);
+        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= ClusterLevel.Third, sparesRewrites: level >= ClusterLevel.Fourth);
         _messages = channels.Mark();
         _tracked = channels.Tracking.Mark();
         _wasStreamWhole = state.Sink is { IsBroken: false };

@@ -24,7 +24,7 @@ internal ref struct JsonValue(KeyspaceView view, ReadOnlySpan<byte> key) : IColl
     /// <summary>Writes the key, which keeps its TTL. Replicas get the document by <see cref="JsonType.RewriteTimes"/>.</summary>
     public void Store(scoped ReadOnlySpan<byte> text)
     {
-        _items.Put(Collection.Member, default, text, isNew: !Exists);
+        _items.PutWhole(text);
         ((ICommandWatcher?)_items.Watcher)?.NoteTime(_items.Database, _items.Key, default);
         _items.Save();
     }

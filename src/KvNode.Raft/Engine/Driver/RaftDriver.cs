@@ -458,32 +458,9 @@ internal sealed partial class RaftDriver
             return 0;
         }
 
-        foreach (ref readonly var entry in request.Entries.Span)
-        {
-            Announce(entry);
-        }
-
         _persist.Submit(
             request, request.Snapshot is null ? null : _parts.Snapshots.TakeInstall(), wakes: _writer != LogWriter.Caller);
         return 0;
-    }
-
-    private void Announce(in LogEntry entry)
-    {
-        if (entry.Kind != EntryKind.Normal)
-        {
-            return;
-        }
-
-        var payload = entry.Payload;
-        _ = EntryStamp.Read(ref payload);
-        while (EntryPart.TryRead(ref payload, out var part))
-        {
-            if (part.Origin != _parts.Start.NodeId)
-            {
-                _parts.Machine.Expect(entry.Id.Index, part.Payload.Span);
-            }
-        }
     }
 
     private void OnPersisted(ulong sequence)

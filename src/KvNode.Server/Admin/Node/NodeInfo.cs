@@ -294,6 +294,10 @@ internal static class NodeInfo
         to.Add("tracking_total_prefixes", prefixes);
         to.Add("total_error_replies", stats.Errors.Total);
         CallsInfo.Denials(to, node);
+        to.Add("entry_work_peak", stats.Entries.WorkPeak);
+        to.Add("write_work_peak", stats.Entries.StepWorkPeak);
+        to.Add("entry_memory_peak", stats.Entries.BytesPeak);
+        to.Add("postponed_writes", stats.Entries.PostponedWrites);
         to.Add("clients_closed_by_limit", Interlocked.Read(ref stats.ClientsClosedByLimit));
         to.Add("client_output_buffer_limit_disconnections", Interlocked.Read(ref stats.ClientsClosedByLimit));
 

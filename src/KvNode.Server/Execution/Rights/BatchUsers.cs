@@ -84,14 +84,14 @@ internal sealed class BatchUsers
     }
 
     /// <param name="login">Null: the operations are a node's.</param>
-    public LoginState NoteLogin(ClientLogin? login)
+    public LoginState NoteLogin(ClientLogin? login, long usersRevision)
     {
         if (login is null)
         {
             return LoginState.Unchecked;
         }
 
-        Revision = Math.Min(Revision, login.UsersRevision);
+        Revision = Math.Min(Revision, usersRevision);
         return login.IsConfirmed ? LoginState.Confirmed : LoginState.Unconfirmed;
     }
 

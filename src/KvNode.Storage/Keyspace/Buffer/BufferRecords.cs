@@ -107,7 +107,7 @@ internal enum ItemPlace : byte
     Unlinked,
 }
 
-/// <summary>One value a key has had; the value's bytes follow. Immutable once published.</summary>
+/// <summary>One value a key has had; the value's bytes follow, or the address of a large one (<see cref="LargeValues"/>). Immutable once published.</summary>
 [StructLayout(LayoutKind.Sequential)]
 internal unsafe struct BufferVersion
 {
@@ -119,6 +119,7 @@ internal unsafe struct BufferVersion
     /// <summary>Bytes of the value, or <see cref="Tombstone"/>.</summary>
     public int Length;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Span<byte> Value(BufferVersion* version) =>
-        new((byte*)version + sizeof(BufferVersion), version->Length);
+        new(version->Length < LargeValues.BytesMin ? (byte*)(version + 1) : *(byte**)(version + 1), version->Length);
 }

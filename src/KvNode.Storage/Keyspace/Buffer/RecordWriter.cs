@@ -12,6 +12,8 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     private ulong _markedAt;
     private BufferVersion* _last;
 
+    public LargeValues Large { get; } = new(arena);
+
     /// <summary>The value that the last <see cref="Put"/> has stored.</summary>
     public ReadOnlySpan<byte> LastValue => BufferVersion.Value(_last);
 
@@ -52,21 +54,25 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length, the tag and the expiry of the new one.</summary>
     public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
-        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length || own[0] != value[0]
+        var found = index.Find(table, key, hash);
+        if (!TryGetOwn(published, found, out var own) || own.Length != value.Length || own[0] != value[0]
             || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
         {
             return false;
         }
 
         value.CopyTo(own);
+        Large.NoteHead(found);
         return true;
     }
 
     /// <summary>The key's newest value, to change it in place, if it is of this batch and after every mark. Nobody may hold a span of it.</summary>
     /// <param name="published">Later writes are of this batch.</param>
-    public bool TryGetOwn(ulong published, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value)
+    public bool TryGetOwn(ulong published, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value) =>
+        TryGetOwn(published, index.Find(table, key, hash), out value);
+
+    private bool TryGetOwn(ulong published, BufferKey* found, out Span<byte> value)
     {
-        var found = index.Find(table, key, hash);
         var newest = found == null ? null : (BufferVersion*)found->Newest;
         var isOwn = newest != null && newest->Sequence > Math.Max(published, _markedAt) && newest->Length != BufferVersion.Tombstone;
         value = isOwn ? BufferVersion.Value(newest) : default;
@@ -76,9 +82,10 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>.</summary>
     public void Mark(ulong sequence) => (_isMarked, _markedAt) = (true, sequence);
 
-    /// <summary>The writes so far stay.</summary>
+    /// <summary>The writes so far stay, and the values that they have replaced may go. Between two commands.</summary>
     public void Unmark()
     {
+        Large.Reclaim(UndoScope.None, markedAt: 0);
         if (_isMarked)
         {
             _marked.Clear();
@@ -91,6 +98,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     /// <param name="items">The same for items.</param>
     public void UndoTo(ulong sequence, KeyLog keys, KeyLog items)
     {
+        Large.ForgetOwners();
         for (var i = 0; i < _marked.Count; i++)
         {
             var key = _marked[i];
@@ -106,7 +114,9 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
 
     private BufferVersion* NewVersion(BufferKey* key, ulong sequence, int length)
     {
-        var version = (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + (long)Math.Max(length, 0));
+        var version = length < LargeValues.BytesMin
+            ? (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + Math.Max(length, 0))
+            : Large.Allocate(key, length);
         version->Older = (BufferVersion*)key->Newest;
         version->Sequence = sequence;
         version->Length = length;

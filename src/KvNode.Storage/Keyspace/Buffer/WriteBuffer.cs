@@ -112,6 +112,9 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Memory held, in bytes.</summary>
     public long Bytes => _arena.Used + Index.Bytes + (Expiring?.Bytes ?? 0);
 
+    /// <summary>The part of <see cref="Bytes"/> that keys and values take.</summary>
+    public long RecordBytes => _arena.Used;
+
     /// <inheritdoc cref="SpillingMemory.SpilledBytes"/>
     public long SpilledBytes => _memory.SpilledBytes;
 
@@ -147,6 +150,7 @@ internal sealed unsafe class WriteBuffer
         var found = Index.Find(table, key, hash, out var slot);
         var record = found == null ? Writer.NewKey(table, key) : found;
         Writer.Put(record, sequence, head, tail);
+        Writer.Large.NoteHead(record);
         if (found == null)
         {
             AddKey(slot, hash, record);

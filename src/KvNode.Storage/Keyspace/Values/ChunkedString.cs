@@ -39,7 +39,6 @@ public struct ChunkedString
         }
 
         using var paused = view.Meter.Pause();
-        view.ConvertedBytes += stored.Length;
         return CopyOf(view, StringValue.Of(view.Layers, stored));
     }
 

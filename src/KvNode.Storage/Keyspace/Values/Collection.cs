@@ -253,6 +253,13 @@ public ref struct Collection
         ItemWatcher?.PutItem(Watched, kind, member, value);
     }
 
+    /// <summary>Stores the only item of a type that each change writes anew. A long one has an id on every node.</summary>
+    public void PutWhole(scoped ReadOnlySpan<byte> value)
+    {
+        Put(Member, default, value, isNew: !Exists);
+        Meter.NoteRewrite(_id, value.Length);
+    }
+
     /// <returns>True when there was an item of this name.</returns>
     public bool Delete(byte kind, scoped ReadOnlySpan<byte> member)
     {

@@ -21,6 +21,16 @@ public sealed class WorkMeter
     /// <summary>The memory of a record in the write buffer, beside its name and value.</summary>
     public const int RecordBytes = 64;
 
+    // The write buffer reuses the memory of a value of this length. One that keeps growing takes about so many times its last length.
+    private const int RewrittenBytesMin = 1024;
+    private const int RewrittenCopiesMax = 8;
+
+    // The load of a byte that is written in an exemption. A record then has about the price of a write.
+    private const int ExemptByteLoad = 4;
+
+    // The bytes that the versions of each rewritten value have taken from the budget.
+    private readonly Dictionary<ulong, long> _rewritten = [];
+
     // The collections whose ranks are paid for.
     private readonly HashSet<ulong> _ranked = [];
     private long _workMax = long.MaxValue;
@@ -29,6 +39,7 @@ public sealed class WorkMeter
     private long _freeWork;
     private long _freeBytes;
     private bool _sparesRemovals;
+    private bool _sparesRewrites;
 
     /// <summary>Units of work since <see cref="Start"/>.</summary>
     public long Work { get; private set; }
@@ -39,6 +50,15 @@ public sealed class WorkMeter
     /// <summary>Bytes that the present command holds beside them.</summary>
     public long HeldBytes { get; private set; }
 
+    /// <summary>The most of <see cref="HeldBytes"/> since somebody has set it to 0.</summary>
+    public long HeldBytesPeak { get; set; }
+
+    /// <summary>Units of work that no budget pays for. All nodes count the same.</summary>
+    public long ExemptWork { get; private set; }
+
+    /// <summary>Work and memory in one number. Its growth during a write is the same on all nodes, and decides where a batch of writes stops.</summary>
+    public long Load => Work + WrittenBytes + ExemptWork;
+
     /// <summary>There is a budget, and no pause. Without one, nobody need work to find a price.</summary>
     public bool IsOn => _workMax != long.MaxValue;
 
@@ -48,8 +68,11 @@ public sealed class WorkMeter
     /// <summary>Counts from zero. Without arguments there is no budget.</summary>
     /// <param name="bytesMax">For written and held bytes together.</param>
     /// <param name="sparesRemovals">From cluster level 3 on: deleted items take none of these bytes.</param>
-    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue, bool sparesRemovals = false)
+    /// <param name="sparesRewrites">From cluster level 4 on: see <see cref="NoteRewrite"/>.</param>
+    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue, bool sparesRemovals = false, bool sparesRewrites = false)
     {
+        _sparesRewrites = sparesRewrites;
+        _rewritten.Clear();
         _sparesRemovals = sparesRemovals;
         (_workMax, _bytesMax, Work, WrittenBytes, HeldBytes) = (workMax, bytesMax, 0, 0, 0);
         (_freeWork, _freeBytes, _heldMax) = (0, 0, long.MaxValue);
@@ -120,6 +143,8 @@ public sealed class WorkMeter
         {
             Throw(isMemory: true);
         }
+
+        HeldBytesPeak = Math.Max(HeldBytesPeak, HeldBytes);
     }
 
     public void Release(long bytes) => HeldBytes -= bytes;
@@ -149,7 +174,26 @@ public sealed class WorkMeter
     }
 
     /// <summary>Until the result is disposed, nothing counts and nothing throws.</summary>
-    public Paused Pause() => new(this);
+    public Paused Pause() => new(this, isExemption: false);
+
+    /// <summary>A pause in which all nodes write the same. These writes count as <see cref="ExemptWork"/>.</summary>
+    public Paused Exempt() => new(this, isExemption: true);
+
+    public void AddExemptWork(long units) => ExemptWork += units;
+
+    /// <summary>A collection's only item was written. Beyond a few copies, the budget gets these bytes back.</summary>
+    internal void NoteRewrite(ulong id, int bytes)
+    {
+        if (!_sparesRewrites || _bytesMax == long.MaxValue || bytes < RewrittenBytesMin)
+        {
+            return;
+        }
+
+        var taken = _rewritten.GetValueOrDefault(id);
+        var needed = Math.Clamp(((long)RewrittenCopiesMax * bytes) - taken, 0, bytes);
+        _rewritten[id] = taken + needed;
+        _bytesMax += bytes - needed;
+    }
 
     /// <summary>Charges the counting of a collection's items once, whether this node has counted them already or not. A node remembers only so
     /// many counts, so the meter does too.</summary>
@@ -193,15 +237,24 @@ public sealed class WorkMeter
     {
         private readonly WorkMeter _meter;
         private readonly (long, long, long, long, long, long) _before;
+        private readonly long _exemptWork;
+        private readonly bool _isExemption;
 
-        internal Paused(WorkMeter meter)
+        internal Paused(WorkMeter meter, bool isExemption)
         {
             _meter = meter;
             _before = (meter._workMax, meter._bytesMax, meter._heldMax, meter.Work, meter.WrittenBytes, meter.HeldBytes);
+            _exemptWork = meter.ExemptWork;
+            _isExemption = isExemption;
             meter.Stop();
         }
 
-        public void Dispose() => (_meter._workMax, _meter._bytesMax, _meter._heldMax, _meter.Work, _meter.WrittenBytes, _meter.HeldBytes) = _before;
+        public void Dispose()
+        {
+            var written = _meter.WrittenBytes;
+            (_meter._workMax, _meter._bytesMax, _meter._heldMax, _meter.Work, _meter.WrittenBytes, _meter.HeldBytes) = _before;
+            _meter.ExemptWork = _isExemption ? _meter.ExemptWork + ((written - _meter.WrittenBytes) * ExemptByteLoad) : _exemptWork;
+        }
     }
 }
 

@@ -22,7 +22,7 @@ public readonly struct WriteMark
 
 /// <summary>The one writer's view: what was published, and its own writes since. Nobody else sees them before the batch is
 /// published.</summary>
-/// <remarks>Call <see cref="BeginCommand"/> before each write command. Spans handed out live until the batch ends.</remarks>
+/// <remarks>Call <see cref="BeginCommand"/> before each write command. Spans and cursors live until the next command begins.</remarks>
 public sealed partial class WriteView : KeyspaceView
 {
     /// <summary>PERSISTED. The revision of every key that a release without revisions wrote.</summary>
@@ -40,6 +40,7 @@ public sealed partial class WriteView : KeyspaceView
 
     // Keys with a later revision were written within the present budget.
     private long _revisionBeforeBudget;
+    private ulong _sequenceBeforeBudget;
 
     internal WriteView(StoreNotes notes, ValueLayouts layouts)
         : base(layouts) => (_notes, _sizes, Removal) = (notes, new BatchSizes(this), new ItemRemoval(Layers));
@@ -62,8 +63,8 @@ public sealed partial class WriteView : KeyspaceView
 
     public KeyJournal Journal { get; } = new();
 
-    /// <summary>Bytes of whole strings that this node has copied into chunks. Nodes differ in this, so it may only pace commands.</summary>
-    public long ConvertedBytes { get; internal set; }
+    /// <summary>The memory of the keys and values in the write buffer. Nodes differ in this.</summary>
+    public long BufferedBytes => Layers.Top.RecordBytes;
 
     private protected override StoreNotes Notes => _notes;
 
@@ -122,7 +123,11 @@ public sealed partial class WriteView : KeyspaceView
     public void BeginCommand()
     {
         Revision += _isRevisionHeld ? 0 : 1;
-        if (!Meter.IsOn)
+        if (Meter.IsOn)
+        {
+            Layers.Top.Writer.Large.Reclaim(UndoScope.Budget, _sequenceBeforeBudget);
+        }
+        else
         {
             Layers.Top.Writer.Unmark();
         }
@@ -133,16 +138,20 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Starts the meter. Until it is stopped, all writes can be taken back to the result.</summary>
     /// <inheritdoc cref="WorkMeter.Start"/>
-    public WriteMark BeginBudget(long workMax, long bytesMax, bool sparesRemovals = false)
+    public WriteMark BeginBudget(long workMax, long bytesMax, bool sparesRemovals = false, bool sparesRewrites = false)
     {
         Layers.Top.Writer.Unmark();
-        Meter.Start(workMax, bytesMax, sparesRemovals);
+        Meter.Start(workMax, bytesMax, sparesRemovals, sparesRewrites);
+        _sequenceBeforeBudget = Sequence;
         _revisionBeforeBudget = Revision;
         return Mark();
     }
 
     /// <summary>Counts a write command that a script runs. The script's writes can still be taken back.</summary>
     public void BeginInnerCommand() => Revision++;
+
+    /// <summary>Between two commands of a script: frees the values that it has written and replaced since its mark.</summary>
+    public void ReclaimSince(in WriteMark mark) => Layers.Top.Writer.Large.Reclaim(UndoScope.Script, mark.Sequence);
 
     /// <summary>Stores a string, replacing whatever the key held. Looks nothing up, unless writes are counted.</summary>
     /// <param name="expireAtMs">When the key becomes absent; 0 = never.</param>
@@ -699,6 +708,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         Sizes?.Clear();
         Layers.Top.Writer.Unmark();
+        Layers.Top.Writer.Large.EndBatch();
         Layers.Top.Notes.Ranked.EndBatch(Sequence);
         Layers.Close();
     }
