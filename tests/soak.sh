@@ -24,6 +24,8 @@
 #   StreamStateTests  random stream commands: the same state as in redis-server
 #   ReplicaRowTests   random writes: real replicas have what the node has
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
+#   SlowReadBoundTests
+#                     80 to 100 slow reads at once, and a cursor of 400 MB, at a node of 256 MiB; takes its own time
 #   StockLuaTests     random scripts: the same results as in the original Lua
 #   PriceTests        random calls of Lua's functions: each ends within its budget
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
@@ -59,7 +61,7 @@ minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests Containers.KubernetesTests"
 soaks="PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
-    HostileLoginTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
+    HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     FeedDeliveryTests ArqTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
@@ -134,7 +136,7 @@ for class in $classes; do
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
         PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
-        HostileLoginTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests) project=KvNode.Conformance ;;
+        HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests) project=KvNode.Conformance ;;
         StockLuaTests | PriceTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac

@@ -101,7 +101,7 @@ internal readonly ref struct ScriptRun
     }
 
     /// <summary>An exception of the server is not ours to catch, and no node may go on after it has run out of memory.</summary>
-    private bool IsOurs(Exception e) => !Machine.IsInHost && e is not OutOfMemoryException;
+    private bool IsOurs(Exception e) => !Machine.IsInHost && e is not (OutOfMemoryException or ReadInterruptedException);
 
     private ScriptOutcome Reply(in LuaValue result)
     {

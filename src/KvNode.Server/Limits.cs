@@ -78,8 +78,35 @@ internal static class Limits
     /// <summary>A read runs on a thread of its own if its reply has more items, or if it passes more deleted ones on a walk.</summary>
     public const int PromptItemsMax = 8 * KiB;
 
-    /// <summary>Commands on threads of their own at one time; further ones wait.</summary>
+    /// <summary>So does a read that turns out to need more work, by the meter.</summary>
+    public const long PromptWorkMax = 8_000_000;
+
+    /// <summary>Or more memory for one of its parts.</summary>
+    public const long PromptMemoryBytesMax = 4 * MiB;
+
+    /// <summary>The most threads of one queue of slow commands; further commands wait.</summary>
     public const int SlowCommandsMax = 8;
+
+    /// <summary>The least, on a machine with few CPUs.</summary>
+    public const int SlowCommandsMin = 2;
+
+    /// <summary>The stack of such a thread. It counts for <c>ulimit -d</c>.</summary>
+    public const int SlowCommandStackBytes = 2 * MiB;
+
+    /// <summary>A slow read counts as short up to this work by the meter, which takes a few milliseconds. The time is for reads of cold pages.</summary>
+    public static readonly (long Work, long Milliseconds) ShortRead = (500_000, 200);
+
+    /// <summary>Beyond this it counts as long.</summary>
+    public static readonly (long Work, long Milliseconds) MediumRead = (32_000_000, 5_000);
+
+    /// <summary>Each slow read has so much memory beside what all of them share.</summary>
+    public const long OwnReadBytes = 1 * MiB;
+
+    /// <summary>A read keeps its memory so long while its client takes the reply. Then only the bound of all clients' buffers covers that.</summary>
+    public static readonly TimeSpan UnsentReadPatience = TimeSpan.FromSeconds(2);
+
+    /// <summary>A read that is not short ends so long after its client has stopped sending. TCP does not tell whether that client still listens.</summary>
+    public const int EndedReadMilliseconds = 2_000;
 
     /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>
     public const int PageFetchersMax = 64;

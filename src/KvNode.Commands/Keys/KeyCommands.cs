@@ -45,6 +45,7 @@ internal static class KeyCommands
         new ReadCommand("DBSIZE", 1, KeySpec.None, CommandFlags.Fast | CommandFlags.Slow, "server",
             "Returns the number of keys in this connection's database.", Count)
         {
+            Routing = new() { IsStatus = true },
             Acl = AclCategories.Keyspace,
             Tips = ["request_policy:all_shards", "response_policy:agg_sum"],
         },

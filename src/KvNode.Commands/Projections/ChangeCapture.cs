@@ -109,7 +109,7 @@ internal abstract class ChangeCapture : IProjection
         }
     }
 
-    public virtual bool NeedsStep(KeyspaceView view, long nowMs) => Records.NextOfWalk(view) is not null || Records.FindDue(view, nowMs, most: 1).Count > 0;
+    public virtual bool NeedsStep(KeyspaceView view, long nowMs) => Records.NextOfWalk(view) is not null || Records.FirstTimeMs(view) <= nowMs;
 
     public void Step(scoped in WriteContext cx)
     {

@@ -54,7 +54,7 @@ internal interface IProjection
     /// <summary>Nothing can take the step back any more.</summary>
     void EndStep(WriteView view, bool isEviction);
 
-    /// <summary>The leader must log a <see cref="Step"/>. Any thread.</summary>
+    /// <summary>The leader must log a <see cref="Step"/>. Any thread, but one at a time.</summary>
     bool NeedsStep(KeyspaceView view, long nowMs);
 
     /// <summary>Takes some keys that have expired, and goes on with its walk.</summary>

@@ -62,6 +62,14 @@ internal sealed class ProjectionRecords(byte[] projection)
         return due;
     }
 
+    /// <summary>The earliest time of a key, which may be past; the greatest number without one. Any thread.</summary>
+    public long FirstTimeMs(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        using var fields = view.Hash(_name).Scan(new KeyRange { Start = "x"u8 });
+        return fields.MoveNext() ? BinaryPrimitives.ReadInt64BigEndian(fields.Name[1..]) : long.MaxValue;
+    }
+
     /// <summary>The first key whose time has not come by the view's clock; null: there is none. Any thread.</summary>
     public byte[]? FindNext(KeyspaceView view)
     {

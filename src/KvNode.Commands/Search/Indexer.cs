@@ -31,6 +31,10 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     private long _removalWork;
     private bool _hasLostKeys;
 
+    // The leader asks NeedsStep all the time. It looks into the store only if the records have changed since the revision of its last look.
+    private long _changedRevision;
+    private (long Revision, long StepAtMs) _lastLook = (-1, 0);
+
     public Schema Schema => schema;
 
     public byte[] Name { get; } = IndexCatalog.KeyOf(IndexCatalog.DefinitionLetter, schema.Name);
@@ -154,6 +158,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 
     public void EndStep(WriteView view, bool isEviction)
     {
+        NoteChange(view);
         EndCommand(view);
         if (_hasLostKeys && IndexCatalog.DefinitionOf(view, schema.Name).IsEmpty)
         {
@@ -168,12 +173,24 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         (IsPending, _hasLostKeys, _removalWork) = (false, false, 0);
     }
 
-    public bool NeedsStep(KeyspaceView view, long nowMs) => _times.NextOfWalk(view) is not null
-        || _times.FindDue(view, Math.Max(nowMs, view.ClockMs), most: 1).Count > 0 || new IndexItems(view, schema.Name).NextOfSweep is not null;
+    /// <summary>The records may differ from those of earlier revisions.</summary>
+    public void NoteChange(KeyspaceView view) => Volatile.Write(ref _changedRevision, view.Revision);
+
+    public bool NeedsStep(KeyspaceView view, long nowMs)
+    {
+        if (Volatile.Read(ref _changedRevision) > _lastLook.Revision)
+        {
+            var isWalking = _times.NextOfWalk(view) is not null || new IndexItems(view, schema.Name).NextOfSweep is not null;
+            _lastLook = (view.Revision, isWalking ? 0 : _times.FirstTimeMs(view));
+        }
+
+        return _lastLook.StepAtMs <= Math.Max(nowMs, view.ClockMs);
+    }
 
     public void Step(scoped in WriteContext cx)
     {
         var view = cx.Db;
+        NoteChange(view);
         using var selected = new SelectedDatabase(view, Database);
         foreach (var key in _times.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax).TakeWhile(_ => _removalWork < SearchLimits.StepWorkMax))
         {

@@ -31,6 +31,7 @@ internal static class QueryCommands
             Complexity = "O(N) where N is the number of rows returned.",
             Level = ClusterLevel.Third,
             Acl = AclCategories.Search | AclCategories.Read,
+            Routing = new() { IsRepeatable = true },
         },
     ];
 
@@ -56,7 +57,7 @@ internal static class QueryCommands
             // Clients compare both texts. Only FT.INFO has a single argument.
             var schema = search.Find(cx.Db, name) ?? throw new SearchException(cx.Args.Count == 2 ? "Unknown index name" : $"{SearchException.Show(name)}: no such index");
             search.CheckRights(UserOf(cx.Reply), cx.Args, schema, writes: false);
-            using var budget = new QueryBudget(cx.Db, cx.State.OwnMemory, search.LargeTurn);
+            var budget = new QueryBudget(cx.Db, cx.State.OwnMemory);
             run(ref cx, new IndexView(cx.Db, schema, budget), new SearchArgs(cx.Args.CopyFrom(0), 2));
         }
         catch (SearchException e)
@@ -76,14 +77,20 @@ internal static class QueryCommands
     {
         var request = new AggregateRequest(new Query(Built(index), args.Bytes()));
         var rows = request.Run(args);
-        if (request.CursorRows == 0)
+        if (request.CursorRows > 0)
         {
-            Cursors.WriteRows(cx.Reply, request.Total, rows);
+            cx.State.Feature<SearchFeature>().Cursors.Open(cx.Reply, UserOf(cx.Reply), index, request, rows);
+            return;
         }
-        else
+
+        var result = new List<List<(string Name, Value Value)>>();
+        foreach (var row in rows)
         {
-            cx.State.Feature<SearchFeature>().Cursors.Open(cx.Reply, UserOf(cx.Reply), index.Schema, request, rows, index.Budget.BytesMax / 2);
+            index.Budget.Hold(2 * row.Bytes);
+            result.Add(row.Fields);
         }
+
+        Cursors.WriteRows(cx.Reply, request.Total, result);
     }
 
     private static void ListTags(ref ReadContext cx, IndexView index, SearchArgs args)

@@ -41,9 +41,6 @@ internal sealed class SearchFeature : IFeature
 
     public Cursors Cursors { get; } = new();
 
-    /// <summary>For each <see cref="Queries.QueryBudget"/>.</summary>
-    public Lock LargeTurn { get; } = new();
-
     public Indexer this[string name] => _indexers[name];
 
     public void Attach(ClusterState state) => _state = state;
@@ -54,6 +51,11 @@ internal sealed class SearchFeature : IFeature
         _indexers = SystemDatabase.ReadAll(view, [IndexCatalog.DefinitionLetter])
             .Select(stored => Loaded(stored.Key.AsSpan(1).ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
             .ToDictionary(static indexer => indexer.Schema.Name, StringComparer.Ordinal);
+        foreach (var indexer in _indexers.Values)
+        {
+            indexer.NoteChange(view);
+        }
+
         _state.HasIndexes = _indexers.Count > 0;
         Projections.Set(view, _indexers.Values.ToArray());
     }
@@ -65,6 +67,8 @@ internal sealed class SearchFeature : IFeature
             indexer.ForgetCommand();
         }
     }
+
+    public void Open(string dataDirectory) => Cursors.Disk.Directory = dataDirectory;
 
     public void Poll(IFeatureHost host) => Cursors.DropIdle();
 

@@ -49,6 +49,12 @@ internal static class SearchLimits
     /// <summary>Up to so many candidates, a search in an HNSW field is exact.</summary>
     public const int ExactVectorsMax = 100_000;
 
+    /// <summary>A cursor's rows go into its file in blocks of this size. The last one stays in memory.</summary>
+    public const int CursorBlockBytes = 64 * 1024;
+
+    /// <summary>The files of cursors leave so much of the disk free, and as much again as they take.</summary>
+    public const long CursorFreeDiskBytesMin = 16 * MiB;
+
     public const int CursorsMax = 1024;
     public const int CursorRows = 1000;
     public const int CursorIdleMillisecondsMax = 300_000;

@@ -39,6 +39,12 @@ internal sealed class ServerStats
 
     /// <summary>Clients that were disconnected because all together held too much memory.</summary>
     public long ClientsEvicted;
+
+    /// <summary>Slow reads that have a thread now.</summary>
+    public long SlowReadsRunning;
+
+    /// <summary>Slow reads that wait for a thread or for memory.</summary>
+    public long SlowReadsWaiting;
     public long ClientsClosedIdle;
 
     public long EvictedKeys;

@@ -20,6 +20,12 @@ internal readonly struct RoutingRules
     /// <summary>Such a command tells its client if the node lags. Others fail at a node that has a leader and cannot catch up.</summary>
     public bool ReportsLag { get; init; }
 
+    /// <summary>Operators and health checks need it, so it has threads that no other slow command takes.</summary>
+    public bool IsStatus { get; init; }
+
+    /// <summary>A local command that is scheduled as a slow read: its <see cref="ReadQuota"/> may interrupt it, and then it runs again.</summary>
+    public bool IsRepeatable { get; init; }
+
     /// <summary>A read that may turn out long, which no estimate shows. So it never runs in a batch among other clients' writes, and a
     /// transaction with it counts as long.</summary>
     public bool NeverRidesInBatch { get; init; }

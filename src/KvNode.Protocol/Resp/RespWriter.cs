@@ -382,7 +382,11 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         }
 
         var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(PresentBytesMax, ProtocolLimits.PooledBufferBytesMax), Array.MaxLength));
-        var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, (long)_length + bytes));
+        var capacity = Math.Max(wanted, (long)_length + bytes);
+
+        // The connection takes a copy.
+        ReadQuota.Report(ReadMemory.Reply, 2 * capacity);
+        var larger = BufferPool.Rent<byte>((int)capacity);
         _buffer.AsSpan(0, _length).CopyTo(larger);
         if (_buffer.Length > 0)
         {

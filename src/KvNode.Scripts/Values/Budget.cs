@@ -8,12 +8,20 @@ namespace KvNode.Scripts.Values;
 /// <remarks>Bytes count when they are allocated. The runtime's collector has no say, because it runs at other moments on each node.</remarks>
 internal class Budget
 {
+    // A script that only reads reports to its quota after so many steps. A step is so many of the quota's units of work.
+    private const int PortionSteps = 16 * 1024;
+    private const int WorkPerStep = 4;
+
+    // A fiber is another thread, so the quota is kept here. The steps of later portions are not in _steps.
+    private ReadQuota? _quota;
+    private long _laterSteps;
+    private long _reportBelowBytes;
     private long _steps = long.MaxValue;
     private long _bytes = long.MaxValue;
     private long _stepsGiven = long.MaxValue;
     private long _bytesGiven = long.MaxValue;
 
-    public long StepsUsed => _stepsGiven - _steps;
+    public long StepsUsed => _stepsGiven - _steps - _laterSteps;
 
     public long BytesUsed => _bytesGiven - _bytes;
 
@@ -31,7 +39,7 @@ internal class Budget
     {
         if ((_steps -= steps) < 0)
         {
-            ThrowOutOfSteps();
+            EndPortion();
         }
     }
 
@@ -43,9 +51,9 @@ internal class Budget
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Allocate(long bytes)
     {
-        if ((_bytes -= bytes) < 0)
+        if ((_bytes -= bytes) < _reportBelowBytes)
         {
-            ThrowOutOfMemory();
+            ReportMemory();
         }
     }
 
@@ -100,8 +108,42 @@ internal class Budget
 
     protected void Refill(long steps, long bytes)
     {
-        _steps = _stepsGiven = steps;
+        _quota = ReadQuota.Current;
+        _stepsGiven = steps;
         _bytes = _bytesGiven = bytes;
+        BeginPortion(steps);
+        PlanReport();
+    }
+
+    private void BeginPortion(long stepsLeft)
+    {
+        _steps = _quota is null ? stepsLeft : Math.Min(stepsLeft, PortionSteps);
+        _laterSteps = stepsLeft - _steps;
+    }
+
+    private void EndPortion()
+    {
+        if (_steps + _laterSteps < 0)
+        {
+            ThrowOutOfSteps();
+        }
+
+        _quota!.Spend((PortionSteps - _steps) * WorkPerStep);
+        BeginPortion(_steps + _laterSteps);
+    }
+
+    private void PlanReport() => _reportBelowBytes = _quota is null ? 0 : Math.Max(0, _bytes - ReadQuota.ReportedBytesMin);
+
+    private void ReportMemory()
+    {
+        if (_bytes < 0)
+        {
+            ThrowOutOfMemory();
+        }
+
+        // Values take about twice the bytes that are counted.
+        _quota!.Hold(ReadMemory.Script, 2 * BytesUsed);
+        PlanReport();
     }
 
     [DoesNotReturn]

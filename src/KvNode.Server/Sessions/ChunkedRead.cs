@@ -21,6 +21,8 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     // Set when nobody waits for the rest any more.
     private CancellationToken _gone;
     private long _sentBytes;
+    private long _began;
+    private bool _hasTurn;
 
     public async ValueTask RunAsync()
     {
@@ -35,38 +37,27 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             gone => services.ChunkedReplies.BeginAsync(connection.Info.RemoteAddress, connection.CutOff, gone));
         try
         {
-            using var view = reader.OpenView();
-            if (!LoggedSlots.Admits(command.Spec, command.Args, view, reply))
+            var errors = reply.Errors;
+            _sentBytes = -reply.Length;
+            var hasRun = await connection.WithPatienceAsync(gone =>
+            {
+                _gone = gone;
+                return command.Spec is ChunkedCommand walk ? TryWalkAsync(walk, chunked, showsTime) : TryWriteLongReplyAsync(chunked);
+            });
+            if (!hasRun)
             {
                 return;
             }
 
-            if (showsTime)
-            {
-                view.HideExpired(services.Engine.TimeMs);
-            }
-
-            var began = Stopwatch.GetTimestamp();
-            var errors = reply.Errors;
-            _sentBytes = -reply.Length;
-            _ = await connection.WithPatienceAsync(async gone =>
-            {
-                _gone = gone;
-                await LeaveIfColdAsync().ConfigureAwait(false);
-                await (command.Spec is ChunkedCommand walk
-                    ? walk.Run(new ChunkedContext(command.Args.CopyFrom(0), view, reply, () => DrainAsync(chunked), () => _gone) { Pause = PauseAsync })
-                    : WriteLongReplyAsync(view, chunked));
-                return true;
-            });
-
             // The time that the client took does not count.
-            began += (long)(chunked.Waited.TotalSeconds * Stopwatch.Frequency);
+            var began = _began + (long)(chunked.Waited.TotalSeconds * Stopwatch.Frequency);
             connection.Timer.LeaveOut(chunked.Waited);
             services.Executor.Account(command.Spec, command.Args, began, reply, errors);
             services.Stats.NoteSizes(command.Spec, command.Args, reply, _sentBytes + reply.Length);
         }
         finally
         {
+            EndTurn();
             services.ChunkedReplies.End(chunked);
         }
     }
@@ -75,17 +66,35 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     /// would keep others waiting.</summary>
     private bool NeedsClock() => services.Store.IsDue(services.Engine.TimeMs) && (CommandCost.IsLong(command.Args) || reader.MayBeOld(command));
 
-    /// <summary>A thread of its own makes the first piece, because the command may count or sort before it begins.</summary>
-    private async ValueTask WriteLongReplyAsync(StoreReadView view, ChunkedReply chunked)
+    /// <returns>False after the reply says that another shard has the keys.</returns>
+    private async ValueTask<bool> TryWalkAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime)
     {
-        IEnumerator<Pause>? rest = null;
+        await TakeTurnAsync().ConfigureAwait(false);
+        using var view = reader.OpenView();
+        if (!LoggedSlots.Admits(walk, command.Args, view, reply))
+        {
+            return false;
+        }
+
+        if (showsTime)
+        {
+            view.HideExpired(services.Engine.TimeMs);
+        }
+
+        _began = Stopwatch.GetTimestamp();
+        await walk.Run(new ChunkedContext(command.Args.CopyFrom(0), view, reply, () => DrainAsync(chunked), () => _gone) { Pause = PauseAsync });
+        return true;
+    }
+
+    /// <summary>The first piece is a <see cref="SlowRead"/>, because the command may count or sort before it begins.</summary>
+    /// <inheritdoc cref="TryWalkAsync"/>
+    private async ValueTask<bool> TryWriteLongReplyAsync(ChunkedReply chunked)
+    {
         try
         {
-            var isMore = await connection.RunAsync(isSlow: true, () =>
-            {
-                rest = services.Executor.Begin((ReadCommand)command.Spec, command.Args, view, reply);
-                return TryFill(rest);
-            });
+            var (opened, steps, isMore) = await connection.ReadAsync(() => Begin(chunked), reply);
+            using var view = opened;
+            using var rest = steps;
             while (isMore)
             {
                 if (reply.Length >= CommandLimits.ReplyChunkBytes)
@@ -98,15 +107,39 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
                 _gone.ThrowIfCancellationRequested();
                 isMore = TryFill(rest);
             }
+
+            return view is not null;
         }
         catch (ReplyTooLargeException e)
         {
             connection.CutOff(e.Message);
             throw new OperationCanceledException(e.Message, e);
         }
-        finally
+    }
+
+    /// <returns>No view after the reply says that another shard has the keys.</returns>
+    private (StoreReadView? View, IEnumerator<Pause>? Steps, bool IsMore) Begin(ChunkedReply chunked)
+    {
+        chunked.BeganAt = services.Store.ReplacedBytes;
+        _began = Stopwatch.GetTimestamp();
+        var view = reader.OpenView();
+        IEnumerator<Pause>? rest = null;
+        try
+        {
+            if (!LoggedSlots.Admits(command.Spec, command.Args, view, reply))
+            {
+                view.Dispose();
+                return default;
+            }
+
+            rest = services.Executor.Begin((ReadCommand)command.Spec, command.Args, view, reply);
+            return (view, rest, TryFill(rest));
+        }
+        catch
         {
             rest?.Dispose();
+            view.Dispose();
+            throw;
         }
     }
 
@@ -124,17 +157,31 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         return false;
     }
 
-    /// <summary>A walk waits for its cold pages, so it must not go on where other clients are served.</summary>
-    private ValueTask LeaveIfColdAsync() => services.Store.HasColdPages ? services.Fetchers.LendThreadAsync() : default;
+    /// <summary>Waits behind the pieces of other replies. A walk waits for its cold pages, so it must not go on where other clients are served.</summary>
+    /// <remarks>It is not async: such a method could complete before its caller awaits it, and the caller would stay on its thread.</remarks>
+    private ValueTask TakeTurnAsync() => services.Store.HasColdPages ? services.Fetchers.LendThreadAsync() : EnterQueueAsync();
+
+    private async ValueTask EnterQueueAsync()
+    {
+        await services.SlowCommandPool.EnterAsync(SlowQueue.Pieces, CancellationToken.None);
+        _hasTurn = true;
+    }
+
+    private void EndTurn()
+    {
+        if (_hasTurn)
+        {
+            _hasTurn = false;
+            services.SlowCommandPool.Leave(SlowQueue.Pieces);
+        }
+    }
 
     /// <summary>Lets others run between two steps of a walk.</summary>
     private async ValueTask PauseAsync()
     {
-        if (services.Store.HasColdPages)
-        {
-            await services.Fetchers.LendThreadAsync();
-        }
-        else
+        EndTurn();
+        await TakeTurnAsync();
+        if (_hasTurn)
         {
             await Task.Yield();
         }
@@ -146,9 +193,10 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         _sentBytes += reply.Length;
         connection.Replies.Stream(reply.Written);
         reply.Reset();
+        EndTurn();
         await connection.Output.WhenFlushedAsync();
         chunked.Taken();
-        await LeaveIfColdAsync();
+        await TakeTurnAsync();
 
         // The client is there: it takes the reply, however long that lasts.
         _gone = connection.Gone;

@@ -16,7 +16,8 @@ internal sealed class ChunkedReply(string address, Action<string> cutOff, long b
 
     public string Address => address;
 
-    public long BeganAt => beganAt;
+    /// <summary>The session raises it if it opens its view later.</summary>
+    public long BeganAt { get; set; } = beganAt;
 
     /// <summary>It has been told to end.</summary>
     public bool IsCutOff { get; private set; }

@@ -23,6 +23,8 @@ internal sealed class ClientConnection : IDisposable
     // Set when the client has ended its sending, too. It still gets replies, but nothing waits for it any more.
     private readonly CancellationTokenSource _ended;
     private volatile bool _stopping;
+    private long _endedAtMs = long.MaxValue;
+    private SlowRead? _slowRead;
 
     // When this client last let others run.
     private long _turnBegan = Stopwatch.GetTimestamp();
@@ -32,6 +34,7 @@ internal sealed class ClientConnection : IDisposable
     {
         _services = services;
         _ended = CancellationTokenSource.CreateLinkedTokenSource(closed, _gone.Token);
+        _ = _ended.Token.UnsafeRegister(_ => Volatile.Write(ref _endedAtMs, Environment.TickCount64), state: null);
         Input = transport.Input;
         Parser = new CommandReader(services.RespLimits);
         Output = new SessionOutput(transport.Output, services.Stats, services.Options.OutputBufferBytesMax, reason =>
@@ -75,6 +78,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Set when nobody takes the replies any more.</summary>
     public CancellationToken Gone => _gone.Token;
 
+    /// <summary>Since the client has ended its sending, or was stopped; negative before that.</summary>
+    public long SinceEndedMs => Environment.TickCount64 - Volatile.Read(ref _endedAtMs);
+
     /// <summary>It was stopped or cut off.</summary>
     public bool IsEnding => _stopping || Output.Closed;
 
@@ -94,6 +100,7 @@ internal sealed class ClientConnection : IDisposable
     public void Dispose()
     {
         ReleaseReplyRoom();
+        _slowRead?.Release();
         Parser.Dispose();
         _ended.Dispose();
         _gone.Dispose();
@@ -190,8 +197,48 @@ internal sealed class ClientConnection : IDisposable
 
     /// <param name="isSlow">The work gets a thread of the <see cref="SlowCommandPool"/>. Otherwise it runs at once.</param>
     /// <inheritdoc cref="WithPatienceAsync"/>
-    public ValueTask<T> RunAsync<T>(bool isSlow, Func<T> work) =>
-        isSlow ? WithPatienceAsync(gone => _services.SlowCommandPool.RunAsync(work, gone)) : new(work());
+    public ValueTask<T> RunAsync<T>(bool isSlow, Func<T> work, SlowQueue queue = SlowQueue.Other) =>
+        isSlow ? WithPatienceAsync(gone => _services.SlowCommandPool.RunAsync(queue, work, gone)) : new(work());
+
+    /// <summary>Runs a <see cref="SlowRead"/>. The session calls <see cref="EndReadAsync"/> after its command.</summary>
+    /// <param name="reply">It loses what an interrupted run has added.</param>
+    /// <inheritdoc cref="WithPatienceAsync"/>
+    public ValueTask<T> ReadAsync<T>(Func<T> read, RespWriter? reply, SlowQueue first = SlowQueue.Short)
+    {
+        var slowRead = _slowRead ??= new SlowRead(_services.SlowCommandPool, this);
+        var replyAt = reply?.Length ?? 0;
+        return WithPatienceAsync(gone => slowRead.RunAsync(first, Run, gone));
+
+        T Run()
+        {
+            try
+            {
+                return read();
+            }
+            catch (ReadInterruptedException) when (reply is not null)
+            {
+                reply.Truncate(replyAt);
+                if (replyAt == 0)
+                {
+                    // A read that waits keeps no large buffer.
+                    reply.Reset();
+                }
+
+                throw;
+            }
+        }
+    }
+
+    /// <summary>Gives the memory of the last slow read to others, once the client has taken its reply.</summary>
+    public async ValueTask EndReadAsync()
+    {
+        if (_slowRead is { HoldsMemory: true })
+        {
+            await Output.WhenFlushedAsync().AsTask().WaitAsync(Limits.UnsentReadPatience, Gone)
+                .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+            _slowRead.Release();
+        }
+    }
 
     public void CloseAfterReply() => ClosesAfterReply = true;
 

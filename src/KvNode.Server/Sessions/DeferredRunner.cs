@@ -56,6 +56,7 @@ internal sealed class DeferredRunner(
         if (spec is TransactionCommand { Step: TransactionStep.Execute })
         {
             await transaction.ExecuteAsync(staysOpen: mayRepeat);
+            await connection.EndReadAsync();
             return;
         }
 
@@ -71,6 +72,7 @@ internal sealed class DeferredRunner(
             TransactionCommand => transaction.WatchAsync(command),
             _ => AnswerAsync(command),
         });
+        await connection.EndReadAsync();
         if (spec is AsyncCommand)
         {
             // The client has asked for this wait, as by WAIT or SAVE.
@@ -78,7 +80,17 @@ internal sealed class DeferredRunner(
         }
     }
 
-    private ValueTask<bool> TryAnswerAsideAsync(PendingCommand command) => connection.RunAsync(isSlow: true, () => TryAnswer(command));
+    private async ValueTask<bool> TryAnswerAsideAsync(PendingCommand command)
+    {
+        if (command.Spec is not ReadCommand)
+        {
+            return await connection.RunAsync(isSlow: true, () => TryAnswer(command), command.Queue);
+        }
+
+        var isAnswered = await connection.ReadAsync(() => TryAnswer(command), reply: null, command.Queue);
+        await connection.EndReadAsync();
+        return isAnswered;
+    }
 
     /// <summary>Runs the command if it is of the kind that answers at once, or refuses it. Of a write it takes the cost.</summary>
     private bool TryAnswer(PendingCommand command)
@@ -88,7 +100,7 @@ internal sealed class DeferredRunner(
         {
             WarmIfSlow(command);
             StreamIfLong(command);
-            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null } local)
+            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null, Routing.IsRepeatable: false } local)
             {
                 invoker.RunLocal(local, command.Args, reply);
             }
@@ -98,6 +110,7 @@ internal sealed class DeferredRunner(
             }
         }
 
+        using var uninterrupted = ReadQuota.Enter(null);
         connection.SendThreadReply();
         return true;
     }
@@ -176,7 +189,7 @@ internal sealed class DeferredRunner(
         }
     }
 
-    /// <summary>Runs a local command that comes after the writes of others.</summary>
+    /// <summary>Runs a local command that comes after the writes of others, or that may run again.</summary>
     private async ValueTask RunLocalAsync(LocalCommand local, PendingCommand command, RespWriter reply)
     {
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
@@ -193,11 +206,7 @@ internal sealed class DeferredRunner(
 
         // A message may come as soon as the client has subscribed. It is kept until the reply has left.
         connection.Replies.Stream([]);
-        _ = await connection.RunAsync(command.IsSlow, () =>
-        {
-            invoker.RunLocal(local, command.Args, reply);
-            return true;
-        });
+        await invoker.RunLocalAsync(command, reply);
     }
 
     private async ValueTask ReadAsync(PendingCommand command, RespWriter reply)
@@ -216,7 +225,7 @@ internal sealed class DeferredRunner(
         await FetchCursorAsync(read, command);
 
         // A plain one that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
-        await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply), reply, isSlow: !read.IsPlain || command.IsSlow);
+        await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply), reply, isSlow: !read.IsPlain || command.IsSlow, command.Queue);
     }
 
     /// <summary>Asks the node that gave out the command's cursor where the walk stands. If nobody knows, the walk begins anew.</summary>

@@ -31,6 +31,18 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         }
     }
 
+    /// <summary>The same outside of a pass, on another thread if it may take long.</summary>
+    public async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
+    {
+        _ = await (command.Spec.Routing.IsRepeatable ? connection.ReadAsync(Run, reply, command.Queue) : connection.RunAsync(command.IsSlow, Run, command.Queue));
+
+        bool Run()
+        {
+            RunLocal((LocalCommand)command.Spec, command.Args, reply);
+            return true;
+        }
+    }
+
     /// <summary>Applies the acknowledged writes, if the command answers from replicated state.</summary>
     /// <returns>False after the reply says that they forbid the command, or that the node lags behind its leader.</returns>
     public async ValueTask<bool> TryCatchUpAsync(PendingCommand command, RespWriter reply)

@@ -41,7 +41,16 @@ internal static class PassReads
         var mark = pass.Reply.Length;
         try
         {
-            pass.Services.Executor.Read(command, args, view, pass.Reply);
+            if (command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast))
+            {
+                pass.Services.Executor.Read(command, args, view, pass.Reply);
+            }
+            else
+            {
+                using var quota = PromptQuota.Begin(view);
+                pass.Services.Executor.Read(command, args, view, pass.Reply);
+            }
+
             if (!pass.Session.Reader.IsOld(view))
             {
                 pass.Reads++;
@@ -51,7 +60,7 @@ internal static class PassReads
             pass.Reply.Truncate(mark);
             return EnqueueRead(ref pass, command, args, isOld: true);
         }
-        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException)
+        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException or ReadInterruptedException)
         {
             pass.Reply.Truncate(mark);
             return pass.Defer(command, args, isSlow: true);

@@ -121,6 +121,7 @@ internal static class PassTransactions
         try
         {
             var view = pass.View();
+            using var quota = PromptQuota.Begin(view);
             pass.Services.Executor.ReadTransaction(transaction.Seal(), view, pass.Reply);
             if (!pass.Session.Reader.IsOld(view))
             {
@@ -128,7 +129,7 @@ internal static class PassTransactions
                 return true;
             }
         }
-        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException)
+        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException or ReadInterruptedException)
         {
             // It is read again where it keeps nobody waiting.
         }

@@ -15,6 +15,14 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
     /// <summary>It needs a thread that keeps nobody waiting.</summary>
     public bool IsSlow => isSlow;
 
+    /// <summary>Its first queue if it is slow.</summary>
+    public SlowQueue Queue => spec switch
+    {
+        { Routing.IsStatus: true } => SlowQueue.Status,
+        ReadCommand or { Routing.IsRepeatable: true } => SlowQueue.Short,
+        _ => SlowQueue.Other,
+    };
+
     /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
     public long Cost { get; set; }
 

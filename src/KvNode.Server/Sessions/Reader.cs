@@ -121,23 +121,24 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     }
 
     /// <summary>Reads, and reads again after an entry has moved the clock if it has found an expired key.</summary>
-    /// <param name="read">May run twice. It has no effect but on the reply.</param>
+    /// <param name="read">May run several times. It has no effect but on the reply.</param>
     /// <param name="accept">Runs once, after the read that counts, with its view and on its thread.</param>
     /// <param name="isSlow">It needs a thread that keeps nobody waiting.</param>
-    public async ValueTask ReadAsync(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool isSlow)
+    public async ValueTask ReadAsync(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
     {
         if (!await TryAsync(mayBeOld: false) && await TryMoveClockAsync(reply))
         {
             _ = await TryAsync(mayBeOld: true);
         }
 
-        ValueTask<bool> TryAsync(bool mayBeOld) => connection.RunAsync(isSlow, () => TryRead(read, accept, reply, mayBeOld));
+        ValueTask<bool> TryAsync(bool mayBeOld) =>
+            isSlow ? connection.ReadAsync(() => TryRead(read, accept, reply, mayBeOld), reply, first) : new(TryRead(read, accept, reply, mayBeOld));
     }
 
     /// <summary>The same, and sends the reply from the thread that has made it, because it may be long.</summary>
-    public ValueTask ReadAndSendAsync(Action<StoreReadView> read, RespWriter reply, bool isSlow)
+    public ValueTask ReadAndSendAsync(Action<StoreReadView> read, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
     {
-        return ReadAsync(read, Send, reply, isSlow);
+        return ReadAsync(read, Send, reply, isSlow, first);
 
         void Send(StoreReadView view)
         {
@@ -191,6 +192,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
                 return false;
             }
 
+            using var uninterrupted = ReadQuota.Enter(null);
             accept?.Invoke(view);
         }
         catch (ReplyTooLargeException e)

@@ -23,7 +23,7 @@ internal sealed record SessionServices(
     ChunkedReplies ChunkedReplies)
 {
     /// <summary>Lives as long as the node.</summary>
-    public SlowCommandPool SlowCommandPool { get; } = new();
+    public SlowCommandPool SlowCommandPool { get; init; } = new(Stats, sharedBytesMax: Executor.State.OwnMemory.Bytes / 2);
 
     /// <inheritdoc cref="SlowCommandPool"/>
     public PageFetchers Fetchers { get; } = new();

@@ -358,6 +358,6 @@ internal sealed class Transaction(
             connection.Replies.Stream([]);
         }
 
-        invoker.RunLocal(local, command.Args, reply);
+        await invoker.RunLocalAsync(command, reply);
     }
 }

@@ -106,6 +106,18 @@ public sealed class ChangeCostTests : IDisposable
     }
 
     [Fact]
+    public void TheLeaderReadsNothingOfAnIndexThatHasNotChanged()
+    {
+        _node.Run("FT.CREATE i PREFIX 1 p: SCHEMA t TAG", "HSET p:1 t x", "PEXPIRE p:1 10");
+        Assert.False(_node.NeedsStep());
+        _node.Run("SET other 1");
+        using var view = _node.Log.Store.OpenView();
+        var (indexer, work) = (_node.Log.Node.State.Feature<SearchFeature>()["i"], view.Meter.Work);
+        Assert.Equal((false, true), (indexer.NeedsStep(view, view.ClockMs + 9), indexer.NeedsStep(view, view.ClockMs + 10)));
+        Assert.Equal(work, view.Meter.Work);
+    }
+
+    [Fact]
     public void TheTreeFindsExactlyThePrefixesOfAKey() => Seeds.Run(nameof(TheTreeFindsExactlyThePrefixesOfAKey), static random =>
     {
         var (tree, model) = (new PrefixTree<string>(), new SortedSet<string>(StringComparer.Ordinal));

@@ -1,7 +1,4 @@
-using KvNode.Commands.Search;
-using KvNode.Commands.Search.Queries;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table.Costs;
 using KvNode.Storage;
 using Xunit;
 using static KvNode.Commands.Search.SearchLimits;
@@ -17,31 +14,6 @@ public sealed class SearchLimitTests : IDisposable
     public SearchLimitTests() => _node.Run("FT.CREATE i PREFIX 2 p: q: SCHEMA t TAG SORTABLE w TEXT n NUMERIC");
 
     public void Dispose() => _node.Dispose();
-
-    [Fact]
-    public void OneQueryAtATimeTakesMuchMemory()
-    {
-        const int SmallBytes = 1 << 20;
-        var turn = new Lock();
-        using var view = _node.Log.Store.OpenView();
-        using (var first = new QueryBudget(view, new MemoryBound(16), turn))
-        {
-            first.Hold(SmallBytes + 1);
-            Assert.Null(HoldBeside(SmallBytes, timeoutMs: 1));
-            Assert.Equal("Timeout limit was reached", Assert.IsType<SearchException>(HoldBeside(SmallBytes + 1, timeoutMs: 1)).Message);
-        }
-
-        Assert.Null(HoldBeside(SmallBytes + 1, SearchLimits.TimeoutMilliseconds));
-
-        Exception? HoldBeside(int bytes, int timeoutMs)
-        {
-            Exception? refusal = null;
-            var other = new Thread(() => refusal = Record.Exception(() => new QueryBudget(view, new MemoryBound(16), turn) { TimeoutMs = timeoutMs }.Hold(bytes)));
-            other.Start();
-            other.Join();
-            return refusal;
-        }
-    }
 
     [Fact]
     public void ADefinitionHasBounds()

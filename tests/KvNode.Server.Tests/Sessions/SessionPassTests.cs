@@ -174,7 +174,7 @@ public sealed class SessionPassTests : IDisposable
         using (var isOver = new ManualResetEventSlim())
         {
             var running = Enumerable.Range(0, Limits.SlowCommandsMax).Select(_ => node.Services.SlowCommandPool.RunAsync(
-                () => isOver.Wait(Patience), CancellationToken.None).AsTask()).ToArray();
+                SlowQueue.Short, () => isOver.Wait(Patience), CancellationToken.None).AsTask()).ToArray();
             Assert.Equal("$-1\r\n$1\r\n2\r\n", client.Ask(Ask("GET a\r\n"), Ask("GET b\r\n")));
             Assert.DoesNotContain(running, static command => command.IsCompleted);
             isOver.Set();

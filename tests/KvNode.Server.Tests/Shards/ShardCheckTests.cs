@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Xunit;
 using static KvNode.Server.Tests.SlotNode;
@@ -217,6 +218,20 @@ public sealed class ShardCheckTests : IDisposable
         _ = Ask("SET {h} 1 PX 100");
         (_shard.Node.TimeMs, _shard.Node.PresentMs) = (1000, 1000);
         Assert.Equal(replies, Ask(lines));
+    }
+
+    [Fact]
+    public async Task ACountThatScansTheShardLeavesTheThreadsOfInfo()
+    {
+        _ = Ask($"MSET {string.Join(' ', Enumerable.Range(0, 15_000).Select(static i => $"{{s}}{i} 1"))} {{h}} 1");
+        _shard.Set(SlotState.Imported);
+        var pool = _shard.Node.Services.SlowCommandPool;
+        Assert.True(pool.TryEnter(SlowQueue.LongStatus));
+        var count = _client.Begin(Lines("DBSIZE"));
+        WaitUntil(() => count.IsCompleted || Volatile.Read(ref pool.Stats.SlowReadsWaiting) == 1);
+        Assert.False(count.IsCompleted);
+        pool.Leave(SlowQueue.LongStatus);
+        Assert.Equal(":15000\r\n", await count);
     }
 
     [Fact]

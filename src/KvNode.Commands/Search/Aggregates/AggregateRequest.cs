@@ -31,7 +31,8 @@ internal sealed class AggregateRequest(Query query)
 
     public int CursorIdleMs { get; private set; } = SearchLimits.CursorIdleMillisecondsMax;
 
-    public List<Row> Run(SearchArgs args)
+    /// <returns>The rows are made as the caller takes them. <see cref="Total"/> holds after the last one.</returns>
+    public IEnumerable<Row> Run(SearchArgs args)
     {
         while (args.HasMore)
         {
@@ -42,14 +43,7 @@ internal sealed class AggregateRequest(Query query)
         List<(string Name, Func<long, Value> Read)> given = [.. query.DistanceNames.Select(name => (name, query.DistanceNamed(name)!))];
         given.AddRange(_hasScores ? [(Score, number => query.ScoreOf(number))] : []);
         _properties.UnionWith(given.Select(static property => property.Name));
-        var result = new List<Row>();
-        foreach (var row in _steps.Aggregate(Documents(given), static (rows, step) => step(rows)))
-        {
-            _index.Budget.Hold(2 * row.Bytes);
-            result.Add(row);
-        }
-
-        return result;
+        return _steps.Aggregate(Documents(given), static (rows, step) => step(rows));
     }
 
     private static IEnumerable<Row> Each(IEnumerable<Row> rows, Action<Row> change)

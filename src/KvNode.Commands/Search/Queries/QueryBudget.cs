@@ -5,13 +5,10 @@ namespace KvNode.Commands.Search.Queries;
 
 /// <summary>Bounds the time and the memory of one query. No estimate can tell its work, so it begins on its socket loop, and begins anew on another
 /// thread when it turns out long.</summary>
-/// <param name="largeTurn">The node's queries share it. One at a time takes more than a small part of the memory, and the others wait for it.</param>
-internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock largeTurn) : IDisposable
+internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
 {
     private const int MeterStepsPerStep = 8;
     private const long QueryBytesMax = 1L << 30;
-    private const int SmallShare = 16;
-    private const int TurnWaitMilliseconds = 50;
 
     private readonly long _beganMs = Environment.TickCount64;
     private long _checkedSteps;
@@ -22,6 +19,9 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock la
     public long TimeoutMs { get; set; } = SearchLimits.TimeoutMilliseconds;
 
     public long BytesMax { get; } = Math.Min(QueryBytesMax, memory.Bytes);
+
+    /// <summary>The end of the error for memory.</summary>
+    public string Remedy { get; set; } = "narrow it, or ask for fewer results";
 
     public void Spend(long steps)
     {
@@ -43,15 +43,10 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock la
     {
         if (_heldBytes + bytes > BytesMax)
         {
-            throw new SearchException($"ERR the query needs more than {BytesMax} bytes of memory; narrow it, or ask for fewer results");
+            throw new SearchException($"ERR the query needs more than {BytesMax} bytes of memory; {Remedy}");
         }
 
-        // A transaction may run on the apply thread, which waits for nobody.
-        while (_heldBytes + bytes > BytesMax / SmallShare && !largeTurn.IsHeldByCurrentThread && !view.Meter.IsOn)
-        {
-            Check();
-            _ = largeTurn.TryEnter(TurnWaitMilliseconds);
-        }
+        ReadQuota.Report(ReadMemory.Query, _heldBytes + bytes);
     }
 
     /// <summary>Adds to a list that may grow with the data. A list that doubles has each element three times.</summary>
@@ -61,14 +56,6 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock la
         list.Add(element);
     }
 
-    public void Dispose()
-    {
-        if (largeTurn.IsHeldByCurrentThread)
-        {
-            largeTurn.Exit();
-        }
-    }
-
     private void Check()
     {
         if (view.IsPrompt)
@@ -76,7 +63,7 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock la
             throw new LongWalkException("a query is long");
         }
 
-        // The reads of a transaction have a budget.
+        // The meter tells the read's quota, and has the budget of a transaction.
         view.Meter.Compute((Steps - _checkedSteps) * MeterStepsPerStep);
         _checkedSteps = Steps;
         if (Environment.TickCount64 - _beganMs > TimeoutMs)

@@ -121,6 +121,7 @@ internal readonly ref struct JsonText(ReadOnlySpan<byte> bytes, WorkMeter meter)
             return text;
         }
 
+        ReadQuota.Report(ReadMemory.Scratch, text.Length);
         var (characters, length) = (LargeArrays.Make(text.Length), 0);
         for (var at = 0; at < text.Length; length++)
         {

@@ -10,7 +10,8 @@ internal readonly record struct CommonRange(int First, int Second, int Length);
 internal static class LongestCommonSubsequence
 {
     /// <summary>The length alone, which needs no memory to speak of.</summary>
-    public static int Length(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) => Fill(first, second, default);
+    public static int Length(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
+        first.Length < second.Length ? Fill(first: second, second: first, default) : Fill(first, second, default);
 
     /// <summary>The pieces of the subsequence, from the last to the first.</summary>
     public static List<CommonRange> Find(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
@@ -62,6 +63,7 @@ internal static class LongestCommonSubsequence
     /// the second's. Empty: nobody asks.</param>
     private static int Fill(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, Span<ulong> goesUp)
     {
+        ReadQuota.Report(ReadMemory.Scratch, (sizeof(int) + 1L) * second.Length);
         var row = BufferPool.Rent<int>(second.Length + 1);
         row.AsSpan(0, second.Length + 1).Clear();
         var cell = 0L;

@@ -98,6 +98,7 @@ internal static class PubSubCommands
             Syntax = "[pattern]",
             Since = since,
             Complexity = "O(N) where N is the number of channels.",
+            Routing = new() { IsRepeatable = true },
         };
 
     private static LocalCommand Counts(string name, string operand, string summary, string since, TopicKind kind) =>

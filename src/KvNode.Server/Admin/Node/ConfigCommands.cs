@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
@@ -31,7 +32,7 @@ internal static class ConfigCommands
         {
             Syntax = "parameter [parameter ...]",
             Complexity = "O(N) where N is the number of patterns.",
-            Routing = new() { CatchesUp = static _ => true },
+            Routing = new() { CatchesUp = static _ => true, IsRepeatable = true },
         },
         new WriteCommand("CONFIG|SET", -4, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.AnyKey, "server",
             "Changes settings of the cluster, on all nodes.", Set)
@@ -77,6 +78,12 @@ internal static class ConfigCommands
                 continue;
             }
 
+            if (patterns.Count > CommandLimits.PromptArgumentsMax)
+            {
+                patterns.Clear();
+            }
+
+            ReadQuota.Current?.Spend(((long)names.Length + cx.Args[i].Length) * WorkMeter.VisitPrice);
             var glob = new CommandGlob(cx.Args[i]);
             for (var s = 0; s < wanted.Length; s++)
             {

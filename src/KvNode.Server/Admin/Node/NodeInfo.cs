@@ -98,6 +98,8 @@ internal static class NodeInfo
         to.Add("tracking_clients", node.Channels.Tracking.Clients);
         to.Add("pubsub_clients", subscribers);
         to.Add("watching_clients", watching);
+        to.Add("slow_reads_running", Volatile.Read(ref node.Stats.SlowReadsRunning));
+        to.Add("slow_reads_waiting", Volatile.Read(ref node.Stats.SlowReadsWaiting));
         to.Add("total_watched_keys", watched);
         var (waitedKeys, endingWaits) = node.Stats.CountWaitedKeys();
         to.Add("total_blocking_keys", waitedKeys);

@@ -80,6 +80,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     {
         Layers.Open(layers, pin, reader, state, isWriter: false);
         _open = true;
+        Meter.EndCommand();
         Index = state.Index;
         Term = state.Term;
         Revision = state.Revision;

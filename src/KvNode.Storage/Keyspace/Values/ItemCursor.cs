@@ -92,6 +92,9 @@ public sealed class ItemCursor : IDisposable
             {
                 throw new LongWalkException();
             }
+
+            // The meter does not see deleted items.
+            ReadQuota.Current?.Spend(WorkMeter.VisitPrice);
         }
 
         return false;

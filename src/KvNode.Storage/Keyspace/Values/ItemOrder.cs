@@ -232,7 +232,7 @@ public readonly struct ItemOrder
                 count--;
             }
         }
-        catch (Exception e) when (e is LongWalkException or OverBudgetException)
+        catch (Exception e) when (e is LongWalkException or OverBudgetException or ReadInterruptedException)
         {
             items.Dispose();
             throw;

@@ -44,6 +44,7 @@ public readonly unsafe struct StringValue
 
     public byte[] ToArray()
     {
+        ReadQuota.Report(ReadMemory.Scratch, Length);
         var bytes = LargeArrays.Make(Length);
         CopyTo(0, bytes);
         return bytes;

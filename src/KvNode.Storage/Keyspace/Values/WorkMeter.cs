@@ -25,6 +25,9 @@ public sealed class WorkMeter
     private const int RewrittenBytesMin = 1024;
     private const int RewrittenCopiesMax = 8;
 
+    // A read reports its work to its quota in portions of 2 to this power.
+    private const int PortionBits = 16;
+
     // The load of a byte that is written in an exemption. A record then has about the price of a write.
     private const int ExemptByteLoad = 4;
 
@@ -145,6 +148,7 @@ public sealed class WorkMeter
         }
 
         HeldBytesPeak = Math.Max(HeldBytesPeak, HeldBytes);
+        ReadQuota.Report(ReadMemory.Gathered, HeldBytes);
     }
 
     public void Release(long bytes) => HeldBytes -= bytes;
@@ -173,7 +177,7 @@ public sealed class WorkMeter
         }
     }
 
-    /// <summary>Until the result is disposed, nothing counts and nothing throws.</summary>
+    /// <summary>Until the result is disposed, nothing counts and no budget throws.</summary>
     public Paused Pause() => new(this, isExemption: false);
 
     /// <summary>A pause in which all nodes write the same. These writes count as <see cref="ExemptWork"/>.</summary>
@@ -212,10 +216,22 @@ public sealed class WorkMeter
 
     private void Charge(long units)
     {
-        if ((Work += units) > _workMax)
+        var before = Work;
+        Work = before + units;
+        if (Work > _workMax || (Work ^ before) >> PortionBits != 0)
+        {
+            EndPortion(before);
+        }
+    }
+
+    private void EndPortion(long workBefore)
+    {
+        if (Work > _workMax)
         {
             Throw(isMemory: false);
         }
+
+        ReadQuota.Current?.Spend(((Work >> PortionBits) - (workBefore >> PortionBits)) << PortionBits);
     }
 
     private void CheckBytes()
