@@ -98,6 +98,28 @@ public sealed class StoreDamageTests : IDisposable
     }
 
     [Fact]
+    public void ADamagedKeyIsNeitherAbsentNorTheEndOfARange()
+    {
+        Fill();
+        Damage("string");
+        Damage("list");
+        using var store = Open();
+        using var view = store.OpenView();
+        Fails("strinf", () => view.Exists("string"u8));
+        Fails("strinf", () => Walk("string"u8, "z"u8));
+        Fails("lisu", () => Walk("hash"u8, "listz"u8));
+
+        void Walk(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+        {
+            using var keys = view.Scan(new KeyRange { Start = start, End = end, HasEnd = true });
+            while (keys.MoveNext())
+            {
+                _ = keys.Key;
+            }
+        }
+    }
+
+    [Fact]
     public void AnItemAtAnotherItemsPlaceIsFound()
     {
         // Both have the same length, so each record is well formed where the other one was.

@@ -85,6 +85,7 @@ public sealed class StoreInstall : IDisposable
         _diskOptions = new DiskOptions
         {
             MapBytes = store.MapBytes,
+            VerifiesGaps = true,
             MapBytesFloor = Math.Min(store.MapBytes, MapBytesFloor),
             Damaged = store.Fatal,
         };

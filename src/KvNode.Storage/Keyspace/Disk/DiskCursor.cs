@@ -111,6 +111,15 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         }
     }
 
+    /// <inheritdoc cref="TreeCursor.VerifyEnd"/>
+    public void VerifyEnd(int direction)
+    {
+        if (_place == Place.Record)
+        {
+            _keys.VerifyEnd(direction);
+        }
+    }
+
     /// <summary>The value as on disk, checksum included. A caller that reads all of a long one has the reader verify it first, which reads its
     /// pages together.</summary>
     public ReadOnlySpan<byte> Value => _place switch

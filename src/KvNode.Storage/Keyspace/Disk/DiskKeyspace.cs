@@ -433,6 +433,11 @@ internal sealed class DiskKeyspace : IDisposable
     private DiskReader CreateReader()
     {
         var reader = new DiskReader(_environment.BeginRead(), _environment, _databases, _verifier, this);
+        if (Options.VerifiesGaps)
+        {
+            reader.VerifyGaps();
+        }
+
         reader.End();
         reader.DropSnapshot();
         return reader;

@@ -18,6 +18,9 @@ internal sealed record DiskOptions
     /// <summary>A transaction writes its changed pages each time they are so many bytes; null: as <see cref="WriteBack"/> says.</summary>
     public long? StepBytes { get; init; }
 
+    /// <summary>Readers verify the neighbors of a missing key, so values and items must have checksums.</summary>
+    public bool VerifiesGaps { get; init; }
+
     /// <summary>Told when a reader finds a damaged record, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
 }

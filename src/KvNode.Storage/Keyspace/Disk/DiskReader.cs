@@ -213,6 +213,9 @@ internal sealed class DiskReader(
         }
     }
 
+    /// <summary>From now on the neighbors of each missing key are verified.</summary>
+    internal void VerifyGaps() => _trees.Gaps = new GapVerifier(_trees, VerifyNeighbor);
+
     internal TreeCursor OpenTableCursor(byte table) => new(_trees, table);
 
     internal void TakeBack(DiskCursor cursor)
@@ -272,6 +275,15 @@ internal sealed class DiskReader(
     {
         _open = false;
         _transaction.Dispose();
+    }
+
+    private void VerifyNeighbor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        var hasChecksums = table is < Tables.KeyTables or Tables.Items or Tables.Replicated;
+        if (hasChecksums && !(Layout.IsLink(key) && record.Length == Layout.BucketIdBytes))
+        {
+            _verifier.Verify(this, (byte)table, key, record);
+        }
     }
 
     private long Sum(Func<LmdbStatistics, long> ofTable)

@@ -216,6 +216,11 @@ internal sealed class MergedCursor(
 
     private bool End()
     {
+        if (_diskLive)
+        {
+            _disk!.VerifyEnd(_descending ? -1 : 1);
+        }
+
         _topLive = _flushingLive = _diskLive = false;
         _current = Layer.None;
         return false;

@@ -80,7 +80,7 @@ public sealed partial class Store : IDisposable
         {
             DeleteUnfinished(directory);
             var disk = DiskKeyspace.Open(
-                Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal });
+                Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true });
             return new Store(directory, options, directoryLock, disk);
         }
         catch

@@ -17,6 +17,10 @@ internal readonly unsafe struct Page(byte* start)
     /// <summary>The number of its nodes.</summary>
     public int Count => (*(ushort*)(Start + PageFile.OffsetsEndAt) - PageFile.HeaderBytes) >> 1;
 
+    public ulong Number => *(ulong*)Start;
+
+    private int NodesBegin => *(ushort*)(Start + PageFile.NodesBeginAt);
+
     private ushort Flags => *(ushort*)(Start + PageFile.FlagsAt);
 
     public Node this[int index] => new(Start + ((ushort*)(Start + PageFile.HeaderBytes))[index]);
@@ -26,6 +30,38 @@ internal readonly unsafe struct Page(byte* start)
 
     /// <summary>Of a leaf: the first node whose key is not less; <see cref="Count"/> if there is none.</summary>
     public int FindRecord(ReadOnlySpan<byte> key, out bool isEqual) => Find(key, 0, out isEqual);
+
+    /// <summary>Begins to fetch the two records around the gap before an index, and the keys beside them.</summary>
+    public void PrefetchAround(int index)
+    {
+        CacheLine.PrefetchValue(this[Math.Max(index - 1, 0)].Start);
+        CacheLine.PrefetchValue(this[Math.Min(index, Count - 1)].Start);
+        this[Math.Max(index - 2, 0)].Prefetch();
+        this[Math.Min(index + 1, Count - 1)].Prefetch();
+    }
+
+    /// <summary>Of a leaf: the node lies among the page's nodes.</summary>
+    public bool Holds(Node node, int pageBytes) => node.Start >= Start + NodesBegin && node.Start - Start + node.BytesInLeaf <= pageBytes;
+
+    /// <summary>The offsets name each node once. LMDB leaves no space between nodes, so each end is another one's start, and their squares cancel out.</summary>
+    public bool IsWhole(int pageBytes)
+    {
+        var rest = ((long)pageBytes * pageBytes) - ((long)NodesBegin * NodesBegin);
+        for (var i = Count - 1; i >= 0; i--)
+        {
+            var node = this[i];
+            var start = node.Start - Start;
+            if (start > pageBytes - PageFile.NodeBytes)
+            {
+                return false;
+            }
+
+            var end = (start + (IsLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.Key.Length) + 1) & ~1L;
+            rest -= (end * end) - (start * start);
+        }
+
+        return rest == 0;
+    }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private int Find(ReadOnlySpan<byte> key, int low, out bool isEqual)
@@ -72,6 +108,11 @@ internal readonly unsafe struct Node(byte* start)
 
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
     public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
+
+    public long BytesInLeaf => PageFile.NodeBytes + KeyBytes + (HasOwnPages ? sizeof(ulong) : (long)(uint)ValueBytes);
+
+    /// <summary>Of a branch: the hash of a way down the tree that goes on by this node.</summary>
+    public ulong Extend(ulong route) => (route + (ulong)Start) * 0x9E3779B97F4A7C15;
 
     public void Prefetch() => CacheLine.Prefetch(Start);
 

@@ -59,9 +59,17 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
         }
 
         Enter(page, 1);
-        _index = page.FindRecord(key, out _) - 1;
+        _index = page.FindRecord(key, out var isFound) - 1;
+        if (!isFound && reader.Gaps?.TryVerifyMiss(tree, key, _path.Route, page, _index + 1) == false)
+        {
+            reader.ThrowCold();
+        }
+
         return MoveNext();
     }
+
+    /// <summary>A walk in this direction ends because of the present key, which damage may have put out of its range.</summary>
+    public void VerifyEnd(int direction) => reader.Gaps?.VerifyNeighbor(tree, _leaf, _index, direction);
 
     /// <summary>Goes down at random.</summary>
     /// <param name="odds">The record had a chance of one in so many.</param>
@@ -150,6 +158,7 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     /// <summary>Goes to the nearest record of the next leaf.</summary>
     private bool TryLeave(int direction)
     {
+        reader.Gaps?.VerifyLeaf(_path, _leaf);
         switch (_path.Step(direction))
         {
             case Lookup.Absent:

@@ -11,6 +11,23 @@ internal sealed class TreePath(TreeReader reader)
 
     public int Depth => _depth;
 
+    /// <summary>See <see cref="Node.Extend"/>.</summary>
+    public ulong Route
+    {
+        get
+        {
+            var route = 0UL;
+            foreach (var (page, index) in Branches)
+            {
+                route = page[index].Extend(route);
+            }
+
+            return route;
+        }
+    }
+
+    public ReadOnlySpan<(Page Page, int Index)> Branches => _branches.AsSpan(0, _depth);
+
     public void Clear() => _depth = 0;
 
     public void Push(Page branch, int index)
@@ -26,7 +43,7 @@ internal sealed class TreePath(TreeReader reader)
     public void CopyFrom(TreePath other)
     {
         Clear();
-        foreach (var (page, index) in other._branches.AsSpan(0, other._depth))
+        foreach (var (page, index) in other.Branches)
         {
             Push(page, index);
         }

@@ -27,6 +27,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
     public MappedFile File { get; } = file;
 
+    /// <summary>Null: a miss is trusted.</summary>
+    public GapVerifier? Gaps { get; set; }
+
     /// <summary>Set: the reader does not wait for the disk, and notes here what it lacks.</summary>
     public ColdPages? Cold { get; set; }
 
@@ -46,6 +49,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         {
             _state = isExact ? state : 0;
             Array.Clear(_roots);
+            Gaps?.Forget();
             _pages = CountPages(File);
         }
     }
@@ -58,6 +62,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     public Lookup Find(int tree, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         value = default;
+        var route = 0UL;
         var number = RootOf(tree);
         for (var depth = 0; number != PageFile.NoPage; depth++)
         {
@@ -70,11 +75,18 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
             if (page.IsLeaf)
             {
                 var index = page.FindRecord(key, out var isFound);
-                value = isFound ? ValueOf(page[index]) : default;
-                return !isFound ? Lookup.Absent : !page[index].HasOwnPages || TryNeed(value) ? Lookup.Found : Lookup.Cold;
+                if (!isFound)
+                {
+                    return Gaps?.TryVerifyMiss(tree, key, route, page, index) == false ? Lookup.Cold : Lookup.Absent;
+                }
+
+                value = ValueOf(page[index]);
+                return !page[index].HasOwnPages || TryNeed(value) ? Lookup.Found : Lookup.Cold;
             }
 
-            number = page[page.FindChild(key)].Child;
+            var node = page[page.FindChild(key)];
+            route = node.Extend(route);
+            number = node.Child;
         }
 
         return Lookup.Absent;
@@ -109,7 +121,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
             return default;
         }
 
-        if (page.IsLeaf == page.IsBranch || page.Count <= 0 || depth >= DepthMax)
+        if (page.Number != number || page.IsLeaf == page.IsBranch || page.Count <= 0 || depth >= DepthMax)
         {
             ThrowDamaged(LmdbNative.MDB_CORRUPTED);
         }
