@@ -29,6 +29,9 @@ public sealed record StoreStatus
     public required long MapBytes { get; init; }
     public required long Flushes { get; init; }
 
+    /// <summary>Rises with each change of clients' keys since the start, other than their expiry.</summary>
+    public long KeyChanges { get; init; }
+
     /// <summary>Keys that flushes removed because they had expired, since the start.</summary>
     public required long ExpiredKeys { get; init; }
     public required long FlushMicroseconds { get; init; }

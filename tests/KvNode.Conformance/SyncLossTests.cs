@@ -121,6 +121,55 @@ public sealed class SyncLossTests : IDisposable
         Assert.DoesNotContain("all keys are copied anew", ExpireAtTargetOnly(node.Port), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("+dump")]
+    [InlineData("-dump")]
+    public void NoResultLacksAKeyThatExpiredOnlyAtTheTarget(string right)
+    {
+        var source = _servers.Start();
+        _ = Do(source, $"ACL SETUSER default {right}", "SADD set a", "RPUSH list a b");
+        _ = SyncOnce(source, _target);
+        _ = Do(source, "SUNIONSTORE union set");
+        Assert.DoesNotContain("all keys are copied anew", SyncOnce(source, _target), StringComparison.Ordinal);
+
+        _ = Do(source, "SUNIONSTORE union set", "LMOVE list moved LEFT LEFT", "COPY union far DB 2", "SORT list ALPHA STORE sorted", "MOVE sorted 3");
+        _ = Do(_target, "PEXPIRE set 1", "PEXPIRE list 1");
+        Until(_target, "EXISTS set list", ":0");
+        _ = Do(source, "DEL set list");
+        _ = SyncOnce(source, _target);
+        _ = Program(0, "compare", Address(source), Address(_target));
+    }
+
+    [Fact]
+    public void ATtlThatChangedDuringAPauseIsNoticedWithoutInfo()
+    {
+        var source = _servers.Start();
+        _ = Do(source, "HSET session user ada", "EXPIRE session 1000");
+        _ = SyncOnce(source, _target);
+        _ = Do(source, "HSET session visits 1", "EXPIRE session 2000", "ACL SETUSER default -info");
+        _ = Do(_target, "DEL session");
+        _ = _servers.StartSync(source, _target);
+        Until(_target, "HGET session visits", "\"1\"");
+        Until(() => Do(_target, "TTL session") != ":-1");
+        Assert.Contains(" expired", Do(_target, $"GET kvnode-sync:{Address(source)}"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ADeletionInALostBacklogIsNoticedThoughItsSlotHasMoved()
+    {
+        var cluster = _servers.StartCluster(masters: 2);
+        _ = Do(cluster[0], "SET {b}gone 1");
+        _ = Do(cluster[1], "SET {a}lags 1");
+        Array.ForEach(cluster, master => SyncOnce(master, _target));
+        _ = Do(cluster[0], "DEL {b}gone");
+        _ = Do(cluster[1], "DEL {a}lags", $"CLUSTER SETSLOT 3300 IMPORTING {IdOf(cluster[0])}", $"CLUSTER SETSLOT 3300 NODE {IdOf(cluster[1])}");
+        _ = Do(cluster[0], $"CLUSTER SETSLOT 3300 NODE {IdOf(cluster[1])}");
+        LoseBacklog(cluster[0]);
+        Assert.Contains("such as \"{b}gone\"", SyncOnce(cluster[0], _target, 74), StringComparison.Ordinal);
+        _ = SyncOnce(cluster[0], _target, 0, "--delete-extra");
+        Assert.Equal("{a}lags", KeysOf(_target));
+    }
+
     private static void LoseBacklog(RedisProcess source)
     {
         _ = Do(source, "CONFIG SET repl-backlog-ttl 1");

@@ -52,6 +52,29 @@ public sealed class SyncMigrationTests : IDisposable
         Assert.Contains("sync_full:1\r\n", Info(cluster[0]), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void ALateWriteOfTheOldMastersSyncBringsNoDeletedKeyBack(Oracle oracle)
+    {
+        var (cluster, target) = (_servers.StartCluster(masters: 2, oracle: oracle), _servers.Start());
+        Array.ForEach(cluster, master => SyncOnce(master, target));
+        _ = Do(cluster[0], "MSET {b}n 1 {b}gone 1");
+        _ = Do(target, "SET {b}foreign 1");
+        using var relay = new HoldingRelay(target.Port, "{b}gone");
+        using var late = new ChildProcess(new ChildStart { Program = Repository.NodeBinary, Arguments = ["sync", Address(cluster[0]), $"127.0.0.1:{relay.Port}", "--once"] });
+        relay.WhileHeld(() =>
+        {
+            Move(oracle, cluster[0], cluster[1]);
+            _ = Do(cluster[1], "DEL {b}gone");
+            _ = SyncOnce(cluster[1], target);
+        });
+        Assert.Equal(0, late.WaitForExit(Patience));
+        Array.ForEach(cluster, master => SyncOnce(master, target));
+        Assert.Equal("[\"1\", nil, \"1\"]", Do(target, "MGET {b}n {b}gone {b}foreign"));
+        Assert.Equal("[]", Do(target, "KEYS *:repair*"));
+    }
+
     /// <summary>The payloads are newer than the target. MIGRATE sends them with RESTORE-ASKING.</summary>
     [Theory]
     [InlineData(Oracle.Redis8)]

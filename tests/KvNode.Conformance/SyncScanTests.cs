@@ -102,6 +102,21 @@ public sealed class SyncScanTests : IDisposable
     }
 
     [Fact]
+    public void OnlyAChangeOfKeysFailsTheCopyOfAKvNode()
+    {
+        var target = _servers.Start();
+        using var node = NodeProcess.Start(_directory.Sub("data"));
+        Run(node.Port, "MSET a 1 b 1; HSET h f 1");
+        Assert.Equal([0, 74, 74, 74], ((string[])["PUBLISH news 1; DEL none; ACL SETUSER ada", "HSET h f 2", "DEL a", "PDEL b*"]).Select(writes =>
+        {
+            using var relay = new HoldingRelay(node.Port, "MEMORY");
+            using var sync = new ChildProcess(new ChildStart { Program = Repository.NodeBinary, Arguments = ["sync", $"127.0.0.1:{relay.Port}", Address(target), "--scan"] });
+            relay.WhileHeld(() => Run(node.Port, writes));
+            return sync.WaitForExit(Patience);
+        }).ToArray());
+    }
+
+    [Fact]
     public void AllMastersOfAClusterAreCopiedAndCompared()
     {
         var (cluster, target) = (_servers.StartCluster(masters: 2), _servers.Start());

@@ -37,6 +37,10 @@ internal static class SlotMigration
         _ => null,
     };
 
+    /// <returns>The id of the master that the slots leave; null: it is no note of Redis 8.</returns>
+    public static string? OldMasterOf(CommandArgs note) =>
+        WordsOf(note)[2..] is ["CONF", "ASM-TASK", var task] && task.Split(':') is [_, var source, ..] ? source : null;
+
     /// <param name="numbers">First and last slots by turns.</param>
     /// <exception cref="SourceException">They are no slots.</exception>
     public static SlotRange[] Ranges(string[] numbers) =>

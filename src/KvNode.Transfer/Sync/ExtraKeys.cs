@@ -13,6 +13,9 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
     private CopiedKeys? _copied;
     private bool _hasAny;
 
+    /// <summary>Null: the source is no master of a cluster that says where its keys are.</summary>
+    public (SyncedSlots Slots, SyncRepairs Repairs)? Cluster { get; init; }
+
     public void Dispose() => _copied?.Dispose();
 
     /// <summary>Looks at the target before the copy. An empty one needs no further work.</summary>
@@ -32,12 +35,15 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
     public SyncCheckpoint Finish(SyncCopy copy)
     {
         var deleted = 0L;
-        foreach (var (key, isAtSource) in _copied is null ? [] : FindUncopied(_copied))
+        foreach (var (key, isAtSource, moved) in _copied is null ? [] : FindUncopied(_copied))
         {
             // The stream makes a key from nothing if the source has created it since its snapshot.
             if (options.Pair.DeletesExtra || (isAtSource && isRepeated))
             {
                 target.Delete(key, long.MaxValue);
+
+                // Their present master may create them at any moment.
+                moved.ForEach(name => Cluster?.Repairs.Request(name, stranger: null, long.MaxValue));
                 copy.CommitIfFull();
                 deleted += isAtSource ? 0 : 1;
             }
@@ -50,6 +56,11 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
                     break;
                 }
             }
+        }
+
+        if (!_hasAny)
+        {
+            Cluster?.Slots.ForgetFormer();
         }
 
         var checkpoint = copy.Finish();
@@ -76,10 +87,10 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
         }
     }
 
-    /// <summary>Leaves out the keys of a cluster's other masters.</summary>
-    private IEnumerable<(TargetKey Key, bool IsAtSource)> FindUncopied(CopiedKeys copied)
+    /// <summary>Leaves out the keys that a cluster's other masters have, and those of slots that this sync has never written.</summary>
+    private IEnumerable<(TargetKey Key, bool IsAtSource, List<SourceKey> Moved)> FindUncopied(CopiedKeys copied)
     {
-        var slots = source is { IsCluster: true } ? source.ReadSlots() : null;
+        var slots = Cluster?.Slots.All;
         foreach (var page in target.Scan())
         {
             progress.Pause(TimeSpan.Zero);
@@ -90,9 +101,9 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
             {
                 var known = sources.Where(homes.ContainsKey).Select(name => homes[name]).ToList();
                 var isElsewhere = known.Exists(static home => home is { Stranger: not null, HasKey: true });
-                if (source is not { IsPart: true } || (!isElsewhere && known.Exists(static home => home.Stranger is null)))
+                if (source is not { IsPart: true } || (!isElsewhere && known.Exists(home => home.Stranger is null || isRepeated)))
                 {
-                    yield return (key, known.Exists(static home => home.HasKey));
+                    yield return (key, known.Exists(static home => home.HasKey), sources.FindAll(name => homes.GetValueOrDefault(name)?.Stranger is not null));
                 }
             }
         }

@@ -15,11 +15,12 @@ namespace KvNode.Transfer.Sync;
 /// <para>A key may move after this question. Its deletion is still to come then. So each write that is left out makes the other sync read the key
 /// anew, and that undoes whatever the two syncs have mixed.</para>
 /// <para>An atomic migration (<see cref="SlotMigration"/>) makes the keys by commands that would add to what the target has, so these keys are
-/// read anew too. Redis then deletes whole slots without naming their keys, and their present master is asked for them.</para>
+/// read anew too. Redis then deletes whole slots without naming their keys, and their present master is asked for them.
+/// That one may have deleted some already, so its sync names the imported keys too.</para>
 /// <para>A shard of KvNode names its hidden slots (<see cref="SlotNote"/>), and no write to these reaches the target. The keys of an import are read
 /// when it has ended.</para>
 /// </remarks>
-internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepairs repairs, SyncKeys wanted) : IStreamTarget, IDisposable
+internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepairs repairs, SyncKeys wanted, SyncedSlots synced) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _bytes = new() { BytesMax = int.MaxValue };
     private readonly List<Command> _commands = [];
@@ -50,6 +51,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         {
             if (SlotMigration.ImportOf(args) is var (name, slots))
             {
+                _imports = SlotMigration.OldMasterOf(args) is { } oldMaster ? _imports.WithOldMaster(oldMaster, slots) : _imports;
                 _commands.Add(new Command(spec, default, database, offset, []) { Imports = _imports = _imports.With(name, slots) });
             }
 
@@ -57,6 +59,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         }
 
         var (numbers, isImported, arriving) = (new List<int>(), false, default(List<SourceKey>));
+        string? exporter = null;
         foreach (var named in spec is null ? [] : CommandKeys.Of(spec, args))
         {
             if (wanted.Has(args[named.At]))
@@ -64,6 +67,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
                 var key = new SourceKey(database, Encoding.Latin1.GetString(args[named.At]));
                 var slot = _imports.IsEmpty ? -1 : ClusterSlots.Of(args[named.At]);
                 isImported |= slot >= 0 && _imports.Contains(slot);
+                exporter = isImported ? _imports.OldMasterOf(slot) : null;
                 if (slot >= 0 && _imports.IsImportedByShard(slot))
                 {
                     (arriving ??= []).Add(key);
@@ -75,7 +79,12 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
             }
         }
 
-        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers) { IsImported = isImported, Arriving = arriving });
+        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers)
+        {
+            IsImported = isImported,
+            OldMaster = exporter,
+            Arriving = arriving,
+        });
         _bytes.Raw(args.Raw);
     }
 
@@ -100,18 +109,14 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
 
             foreach (var key in command.Arriving?.Where(putOff.Add) ?? [])
             {
+                synced.Add(key);
                 repairs.RequestAfterImport(key, command.Offset);
             }
 
+            NoteKeys(command);
             if (!command.IsImported && command.Keys.TrueForAll(number => homes[number].Stranger is null))
             {
                 writes.Add(command.Spec, CommandReader.Parse(_bytes.Written[command.Bytes]), command.Database, command.Offset);
-                if (source.IsKvNode && command is { Spec.Name: "RENAME", Keys: [_, var renamed] } && !repairs.IsSettledAt(command.Offset))
-                {
-                    // The target may still lack the right value of the old name.
-                    repairs.Request(_keys.GetAt(renamed).Key, stranger: null, command.Offset);
-                }
-
                 continue;
             }
 
@@ -126,6 +131,19 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         _commands.Clear();
         _keys.Clear();
         return writes.Commit(offset, database, waits);
+    }
+
+    private void NoteKeys(Command command)
+    {
+        foreach (var number in command.Keys)
+        {
+            var key = _keys.GetAt(number).Key;
+            synced.Add(key);
+            if (command.OldMaster is { } oldMaster)
+            {
+                repairs.NoteExport(key, oldMaster, command.Offset);
+            }
+        }
     }
 
     /// <summary>The writes of this batch to these keys are left out anyway, so the requests may come before them.</summary>
@@ -160,6 +178,9 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     {
         /// <summary>It makes a key that is on its way to the source.</summary>
         public bool IsImported { get; init; }
+
+        /// <summary>The master from which Redis 8 imports that key.</summary>
+        public string? OldMaster { get; init; }
 
         /// <summary>Its keys that a shard of KvNode is importing. Nobody asks where they are.</summary>
         public List<SourceKey>? Arriving { get; init; }

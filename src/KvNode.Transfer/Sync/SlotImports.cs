@@ -12,6 +12,9 @@ internal sealed class SlotImports
     private const string Hidden = "kvnode-hidden";
     private const string Imported = "kvnode-imported";
 
+    // PERSISTED. The id of the master follows from which Redis 8 imports the slots.
+    private const string From = "from-";
+
     private readonly ImmutableSortedDictionary<string, SlotRange[]> _slots;
 
     private SlotImports(ImmutableSortedDictionary<string, SlotRange[]> slots) => _slots = slots;
@@ -27,6 +30,14 @@ internal sealed class SlotImports
     public bool IsShardImporting => _slots.ContainsKey(Imported);
 
     public bool IsImportedByShard(int slot) => _slots.TryGetValue(Imported, out var ranges) && Array.Exists(ranges, range => range.Contains(slot));
+
+    /// <returns>Null: Redis 8 imports no such slot.</returns>
+    public string? OldMasterOf(int slot) => _slots
+        .FirstOrDefault(import => import.Key.StartsWith(From, StringComparison.Ordinal) && Array.Exists(import.Value, range => range.Contains(slot))).Key?[From.Length..];
+
+    /// <summary>Redis 8 runs one import at a time, and a failover can change its old master.</summary>
+    public SlotImports WithOldMaster(string id, SlotRange[] slots) =>
+        new SlotImports(_slots.RemoveRange(_slots.Keys.Where(static name => name.StartsWith(From, StringComparison.Ordinal)))).With(From + id, slots);
 
     public SlotImports With(SlotNote note) => With(Hidden, [.. note.Hidden.Ranges]).With(Imported, [.. note.Imported.Ranges]);
 

@@ -67,7 +67,8 @@ internal sealed class SourceFlushes(ISyncTarget target, SourceKeys source, SyncR
     }
 
     private static bool IsGlobalCheckpoint(string name) =>
-        name.StartsWith(SyncKeys.OwnPrefix, StringComparison.Ordinal) && !name.EndsWith('}') && !SyncRepairs.IsSet(name);
+        name.StartsWith(SyncKeys.OwnPrefix, StringComparison.Ordinal) && !name.EndsWith('}') && !SyncRepairs.IsSet(name)
+        && !name.EndsWith(SyncedSlots.Suffix, StringComparison.Ordinal);
 
     private static string MarkOf(string name) => name.LastIndexOf('/') is >= 0 and var at ? name[at..] : "";
 }

@@ -182,7 +182,11 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true, RefusesImport = true };
         using var source = OpenSource();
         var isRepeated = target.Ask("GET", SyncKeys.OwnPrefix + options.Name).ToString().Length > 0;
-        using var extra = new ExtraKeys(target, source, options, progress, isRepeated);
+        using var repairs = source is { IsCluster: true, IsReadable: true } ? new SyncRepairs(source, target, options, refusals, progress) : null;
+        using var extra = new ExtraKeys(target, source, options, progress, isRepeated)
+        {
+            Cluster = repairs is null ? null : (new SyncedSlots(target, source, options), repairs),
+        };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied) { Extra = extra };
         extra.Begin(directory);
         _ = copy.Run(file, options.Pair.Flushes, holds: true);
@@ -210,7 +214,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var shift = checkpoint.Offset - connection.Input.Taken;
         (progress.Offset, progress.Waiting) = (checkpoint.Offset, () => Math.Max(sourceOffset, connection.Received + shift) - progress.Offset);
         progress.Doubt = checkpoint.Doubt;
-        progress.BeginStream();
+        progress.BeginStream(hasUnknownBacklog: !isFullSync && source.Offset is null);
         using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, checkpoint, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
@@ -220,7 +224,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             CheckSource = source.Ping,
             SourceOffset = sourceOffset,
         };
-        using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
+        using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys, new SyncedSlots(target, source, options)) : null;
         if (source is { IsKvNode: true, IsCluster: true } && repairs is not null)
         {
             (refusals.Mend, repairs.IsImporting) = (repairs.Mend, writes.Imports.IsShardImporting);

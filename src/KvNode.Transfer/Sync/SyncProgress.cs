@@ -25,6 +25,9 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     // The next such moment, and the offset that the target needs for it.
     private (long At, long Offset) _next;
 
+    // Set while a backlog of unknown length may still be arriving.
+    private long? _resumedAt;
+
     public SyncPhase Phase { get; set; }
 
     /// <summary>The number of full syncs.</summary>
@@ -69,7 +72,7 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     public TimeSpan Lag => Stopwatch.GetElapsedTime(_completeAt) is var age && age < QuietMax && Behind == 0 && Trouble.Length == 0 ? TimeSpan.Zero : age;
 
     /// <summary>The target is behind by more than a sync at work needs.</summary>
-    public bool IsLate => Stopwatch.GetElapsedTime(_completeAt) >= QuietMax;
+    public bool IsLate => _resumedAt is not null || Stopwatch.GetElapsedTime(_completeAt) >= QuietMax;
 
     /// <summary>Why the sync is stalled for now; empty: it is not.</summary>
     public string Trouble { get; private set; } = "";
@@ -96,7 +99,13 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     public bool IsRepairing { get; set; }
 
     /// <summary>The stream begins at <see cref="Offset"/>.</summary>
-    public void BeginStream() => (Phase, _next) = (SyncPhase.Follow, (Stopwatch.GetTimestamp(), Offset + Behind));
+    /// <param name="hasUnknownBacklog">The target then counts as late until it has caught up after the first seconds.</param>
+    public void BeginStream(bool hasUnknownBacklog)
+    {
+        Phase = SyncPhase.Follow;
+        _next = (Stopwatch.GetTimestamp(), Offset + Behind);
+        _resumedAt = hasUnknownBacklog ? _next.At : null;
+    }
 
     /// <summary>The target has just confirmed that it has everything up to an offset.</summary>
     public void Confirm(long offset)
@@ -107,6 +116,11 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
             var (now, behind) = (Stopwatch.GetTimestamp(), Behind);
             _completeAt = behind == 0 ? now : _next.At;
             _next = (now, offset + behind);
+        }
+
+        if (_resumedAt is { } resumedAt && Behind == 0 && Stopwatch.GetElapsedTime(resumedAt) >= QuietMax)
+        {
+            _resumedAt = null;
         }
 
         Trouble = "";

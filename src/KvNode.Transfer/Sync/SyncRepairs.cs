@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
@@ -16,7 +15,7 @@ namespace KvNode.Transfer.Sync;
 /// offset, so no write is lost or repeated.</para>
 /// <para>PERSISTED in the target: sets of <c>database key</c>. A request goes with its batch, so it outlives the process. Each sync has a set
 /// of its own. Each master of a source cluster has one more, in which the syncs of other masters leave their requests. The sync of a
-/// shard of KvNode has a third one for the keys of an import.</para>
+/// shard of KvNode has a third one for the keys of an import, and a master of Redis 8 for the keys that others have imported from it.</para>
 /// </remarks>
 internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOptions options, SyncRefusals refusals, SyncProgress progress) : IDisposable
 {
@@ -59,13 +58,16 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <summary>False: a key may still wait to be read anew when the stream is at this offset.</summary>
     public bool IsSettledAt(long offset) => offset >= _settledAt;
 
+    /// <summary>False: the key does not wait to be read anew.</summary>
+    public bool MayAwait(SourceKey key) => _settledAt == long.MaxValue || _awaited.ContainsKey(TextOf(key));
+
     /// <summary>Adds a request to the target's batch.</summary>
     /// <param name="stranger">The node whose sync is to serve it; null: this sync.</param>
     /// <param name="offset">Of the command that causes it.</param>
     public void Request(SourceKey key, string? stranger, long offset)
     {
         var text = TextOf(key);
-        AddMember(stranger is null ? _ownSet : MailOf(stranger), text, offset);
+        target.AddMember(stranger is null ? _ownSet : MailOf(stranger), text, offset);
         if (stranger is null && !(_awaited.TryGetValue(text, out var readAt) && offset < readAt))
         {
             // A value that was read before this command does not serve it.
@@ -78,9 +80,12 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <summary>Adds a request that waits while <see cref="IsImporting"/>.</summary>
     public void RequestAfterImport(SourceKey key, long offset)
     {
-        AddMember(ImportSet, TextOf(key), offset);
+        target.AddMember(ImportSet, TextOf(key), offset);
         (_hasRequests, _settledAt) = (true, long.MaxValue);
     }
+
+    /// <summary>Names an imported key to the sync of its old master. A late write of that sync can undo a deletion by this one.</summary>
+    public void NoteExport(SourceKey key, string oldMaster, long offset) => target.AddMember(ExportsOf(oldMaster), TextOf(key), offset);
 
     /// <inheritdoc cref="KeyMending"/>
     /// <remarks>For a shard of KvNode, which has database 0 only. Its writes can reach the target before the last ones of a slot's old shard.</remarks>
@@ -185,13 +190,9 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
             ? new SourceKey(database, name)
             : throw new SyncException($"the target's key {_ownSet} has a member that kvnode sync has not written: {text}");
 
-    private void AddMember(string set, string member, long offset)
-    {
-        var name = Encoding.Latin1.GetBytes(set);
-        target.Begin(database: 0, ClusterSlots.Of(name), offset).Command("SADD"u8.ToArray(), name, Encoding.Latin1.GetBytes(member));
-    }
-
     private string MailOf(string node) => $"{SyncKeys.OwnPrefix}{node}{options.Mark}:repair";
+
+    private string ExportsOf(string node) => MailOf(node) + ":imported";
 
     /// <summary>A user who may not read sets has no requests either.</summary>
     private string[] SomeOf(string set) =>
@@ -201,14 +202,42 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     private void TakeMail()
     {
         _mailReadAt = Stopwatch.GetTimestamp();
-        foreach (var set in source.ReadShard().Select(MailOf).Concat(source.IsKvNode && !IsImporting ? [ImportSet] : []))
+        var nodes = source.ReadShard();
+        foreach (var set in nodes.Select(MailOf).Concat(source.IsKvNode && !IsImporting ? [ImportSet] : []))
         {
-            if (SomeOf(set) is { Length: > 0 } requests)
+            Take(set, SomeOf(set));
+        }
+
+        foreach (var node in source.IsKvNode ? [] : nodes)
+        {
+            TakeExports(ExportsOf(node));
+        }
+    }
+
+    /// <summary>This sync never again writes a key that has left. If no master has it, the target may still have it from the last such write.</summary>
+    private void TakeExports(string set)
+    {
+        while (true)
+        {
+            var members = SomeOf(set);
+            var gone = members.Zip(source.Locate(Array.ConvertAll(members, KeyOf))).Where(static pair => pair.Second.Stranger is not null).ToList();
+            if (gone.Count == 0)
             {
-                _ = Require(target.Ask(["SADD", _ownSet, .. requests]));
-                _ = Require(target.Ask(["SREM", set, .. requests]));
-                _hasRequests = true;
+                return;
             }
+
+            Take(set, [.. gone.Where(static pair => !pair.Second.HasKey).Select(static pair => pair.First)]);
+            _ = Require(target.Ask(["SREM", set, .. gone.Select(static pair => pair.First)]));
+        }
+    }
+
+    private void Take(string set, string[] requests)
+    {
+        if (requests.Length > 0)
+        {
+            _ = Require(target.Ask(["SADD", _ownSet, .. requests]));
+            _ = Require(target.Ask(["SREM", set, .. requests]));
+            _hasRequests = true;
         }
     }
 

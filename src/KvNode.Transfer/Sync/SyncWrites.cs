@@ -18,6 +18,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     private readonly SkippedSearch _search = new(progress.Say);
     private SyncCheckpoint _checkpoint = checkpoint;
 
+    // Null: the target has not been asked since the last commit.
+    private bool? _mayExpireKeys;
+
     /// <summary>Null: the source cannot be asked for single keys.</summary>
     public SyncRepairs? Repairs { get; init; }
 
@@ -68,7 +71,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
         progress.Commands++;
         _ = AddRepairs(offset, database);
-        RequestIfExpired(args, database, offset);
+        RequestIfExpired(spec, args, database, offset);
         _rewritten.Reset();
         if (SuspendedTtls.TryReplace(args, _checkpoint.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
         {
@@ -127,6 +130,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public bool Commit(long offset, int database, bool waits)
     {
+        _mayExpireKeys = null;
         var isNew = AddRepairs(offset, database) || offset != _checkpoint.Offset;
         if (isNew)
         {
@@ -182,24 +186,58 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         flushes.DeleteOwn(isAll ? null : database, offset, SendIfFull);
     }
 
-    private void RequestIfExpired(CommandArgs args, int database, long offset)
+    /// <summary>A target that is late may have deleted a key by its clock. An earlier write, such as HSET, has then made a new one there, and no
+    /// reply tells that from a key that is new at the source too. A stream's times of hash fields are not held.</summary>
+    private void RequestIfExpired(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
-        if (Repairs is not null && MayHaveExpired(args, offset))
+        var isLate = offset < SourceOffset || progress.IsLate;
+        var mayLackKeys = isLate && !_checkpoint.HoldsTimes;
+        if ((mayLackKeys && SuspendedTtls.ChangesTime(args)) || (isLate && SuspendedTtls.ChangesFieldTime(args)))
         {
-            Repairs.Request(new SourceKey(database, Encoding.Latin1.GetString(args[1])), stranger: null, offset);
+            Reread(new SourceKey(database, Encoding.Latin1.GetString(args[1])), offset);
         }
-        else if (Repairs is null && !IsFresh && MayHaveExpired(args, offset))
+        else if (spec is not null && (mayLackKeys || Repairs?.IsSettledAt(offset) == false) && ExpiryRisk.KeysOfTransfer(spec, args, database) is { } keys)
+        {
+            RequestResults(keys, mayLackKeys, offset);
+        }
+    }
+
+    /// <summary>A wrong value also spreads from a key that is still to be read anew.</summary>
+    private void RequestResults(List<(SourceKey Key, bool IsWritten)> keys, bool mayLackKeys, long offset)
+    {
+        if (!keys.TrueForAll(named => IsWanted(named.Key)))
+        {
+            // The target does not get this command.
+            return;
+        }
+
+        // Without repairs the remedy is a full sync, which is worth a question to the target.
+        var mayBeWrong = Repairs is { } repairs ? mayLackKeys || keys.Exists(named => repairs.MayAwait(named.Key)) : (_mayExpireKeys ??= target.MayExpireKeys());
+        foreach (var (key, _) in keys.Where(named => mayBeWrong && named.IsWritten))
+        {
+            Reread(key, offset);
+        }
+    }
+
+    private bool IsWanted(SourceKey key) => rules.Keys.Has(Encoding.Latin1.GetBytes(key.Name));
+
+    private void Reread(SourceKey key, long offset)
+    {
+        if (!IsWanted(key))
+        {
+            return;
+        }
+
+        if (Repairs is not null)
+        {
+            Repairs.Request(key, stranger: null, offset);
+        }
+        else if (!IsFresh)
         {
             _checkpoint = _checkpoint with { MayHaveExpired = true };
             progress.Doubt = _checkpoint.Doubt;
         }
     }
-
-    /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
-    /// reply tells that from a key that is new at the source too. A stream's times of hash fields are not held.</summary>
-    private bool MayHaveExpired(CommandArgs args, long offset) =>
-        ((!_checkpoint.HoldsTimes && SuspendedTtls.ChangesTime(args)) || SuspendedTtls.ChangesFieldTime(args))
-        && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
 
     /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
     private void Repair(long offset, int database, bool isLast)

@@ -36,6 +36,13 @@ internal static class TargetKeys
     public static void Delete(this ISyncTarget target, TargetKey key, long offset) =>
         target.Begin(key.Database, ClusterSlots.Of(key.Name), offset).Command("DEL"u8, key.Name);
 
+    /// <summary>Adds a member of one of the sync's own sets to the target's batch.</summary>
+    public static void AddMember(this ISyncTarget target, string set, string member, long offset)
+    {
+        var name = Encoding.Latin1.GetBytes(set);
+        target.Begin(database: 0, ClusterSlots.Of(name), offset).Command("SADD"u8.ToArray(), name, Encoding.Latin1.GetBytes(member));
+    }
+
     /// <summary>The keys of the source that the rules copy to this one.</summary>
     public static IEnumerable<SourceKey> SourcesOf(this SyncRules rules, TargetKey key) =>
         from database in rules.Databases.Keys.Union([key.Database])

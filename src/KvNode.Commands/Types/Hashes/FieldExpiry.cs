@@ -59,6 +59,7 @@ internal sealed class FieldExpiry : IFeature
     private static void Step(ref WriteContext cx)
     {
         var budget = CommandLimits.DueFieldsMax;
+        var keyChanges = cx.Db.KeyChanges;
         cx.State.Indexes.NoteOnlyExpiry();
         for (var i = 1; i + 1 < cx.Args.Count && budget > 0; i += 2)
         {
@@ -72,6 +73,8 @@ internal sealed class FieldExpiry : IFeature
             }
         }
 
+        // Expiry does not count, because a copy has the same times.
+        cx.Db.KeyChanges = keyChanges;
         cx.Reply.Integer(budget > 0 ? 0 : 1);
     }
 

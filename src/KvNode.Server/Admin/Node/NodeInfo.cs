@@ -224,6 +224,7 @@ internal static class NodeInfo
         to.Add("store_map_bytes", store.MapBytes);
         to.Add("store_buffer_bytes", store.BufferBytes);
         to.Add("store_buffer_keys", store.BufferKeys);
+        to.Add("store_key_changes", store.KeyChanges);
         to.Add("store_flushes", store.Flushes);
         to.Add("store_flush_usec", store.FlushMicroseconds);
         to.Add("store_last_flush_unix_ms", store.LastFlushUnixMs);

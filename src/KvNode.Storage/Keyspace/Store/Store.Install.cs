@@ -323,6 +323,7 @@ public sealed partial class Store
             _flushError = null;
         }
 
+        _writer.KeyChanges += state.State.Revision == _published.Revision ? 0 : 1;
         _published = state.State;
         _pinned = _published.Pinned;
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);

@@ -362,6 +362,7 @@ public sealed partial class Store : IDisposable
                     Compaction = Compactor.Status,
                     MapBytes = disk.MapBytes,
                     Flushes = _flushes,
+                    KeyChanges = _writer.KeyChanges,
                     ExpiredKeys = Interlocked.Read(ref _expiredKeys),
                     FlushMicroseconds = _flushMicroseconds,
                     LastFlushUnixMs = _lastFlushUnixMs,

@@ -9,8 +9,13 @@ public sealed partial class WriteView
     /// <summary>Hears of all changes in the databases of clients; null: nobody wants to know.</summary>
     public IValueWatcher? ValueWatcher { get; set; }
 
-    /// <summary>The same, and null also for another database.</summary>
+    /// <inheritdoc cref="StoreStatus.KeyChanges"/>
+    public long KeyChanges { get; set; }
+
+    /// <summary>The <see cref="ValueWatcher"/>; null also for a database that is no client's.</summary>
     internal IValueWatcher? Watcher => Database < StoreLimits.Databases ? ValueWatcher : null;
+
+    private void CountChange(int database) => KeyChanges += database < StoreLimits.Databases ? 1 : 0;
 
     private void TellMove(ReadOnlySpan<byte> key, int database, ReadOnlySpan<byte> newKey, ValueKind kind)
     {

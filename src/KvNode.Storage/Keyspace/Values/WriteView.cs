@@ -300,6 +300,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>For <see cref="PatternRemoval"/>, which has told the watchers.</summary>
     internal void DeleteRange(RangeTombstone range)
     {
+        CountChange(Database);
         Layers.DeleteRange(range);
         _published = range.Sequence;
     }
@@ -310,6 +311,7 @@ public sealed partial class WriteView : KeyspaceView
         // The walk meets deleted keys too, so it has one price.
         Meter.Visit(0, KeysRemovedSinglyMax / 4);
         using var paused = Meter.Pause();
+        CountChange(Database);
         KeyWatcher?.Clearing(Database);
         Watcher?.Clear(Database);
         WrittenKeys?.NoteAll();
@@ -361,6 +363,7 @@ public sealed partial class WriteView : KeyspaceView
         var tables = DatabaseTables;
         for (var database = 0; database < StoreLimits.Databases; database++)
         {
+            CountChange(database);
             KeyWatcher?.Replacing(database);
             var aside = AsideOf(database);
             Journal.NoteSwap(this, database, aside);
@@ -376,6 +379,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Gives each of two databases the keys of the other.</summary>
     public void SwapDatabases(int first, int second)
     {
+        CountChange(first);
         KeyWatcher?.Swapping(first, second);
         ValueWatcher?.Swap(first, second);
         Journal.NoteSwap(this, first, second);
@@ -544,6 +548,7 @@ public sealed partial class WriteView : KeyspaceView
 
         WrittenKeys?.NoteLoss(database, key);
         Journal.Note(database, key);
+        CountChange(database);
     }
 
     /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>
@@ -600,6 +605,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Stores the tombstone of a key, and nothing else.</summary>
     internal void DeleteKey(ReadOnlySpan<byte> key)
     {
+        CountChange(Database);
         Sizes?.Replace(Table, Sizes.Find(Table, key), default);
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }

@@ -7,6 +7,8 @@ namespace KvNode.Transfer.Sync.Scans;
 /// <param name="directory">For what does not fit into memory.</param>
 internal sealed class ScanSync(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
+    private const string KeyChanges = "store_key_changes";
+
     private readonly Pipeline _pipeline = new();
 
     /// <summary>The target may have a part of the data.</summary>
@@ -65,8 +67,8 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
         CheckChanges(source, keys.Vanished, WritesOf(source) - writes);
     }
 
-    /// <summary>A snapshot of the source sets this number back, so it can only prove that somebody has written.</summary>
-    private static long? WritesOf(ScannedServer source) => source.Sum("persistence", "rdb_changes_since_last_save");
+    /// <summary>A snapshot of a Redis sets this number back, so it can only prove that somebody has written.</summary>
+    private static long? WritesOf(ScannedServer source) => source.Sum("persistence", KeyChanges) ?? source.Sum("persistence", "rdb_changes_since_last_save");
 
     /// <summary>Finds what would end the copy halfway, or destroy the source.</summary>
     /// <returns>The checkpoint that the target has now.</returns>
@@ -124,13 +126,13 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
         }
 
         var text = $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush or --delete-extra";
-        if (source.Ask(key: null, "INFO").Field("kvnode_version") is null)
+        if (source.Ask(key: null, "INFO").Field("kvnode_version") is null || source.Sum("persistence", KeyChanges) is not null)
         {
             refusals.Add("concurrent writes", text);
         }
         else
         {
-            // KvNode counts log entries, and it has some without any writer.
+            // KvNode before 1.3.0 counts log entries, and it has some without any writer.
             progress.Say(text);
         }
     }
