@@ -60,7 +60,7 @@ internal static class ExitCodes
     /// </summary>
     public const int SyncFailed = 79;
 
-    /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c> is whole, but its node could not make sure that it had every acknowledged write.</summary>
+    /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c>, or the archive of a node that has stopped, may lack acknowledged writes.</summary>
     public const int Stale = 80;
 
     /// <summary>Code, and what to tell people, in the order of the numbers; --help and docs/configuration.md are made of this.</summary>
@@ -81,6 +81,6 @@ internal static class ExitCodes
         (NoPermission, "this user may not use the directory, file or port"),
         (Removed, "the cluster has removed this node"),
         (SyncFailed, "an fsync failed: nothing it should have covered was acknowledged"),
-        (Stale, "the backup is written, but may be stale: its node has no leader or is behind it"),
+        (Stale, "the backup may be stale: its node has no leader, is behind, or stopped without its last upload"),
     ];
 }

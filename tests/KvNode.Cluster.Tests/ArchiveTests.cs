@@ -59,7 +59,7 @@ public sealed class ArchiveTests : IDisposable
     }
 
     [Fact]
-    public void AStoppingFollowerLeavesItsEntriesToTheLeaderOrUploadsThemOrWarns()
+    public void AStoppingFollowerLeavesItsEntriesToTheLeaderOrUploadsThemOrFails()
     {
         const string Warning = "stops without archiving";
         using var cluster = Start(4, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });
@@ -92,7 +92,8 @@ public sealed class ArchiveTests : IDisposable
 
         static string Stop(ClusterNode node)
         {
-            Assert.Equal(0, node.Terminate());
+            var code = node.Terminate();
+            Assert.Equal(node.Process.ErrorText.Contains(Warning, StringComparison.Ordinal) ? ExitCodes.Stale : 0, code);
             return node.Process.ErrorText;
         }
     }

@@ -35,6 +35,7 @@ public sealed class LogToolTests : IDisposable
         Assert.Equal("default 0 SET \"a\\tb\\n\" (+1)", Rest(Assert.Single(List("--command", "SET"))));
         Assert.Contains(List("--since", flush[1]), line => line[0] == flush[0]);
         Assert.Contains(List("--until", flush[1]), line => line[0] == flush[0]);
+        Assert.Contains(List("--since", "2020-01-01T00:00:00Z"), line => line[0] == flush[0]);
         Assert.Empty(List("--since", "2200-01-01T00:00:00Z"));
         Assert.Empty(List("--until", "2020-01-01T00:00:00Z"));
 
@@ -114,6 +115,7 @@ public sealed class LogToolTests : IDisposable
             ExitCodes.NoInput);
         Assert.Matches("entries [0-9]+ to [0-9]+ are missing", result.Errors);
         Assert.Contains("SET \"last\"", result.Text, StringComparison.Ordinal);
+        Assert.Equal(ExitCodes.NoInput, Tool.Run(Repository.NodeBinary, ["log", Data, "--since", "2020-01-01T00:00:00Z"]).ExitCode);
 
         ToolResult ListInto(string reader, int exitCode)
         {

@@ -25,7 +25,7 @@ public sealed partial class PackagingTests
 
         // A new code must be put on one of the two sides.
         Assert.Equal(
-            ExitCodes.Table.Select(static row => row.Code).Where(static code => code is not (ExitCodes.Ok or ExitCodes.Differs or ExitCodes.Stale)),
+            ExitCodes.Table.Select(static row => row.Code).Where(static code => code is not (ExitCodes.Ok or ExitCodes.Differs)),
             prevented.Concat(WorthARestart).Order());
     }
 

@@ -66,6 +66,9 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <summary>The <c>--join</c> list of a node with <c>--cluster-mode</c>; null for any other node.</summary>
     public string[]? ShardJoinList { get; init; }
 
+    /// <summary>The node has stopped with entries that neither the archive nor a running leader is known to have.</summary>
+    public bool HasLeftEntries { get; private set; }
+
     /// <summary>A problem that no upload shows.</summary>
     private string? Concern => Volatile.Read(ref _leadsSince) == 0 ? _parts?.Checks.Target.Problem
         : _parts?.Checks.Auditor.Finding is { IsPlanned: false } finding ? $"{finding.Text}. A new full backup follows"
@@ -203,6 +206,9 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             if (await ArchiveRestAsync(parts, applied, timeout) is { } problem)
             {
                 ArchiveLog.LastSegmentMissing(log, problem);
+
+                // A restored shard acknowledges no write before it begins its history.
+                HasLeftEntries = ArchivedIndex > 0 || !Shard().IsSuspended;
             }
             else if (await NoteStopAsync(parts, applied, timeout) is { } failure)
             {

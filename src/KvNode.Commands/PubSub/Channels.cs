@@ -160,8 +160,8 @@ internal sealed class Channels
         _applied.RemoveRange(mark, _applied.Count - mark);
     }
 
-    /// <summary>Called when a snapshot has taken the place of entries that may have held messages. Must not block.</summary>
-    public Action? Skipped { get; set; }
+    /// <summary>Called with the reason when subscribers may have missed messages, as after a snapshot. Must not block.</summary>
+    public Action<string>? Skipped { get; set; }
 
     /// <summary>Clients can see what was applied: the messages may reach them.</summary>
     public void Release()

@@ -257,7 +257,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     {
         LoadState();
         executor.Channels.Tracking.ReleaseAll();
-        executor.Channels.Skipped?.Invoke();
+        executor.Channels.Skipped?.Invoke("messages were skipped by a snapshot");
         ReleaseKeys(hasHeard: false);
     }
 

@@ -51,5 +51,14 @@ internal sealed class ArchiveFeature : INodeFeature
         }
     }
 
-    public Task DrainAsync() => _setup?.Archiver.DisposeAsync().AsTask() ?? Task.CompletedTask;
+    public async Task<bool> DrainAsync()
+    {
+        if (_setup is not { Archiver: var archiver })
+        {
+            return true;
+        }
+
+        await archiver.DisposeAsync();
+        return !archiver.HasLeftEntries;
+    }
 }

@@ -25,5 +25,6 @@ internal interface INodeFeature : IFeature
     void ReadSecurityFiles();
 
     /// <summary>Finishes its work on the log, after <see cref="IFeature.Stop"/>. No client writes any more, and the engine still runs.</summary>
-    Task DrainAsync();
+    /// <returns>False: some of it is left, and the feature has logged why.</returns>
+    Task<bool> DrainAsync();
 }

@@ -58,7 +58,7 @@ internal static class KvNodeHost
         }
 
         Log.Stopped(log);
-        return ExitCodes.Ok;
+        return node.IsDrained ? ExitCodes.Ok : ExitCodes.Stale;
 
         // As in Redis, it ends nothing. Programs that renew certificates send it.
         void Renew(PosixSignalContext signal)

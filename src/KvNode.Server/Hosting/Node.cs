@@ -107,7 +107,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Tracking.Find = _clients.Find;
         _outages = new OutageWatch(_clients, _executor.Channels, options.LeaderWaitMs);
         _staleRoles = new StaleRoleWatch(_clients);
-        _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
+        _executor.Channels.Skipped = reason => _clients.EndSubscribers(reason);
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options, _store, _executor.State, log);
@@ -138,6 +138,9 @@ internal sealed class Node : IAsyncDisposable
 
     /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
     public Task Stranded => _stranded.Task;
+
+    /// <summary>The node has stopped, and no feature has work left on its log.</summary>
+    public bool IsDrained { get; private set; }
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop)
@@ -248,7 +251,7 @@ internal sealed class Node : IAsyncDisposable
         await _engine.HandOverAsync();
         await _listeners.StopAsync();
         var clients = clock.ElapsedMilliseconds;
-        await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()));
+        IsDrained = !(await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()))).Contains(false);
         await _engine.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
         _lostDisk.OrderIfUnused(_rejoin);

@@ -119,20 +119,23 @@ public sealed class FeedGuardTests : IDisposable
         Assert.Equal("*-1\r\n", _node.Read("XREAD STREAMS f 1-0"));
     }
 
-    [Fact]
-    public void AParsedSnapshotBringsItsFeedsWithTheirReadersPositions()
+    [Theory]
+    [InlineData("DEL f")]
+    [InlineData("FEED CREATE f p:")]
+    public void AParsedSnapshotBringsItsFeedsWithTheirReadersPositions(string earlier)
     {
         _ = _node.Run("NEWCLUSTER RESTORED 0", "FEED CREATE f p: VALUES MAXLEN 9 MAXBYTES 9999", "SET p:a 1", "XGROUP CREATE f g $");
         _ = _node.Multi("SELECT 2", "FEED CREATE other q:", "SELECT 3", "SET last 1");
         using var target = NewNode();
         target.Log.ClockMs++;
+        _ = target.Run(earlier, "SET p:old 1", "FLUSHALL");
         Assert.DoesNotContain("\n-", target.Log.Apply([.. Parsed(slots: null)]), StringComparison.Ordinal);
         Assert.Equal((9, 9999, true), (target.Record().LengthMax, target.Record().BytesMax, target.Record().HasValues));
         Assert.Equal("+OK\r\n+OK", target.Run("FEED CREATE f p: VALUES", "SET p:b 2"));
         Assert.Equal("reset, put p:a, end, reset, put p:b", target.News());
         Assert.Contains($"{target.Ask("GETREV p:b")[1]}-0", target.Run("XREADGROUP GROUP g c STREAMS f >"), StringComparison.Ordinal);
         Assert.Equal("*1\r\n:1\r\n", target.Multi("SELECT 2", "FEED DROP other"));
-        _ = Assert.Single(Parsed(SlotSet.Parse($"{ClusterSlots.Of("f"u8)}")), static command => Wire.Text(command).Contains("FEED", StringComparison.Ordinal));
+        Assert.Equal(2, Parsed(SlotSet.Parse($"{ClusterSlots.Of("f"u8)}")).Count(static command => Wire.Text(command).Contains("FEED", StringComparison.Ordinal)));
     }
 
     private static FeedNode NewNode()

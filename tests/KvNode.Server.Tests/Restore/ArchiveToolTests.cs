@@ -150,11 +150,13 @@ public sealed class ArchiveToolTests : LetterArchive
         Assert.Equal("23", List(ExitCodes.Ok, "commands listed: 2", all with { UntilMs = TimeOf(3) + 500 }));
         Assert.Equal("23", List(ExitCodes.NoInput, "lacks the entries 4 to 5", all with { UntilMs = TimeOf(3) + 501 }));
         _ = Log(4, 5);
-        Assert.Equal("234567", List(ExitCodes.Ok, "--until is beyond the end", all with { UntilMs = TimeOf(9) }));
-        Assert.Equal("234567", List(ExitCodes.Ok, "--since is before the start", all with { SinceMs = FirstMs }));
+        Assert.Equal("234567", List(ExitCodes.NoInput, "--until is beyond the end", all with { UntilMs = TimeOf(9) }));
+        Assert.Equal("234567", List(ExitCodes.NoInput, "--since is before the start", all with { SinceMs = FirstMs }));
         Assert.Empty(List(ExitCodes.Ok, "no entries", all with { SinceMs = TimeOf(7) + 500 }));
         Assert.Empty(List(ExitCodes.NoInput, "has nothing of that time", all with { SinceMs = TimeOf(7) + 501 }));
         Assert.Empty(List(ExitCodes.NoInput, "has nothing of that time", all with { UntilMs = FirstMs }));
+        new StopNote(Node: 1, Applied: 7, Logged: 7, TimeOf(8), [(1, true)]).Write(Store, Own);
+        Assert.Equal("234567", List(ExitCodes.Ok, "commands listed: 6", all with { UntilMs = TimeOf(9) }));
         End(9);
         Assert.Equal("234567", List(ExitCodes.NoInput, "lacks the entries 8 to 9", all));
     }
@@ -194,6 +196,8 @@ public sealed class ArchiveToolTests : LetterArchive
         var all = new LogQuery(Store.Location);
         Assert.Equal("34", List(ExitCodes.Ok, "commands listed: 2", all));
         Assert.Equal("34", List(ExitCodes.NoInput, "no longer has its writes before", all with { SinceMs = FirstMs }));
+        _ = (Backup(1, clockMs: 0), Log(2, 2));
+        Assert.Equal("234", List(ExitCodes.Ok, "commands listed: 3", all with { SinceMs = FirstMs }));
     }
 
     [Fact]

@@ -107,6 +107,23 @@ public sealed class RestoreShardsTests : LetterArchive
     }
 
     [Fact]
+    public void AShardThatIsRestoredAloneNamesItsLaterSlotsAndTheirFormerOwnerHasTheKeys()
+    {
+        WriteMove(takenAt: 11);
+        Run(ToEnd with { History = ShardRecord.NameOf(Target), Detaches = true });
+        Assert.DoesNotContain("got the slots", Said, StringComparison.Ordinal);
+        Run(ToEnd with { History = ShardRecord.NameOf(Target), ToTimeMs = TimeOf(10), Detaches = true });
+        Assert.Contains($"got the slots {SlotNode.Slot} after", Said, StringComparison.Ordinal);
+
+        var options = ToEnd with { History = ShardRecord.NameOf(Source), ToTimeMs = TimeOf(10), Detaches = true };
+        Run(options);
+        using var former = new MachineNode(options.DataDirectory);
+        using MemoryStream backup = new(former.Backup()), commands = new();
+        Assert.Equal(ExitCodes.Ok, ParseSnapshot.Run(backup, commands, TextWriter.Null, slots: SlotSet.Of(SlotNode.Slot, SlotNode.Slot)));
+        Assert.Equal(Command("SET {h} 1"), commands.ToArray());
+    }
+
+    [Fact]
     public void TheFilesOfABackupAreRestoredOneByOne()
     {
         File.WriteAllText(Path.Combine(Directory.CreateDirectory(Store.Location).FullName, $"shard-{Source:x16}.bin"), "");

@@ -48,6 +48,23 @@ public sealed class MovedExpiryTests : IDisposable
         Assert.Equal(expected, string.Join(' ', Events()));
     }
 
+    [Theory]
+    [InlineData((int)Decision.Taken, 0)]
+    [InlineData((int)Decision.Dropped, 1)]
+    public void SubscribersAreDisconnectedIfTheirEventsHadNoRoom(int decision, int disconnects)
+    {
+        var (reasons, name) = (new List<string>(), new string('k', 60_000));
+        _shard.Node.Services.Executor.Channels.Skipped = reasons.Add;
+        for (var key = 0; key <= Transfer.TransferLimits.MoveHeldEventsBytesMax / name.Length; key++)
+        {
+            _ = _shard.Write($"SET {{h}}{key}{name} 1 PXAT 2001");
+        }
+
+        At(2000, $"MOVE.SEAL 1 {Attempt}");
+        At(2100, $"MOVE.END 1 {Attempt} {decision} 0 ended");
+        Assert.Equal(disconnects, reasons.Count);
+    }
+
     [Fact]
     public void TheSourceTellsOfEarlierKeysThatItFindsAfterTheSeal()
     {

@@ -28,14 +28,16 @@ public sealed class ShardBackupTests : IDisposable
     [InlineData(null, null, "a b {h}")]
     [InlineData(null, "0-4000", "b")]
     [InlineData((int)SlotState.Foreign, null, "a b")]
-    [InlineData((int)SlotState.Sealed, "4000-16383", "a")]
+    [InlineData((int)SlotState.Sealed, "4000-16383", "a", 66)]
+    [InlineData((int)SlotState.Sealed, null, "a b", 66)]
+    [InlineData((int)SlotState.Sealed, "15495", "a")]
     [InlineData((int)SlotState.Imported, "0-16383", "a b")]
-    public void TheCommandsHaveTheWantedKeysThatWereServed(int? state, string? slots, string keys)
+    public void TheCommandsHaveTheWantedKeysThatWereServed(int? state, string? slots, string keys, int exitCode = 0)
     {
         var backup = Save(state is null ? null : SlotNode.TableWith((SlotState)state));
         using var output = new MemoryStream();
         using var error = new StringWriter();
-        Assert.Equal(0, ParseSnapshot.RunFile(backup, Stream.Null, output, error, slots: slots is null ? null : SlotSet.Parse(slots)));
+        Assert.Equal(exitCode, ParseSnapshot.RunFile(backup, Stream.Null, output, error, slots: slots is null ? null : SlotSet.Parse(slots)));
         Assert.Equal(SlotNode.Lines([.. keys.Split(' ').Select(static key => $"SET {key} 1")]).SelectMany(static bytes => bytes), output.ToArray());
         Assert.Equal(state is not null, error.ToString().Contains("is of a shard", StringComparison.Ordinal));
     }

@@ -63,6 +63,14 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         _inCommand = false;
     }
 
+    /// <summary>Frees the key of a feed. A live one would refuse the snapshot's entries, and it outlives FLUSHALL.</summary>
+    public void RemoveFeed(int database, byte[] key)
+    {
+        Select(database);
+        _written.Command("FEED"u8.ToArray(), "DROP"u8.ToArray(), key);
+        _written.Command("DEL"u8, key);
+    }
+
     /// <summary>Ends the output so that a server sees an unfinished command, not a complete sequence.</summary>
     public void CutInsideCommand()
     {

@@ -77,7 +77,12 @@ internal static class ParseSnapshot
         try
         {
             using var spool = input.CanSeek ? null : Spool(input);
-            Convert(spool ?? input, output, error, dialect, slots);
+            if (Convert(spool ?? input, output, error, dialect, slots) is { IsEmpty: false } missing)
+            {
+                return Fail(error, ExitCodes.NoInput, $"the output lacks the slots {missing}, which were being handed over. "
+                    + "Take them from their target's backup; if that lacks them too, kvnode restore --detach of this one has their keys");
+            }
+
             return ExitCodes.Ok;
         }
         catch (SnapshotFormatException e)
@@ -98,37 +103,38 @@ internal static class ParseSnapshot
     public static SlotTable? TableAt(ISnapshotRecords records) =>
         records.Database == KeyspaceView.SystemDatabase && records.Key.SequenceEqual(PinnedRecord.Key) ? ReadTable(records) : null;
 
-    private static void Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect, SlotSet? slots)
+    /// <returns>The wanted slots that are left out because their target may have newer keys.</returns>
+    private static SlotSet Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect, SlotSet? slots)
     {
         var start = input.Position;
         var kind = Recognise(input);
         input.Position = start;
         bool stripPrefix;
-        SlotTable? table;
-        List<byte[]> indexes = [];
-        Dictionary<long, IRewritePlan> plans = [];
+        var contents = new Contents();
         using (var records = Open(kind, input))
         {
-            stripPrefix = Survey(records, kind, dialect, error, indexes, plans, out table);
+            stripPrefix = Survey(records, kind, dialect, error, contents);
         }
 
+        var table = contents.Table;
+        var missing = table?.SlotsIn(SlotState.Sealed).Intersect(slots ?? SlotSet.All) ?? SlotSet.Empty;
         if (table is not null)
         {
             var served = table.SlotsIn(SlotState.Served);
             slots = slots?.Intersect(served) ?? served;
-            error.WriteLine($"kvnode: the snapshot is of a shard with the epoch {table.Epoch}; the output has the slots: {(slots.IsEmpty ? "none" : slots)}"
-                + (table.HasSealed ? $". These were being handed over, and are left out: {table.SlotsIn(SlotState.Sealed)}" : ""));
+            error.WriteLine($"kvnode: the snapshot is of a shard with the epoch {table.Epoch}; the output has the slots: {(slots.IsEmpty ? "none" : slots)}");
         }
 
         input.Position = start;
         using (var records = Open(kind, input))
         {
             // An index stands before the keys: database 0 is still selected, and it needs no backfill, which SKIPINITIALSCAN would leave out.
-            indexes.ForEach(command => output.Write(command));
-            Emit(records, stripPrefix, slots, plans, output);
+            contents.Indexes.ForEach(command => output.Write(command));
+            Emit(records, stripPrefix, slots, contents, output);
         }
 
         output.Flush();
+        return missing;
     }
 
     private static Kind Recognise(Stream input)
@@ -155,14 +161,9 @@ internal static class ParseSnapshot
         kind == Kind.Own ? new SnapshotReader(input, DataTypes.Layouts) : new LegacySnapshotReader(input);
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
-    /// <param name="indexes">Gets the commands that make the search indexes.</param>
-    /// <param name="plans">Gets the plan of each value that needs one, by the number of its record.</param>
-    /// <param name="table">Null: the snapshot is of no shard.</param>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>
-    private static bool Survey(
-        ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, Dictionary<long, IRewritePlan> plans, out SlotTable? table)
+    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, Contents contents)
     {
-        table = null;
         var previous = new byte[StoreLimits.KeyBytesMax + 1];
         var previousLength = 0;
         var count = 0L;
@@ -178,11 +179,16 @@ internal static class ParseSnapshot
             key.CopyTo(previous);
             previousLength = key.Length;
             count++;
-            table = TableAt(records) ?? table;
-            NoteIndex(records, indexes);
+            contents.Table = TableAt(records) ?? contents.Table;
+            NoteIndex(records, contents.Indexes);
+            if (records is { Database: KeyspaceView.SystemDatabase, Key: [FeedKeys.Letter, var database, .. var stream] })
+            {
+                contents.Feeds.Add((database, stream.ToArray()));
+            }
+
             if (DataType.Of(records.Info.Kind).PlanRewrite(records) is { } found)
             {
-                plans[count] = found;
+                contents.Plans[count] = found;
             }
         }
 
@@ -246,9 +252,14 @@ internal static class ParseSnapshot
         }
     }
 
-    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Dictionary<long, IRewritePlan> plans, Stream output)
+    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Contents contents, Stream output)
     {
         using var writer = new CommandWriter(records, output);
+        foreach (var (database, key) in contents.Feeds.Where(feed => slots?.ContainsKey(feed.Key) != false))
+        {
+            writer.RemoveFeed(database, key);
+        }
+
         try
         {
             for (var number = 1L; records.MoveNext(); number++)
@@ -256,7 +267,7 @@ internal static class ParseSnapshot
                 var key = stripPrefix ? records.Key[1..] : records.Key;
                 if (slots is null || IsIn(slots, records.Database, key))
                 {
-                    writer.Write(key, plans.GetValueOrDefault(number));
+                    writer.Write(key, contents.Plans.GetValueOrDefault(number));
                 }
             }
         }
@@ -315,5 +326,20 @@ internal static class ParseSnapshot
     {
         Own,
         Gzip,
+    }
+
+    /// <summary>The findings of the first reading that the second one needs in advance.</summary>
+    private sealed class Contents
+    {
+        /// <summary>Null: the snapshot is of no shard.</summary>
+        public SlotTable? Table { get; set; }
+
+        /// <summary>The commands that make the search indexes.</summary>
+        public List<byte[]> Indexes { get; } = [];
+
+        public List<(int Database, byte[] Key)> Feeds { get; } = [];
+
+        /// <summary>The plan of each value that needs one, by the number of its record.</summary>
+        public Dictionary<long, IRewritePlan> Plans { get; } = [];
     }
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
@@ -21,6 +22,9 @@ internal sealed class MovedExpiry
     private readonly (long AtMs, bool WasSource)[] _cuts = new (long, bool)[ClusterSlots.Count];
     private long _heldBytes;
 
+    // For each slot, the latest expiry whose event has given way.
+    private readonly Dictionary<int, long> _dropped = [];
+
     /// <inheritdoc cref="KeyEvents.ClaimsExpiry"/>
     public bool Claims(WriteView view, ReadOnlySpan<byte> key)
     {
@@ -40,7 +44,7 @@ internal sealed class MovedExpiry
 
     /// <summary>A step of a move has changed the table.</summary>
     /// <param name="sealClockMs">The source's clock at SEAL, if the step is that or TAKE.</param>
-    public void Follow(WriteView view, KeyEvents events, SlotTable before, SlotTable after, long sealClockMs)
+    public void Follow(WriteView view, Channels channels, SlotTable before, SlotTable after, long sealClockMs)
     {
         for (var slot = 0; slot < _cuts.Length; slot++)
         {
@@ -48,6 +52,11 @@ internal sealed class MovedExpiry
             {
                 _cuts[slot] = (sealClockMs, WasSource: after[slot] == SlotState.Sealed);
             }
+        }
+
+        if (SettleDropped(after))
+        {
+            channels.Skipped?.Invoke("too many keys expired during a handover of slots");
         }
 
         _released.Clear();
@@ -65,12 +74,29 @@ internal sealed class MovedExpiry
                 && (before[slot] == SlotState.Sealed || view.StoredExpiryOf(0, held.Key) == held.ExpiredAtMs)
                 && _released.Add((Encoding.Latin1.GetString(held.Key), held.ExpiredAtMs)))
             {
-                events.TellExpired(0, held.Key, held.HasEndedEarly);
+                channels.Events.TellExpired(0, held.Key, held.HasEndedEarly);
             }
         }
     }
 
     private static bool IsUndecided(SlotState state) => state is SlotState.Sealed or SlotState.Imported or SlotState.Closing;
+
+    /// <summary>Forgets the dropped events of the slots that are decided.</summary>
+    /// <returns>True: this shard had to send some of them.</returns>
+    private bool SettleDropped(SlotTable table)
+    {
+        var hasDropped = false;
+        foreach (var (slot, expiredAtMs) in _dropped)
+        {
+            if (!IsUndecided(table[slot]))
+            {
+                hasDropped |= table.Serves(slot) && expiredAtMs > _cuts[slot].AtMs;
+                _ = _dropped.Remove(slot);
+            }
+        }
+
+        return hasDropped;
+    }
 
     /// <summary>The oldest events give way. In a long import they lie before the cut.</summary>
     private void Hold(HeldEvent held)
@@ -79,7 +105,9 @@ internal sealed class MovedExpiry
         _heldBytes += held.Key.Length + EventBytes;
         while (_heldBytes > TransferLimits.MoveHeldEventsBytesMax)
         {
-            _ = TakeOldest();
+            var oldest = TakeOldest();
+            var slot = ClusterSlots.Of(oldest.Key);
+            _dropped[slot] = Math.Max(_dropped.GetValueOrDefault(slot), oldest.ExpiredAtMs);
         }
     }
 

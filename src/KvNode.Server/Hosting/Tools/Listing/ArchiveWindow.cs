@@ -11,36 +11,31 @@ internal sealed class ArchiveWindow(History history, LogQuery query)
 
     private long FirstSegmentMs => history.Segments.Find(static segment => segment.LastMs > 0)?.LastMs ?? history.ActiveUntilMs;
 
-    /// <summary>The list is whole as far as the history goes, but the query reaches further.</summary>
-    public IEnumerable<string> Warnings(bool isOldest, bool isNewest)
+    /// <summary>The parts of the wanted time that the history lacks.</summary>
+    public IEnumerable<string> Lacks(bool isOldest, bool isNewest)
     {
-        if (isOldest && query.SinceMs != long.MinValue && query.SinceMs < FromMs)
+        // A cluster's clock is 0 until its first write.
+        var beginsEarlier = query.SinceMs != long.MinValue && query.SinceMs < FromMs && history.Backups is not [{ ClockMs: 0 }, ..];
+        if (beginsEarlier && FromMs - history.BegunMs > ArchiveLimits.LateAfter.TotalMilliseconds)
         {
-            yield return $"WARNING: --since is before the start of {history.Id}, which may lack writes before {Moment.Text(FromMs)}";
+            yield return $"{history.Id} began at {Moment.Text(history.BegunMs)}, and no longer has its writes before {Moment.Text(FromMs)}";
+        }
+        else if (beginsEarlier && isOldest)
+        {
+            yield return $"--since is before the start of {history.Id}, which may lack writes before {Moment.Text(FromMs)}";
         }
 
-        if (!isNewest)
-        {
-            yield return CleanStop.Describe(history);
-        }
-        else if (query.UntilMs != long.MaxValue && query.UntilMs > history.ActiveUntilMs)
-        {
-            yield return $"WARNING: --until is beyond the end of {history.Id}, which lacks the writes after {Moment.Text(history.ActiveUntilMs)}";
-        }
-    }
-
-    /// <returns>Null, or why the list is not whole.</returns>
-    public string? Lack()
-    {
         if (LogHole.In(history).FindAll(hole => hole.AfterMs < query.UntilMs && hole.UntilMs >= query.SinceMs) is [_, ..] holes)
         {
-            return $"the list is not whole: {history.Id} lacks the entries {string.Join(", ", holes.Select(static hole => $"{hole.First} to {hole.Last}"))}";
+            yield return $"{history.Id} lacks the entries {string.Join(", ", holes.Select(static hole => $"{hole.First} to {hole.Last}"))}";
         }
 
-        var hasLostItsStart = FromMs - history.BegunMs > ArchiveLimits.LateAfter.TotalMilliseconds;
-        return hasLostItsStart && query.SinceMs != long.MinValue && query.SinceMs < FromMs
-            ? $"the list is not whole: {history.Id} began at {Moment.Text(history.BegunMs)}, and no longer has its writes before {Moment.Text(FromMs)}"
-            : null;
+        // The last entry may be a millisecond later than the time that its segment promises.
+        var endsLater = query.UntilMs != long.MaxValue && query.UntilMs > history.ActiveUntilMs + 1;
+        if (endsLater && isNewest && CleanStop.TimeOf(history) is null)
+        {
+            yield return $"--until is beyond the end of {history.Id}, which lacks the writes after {Moment.Text(history.ActiveUntilMs)}";
+        }
     }
 
     /// <returns>Null, or the message for a window that lies wholly outside the history.</returns>

@@ -23,6 +23,7 @@ internal sealed class LogTool : IDisposable
     private readonly BatchLines _lines;
     private LogBrowser _browser = new();
     private (ulong First, ulong Last) _read;
+    private long _firstMs = long.MaxValue;
     private bool _hasListed;
     private bool _hasGap;
     private long _flushedMs;
@@ -73,6 +74,11 @@ internal sealed class LogTool : IDisposable
         }
 
         NoteCount(before: 0);
+        if (_read.First > 1 && _query.SinceMs != long.MinValue && _query.SinceMs < _firstMs)
+        {
+            return $"the list is not whole: --since is before the start of this log, which lacks the entries before {_read.First}";
+        }
+
         return _hasGap ? "the list is not whole: the node has compacted entries before they were read" : null;
     }
 
@@ -109,7 +115,7 @@ internal sealed class LogTool : IDisposable
 
         if (wanted is [var only] && !_hasListed && new ArchiveWindow(only, _query).Miss() is { } miss)
         {
-            lacks.Add(miss);
+            return miss;
         }
 
         return lacks.Count == 0 ? null : string.Join("; ", lacks);
@@ -127,9 +133,13 @@ internal sealed class LogTool : IDisposable
             Take(entry);
         }
 
-        window.Warnings(isOldest, isNewest).ToList().ForEach(Note);
+        if (!isNewest)
+        {
+            Note(CleanStop.Describe(history));
+        }
+
         NoteCount(before);
-        return window.Lack();
+        return window.Lacks(isOldest, isNewest).ToList() is [_, ..] lacks ? $"the list is not whole: {string.Join("; ", lacks)}" : null;
     }
 
     private void NoteCount(long before) => Note(_read.Last == 0 ? "no entries" : $"commands listed: {_lines.Count - before}, of entries {_read.First} to {_read.Last}");
@@ -144,6 +154,10 @@ internal sealed class LogTool : IDisposable
 
         _read = (_read.First > 0 ? _read.First : entry.Id.Index, entry.Id.Index);
         var proposals = _browser.ProposalsOf(entry);
+        if (_browser.ClockMs > 0)
+        {
+            _firstMs = Math.Min(_firstMs, _browser.ClockMs);
+        }
 
         // An entry without a time leaves the end of the gap unknown.
         _hasGap |= followsGap && beforeMs <= _query.UntilMs && (_browser.ClockMs >= _query.SinceMs || _browser.ClockMs == beforeMs);

@@ -41,6 +41,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
             using var state = new RestoredState(options, target, plan.Backup, output);
             state.Replay(plan);
             Replayed?.Invoke(state.Store);
+            WarnOfLaterSlots(plan, state.Store);
             var living = LivingOriginal(plan, state.Standing);
             var report = state.BeginCluster(plan, Time.GetUtcNow().ToUnixTimeMilliseconds(), forgotten: [], yielded: SlotSet.Empty, living);
             target.Finish();
@@ -53,6 +54,16 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         }
 
         return ExitCodes.Ok;
+    }
+
+    private void WarnOfLaterSlots(RestorePlan plan, Store store)
+    {
+        if (SlotTable.Of(store) is { } table && plan.History?.Shard is { HasLeft: false } note && SlotSet.TryParse(note.Slots, out var latest)
+            && latest.Except(table.SlotsIn(SlotState.Served)).Except(table.SlotsIn(SlotState.Sealed)) is { IsEmpty: false } later)
+        {
+            output.WriteLine($"WARNING: the shard got the slots {later} after this recovery point. Their keys are in the history of their former owner: "
+                + "restore it to the same time with --detach, or use --all-shards");
+        }
     }
 
     private HistoryId? LivingOriginal(RestorePlan plan, ShardStanding? shard) =>
