@@ -30,7 +30,7 @@ internal interface IProjection
     void Amending(WriteView view, ReadOnlySpan<byte> key) => Changing(view, key);
 
     /// <inheritdoc cref="IKeyWatcher.ChangingMember"/>
-    void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    void ChangingMember(in MemberChange change)
     {
     }
 

@@ -131,11 +131,11 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
         }
     }
 
-    public void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    public void ChangingMember(in MemberChange change)
     {
-        foreach (var projection in Find(collection.Database, collection.Key))
+        foreach (var projection in Find(change.View.Database, change.Key))
         {
-            projection.ChangingMember(collection, member, value);
+            projection.ChangingMember(change);
         }
     }
 

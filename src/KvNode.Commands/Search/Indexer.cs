@@ -4,8 +4,6 @@ using KvNode.Commands.Search.Records;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
-using KvNode.Commands.Types.Hashes;
-using KvNode.Commands.Types.Json;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Search;
@@ -74,20 +72,20 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 
     public void Amending(WriteView view, ReadOnlySpan<byte> key) => Note(key, search.KeepsFields ? default : FieldSet.All);
 
-    public void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    public void ChangingMember(in MemberChange change)
     {
-        if (!search.KeepsFields)
+        if (!search.KeepsFields || !Document.IsOf(schema, change.Kind))
         {
             return;
         }
 
-        if (schema.IsJson && collection.Tag == JsonType.Tag)
+        if (schema.IsJson)
         {
-            Note(collection.Key, search.Difference.Find(schema, collection, value, out var work), work);
+            Note(change.Key, search.Difference.Find(schema, change, out var work), work);
         }
-        else if (!schema.IsJson && schema.FieldsOf(member) is { IsEmpty: false } fields)
+        else if (schema.FieldsOf(change.Member) is { IsEmpty: false } fields)
         {
-            Note(collection.Key, fields);
+            Note(change.Key, fields);
         }
     }
 
@@ -231,7 +229,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     {
         using var exempt = view.Meter.Exempt();
         using var selected = new SelectedDatabase(view, Database);
-        if (changed == FieldSet.All || !view.TryGetInfo(key, out var info) || !IsDocument(info) || !CanKeep(view, key, changed, out var record))
+        if (changed == FieldSet.All || !view.TryGetInfo(key, out var info) || !Document.IsOf(schema, info.Kind) || !CanKeep(view, key, changed, out var record))
         {
             return Update(view, key, FieldSet.All);
         }
@@ -245,8 +243,6 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         _ = _times.SetTime(view, key, info.AbsentAtMs);
         return (UnchangedWork + pathWork + view.Meter.Work - work, view.Meter.WrittenBytes - bytes, true);
     }
-
-    private bool IsDocument(in KeyInfo info) => schema.IsJson ? info.Kind == JsonType.Tag : info.Kind == HashType.Tag || info.Kind == ItemTimes.Tag;
 
     private bool CanKeep(WriteView view, scoped ReadOnlySpan<byte> key, FieldSet changed, out ReadOnlySpan<byte> record)
     {

@@ -28,7 +28,7 @@ internal sealed class Cursors
     /// <summary>Writes the first page. The cursors that are closest to their end make room for the rest.</summary>
     public void Open(RespWriter reply, string user, IndexView index, AggregateRequest request, IEnumerable<Row> rows)
     {
-        var (stored, bytesMax) = (new StoredRows(Disk), index.Budget.BytesMax / 2);
+        var (stored, bytesMax) = (new CursorResult(Disk), index.Budget.BytesMax / 2);
         try
         {
             stored.Fill(rows, index.Budget);
@@ -165,7 +165,7 @@ internal sealed class Cursors
         _ = _open.Remove(id);
     }
 
-    private sealed record Cursor(string User, Schema Schema, StoredRows Rows, long Total, int IdleMs, long PageBytesMax)
+    private sealed record Cursor(string User, Schema Schema, CursorResult Rows, long Total, int IdleMs, long PageBytesMax)
     {
         /// <summary>A command reads it. Nobody else may use it, or drop it.</summary>
         public bool IsBusy { get; set; }

@@ -27,6 +27,8 @@ internal readonly ref struct Document
 
     public bool Exists => Hash.Exists || !Json.Bytes.IsEmpty;
 
+    public static bool IsOf(Schema schema, ValueKind kind) => schema.IsJson ? kind == JsonType.Tag : kind is HashType.Tag or ItemTimes.Tag;
+
     public List<JsonRange> Find(Field field) =>
         JsonPathWalk.Find(Json, field.Path!, out var matches) is null ? matches : throw new OverBudgetException(isMemory: true);
 

@@ -12,19 +12,20 @@ internal sealed class JsonDifference
     private readonly WorkMeter _after = new();
     private long _revision;
 
-    /// <param name="stored">The document as it is before the write.</param>
+    /// <param name="change">A document has one member, so the view still shows it as it was.</param>
     /// <param name="work">Of the paths in the new text.</param>
-    public FieldSet Find(Schema schema, in Collection stored, ReadOnlySpan<byte> text, out long work)
+    public FieldSet Find(Schema schema, in MemberChange change, out long work)
     {
-        if (_revision != stored.View.Revision)
+        if (_revision != change.View.Revision)
         {
-            _revision = stored.View.Revision;
+            _revision = change.View.Revision;
             _before.Start(SearchLimits.ComparisonWorkMax);
             _after.Start(SearchLimits.ComparisonWorkMax);
         }
 
         work = 0;
-        if (text.IsEmpty || Math.Max(_before.Work, _after.Work) > SearchLimits.ComparisonWorkMax || !stored.TryGet(Collection.Member, default, out var old))
+        var old = change.View.Json(change.Key).Read(_before);
+        if (change.Value.IsEmpty || old.Bytes.IsEmpty || Math.Max(_before.Work, _after.Work) > SearchLimits.ComparisonWorkMax)
         {
             return FieldSet.All;
         }
@@ -34,7 +35,7 @@ internal sealed class JsonDifference
         {
             foreach (var field in schema.Fields)
             {
-                changed = HaveEqualMatches(new JsonText(old, _before), new JsonText(text, _after), field.Path!) ? changed : changed.With(field);
+                changed = HaveEqualMatches(old, new JsonText(change.Value, _after), field.Path!) ? changed : changed.With(field);
             }
         }
         catch (OverBudgetException)

@@ -153,14 +153,14 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
         }
     }
 
-    public void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    public void ChangingMember(in MemberChange change)
     {
         using var paused = _view.Meter.Pause();
         foreach (var index in all)
         {
             if (index.IsOn)
             {
-                index.ChangingMember(collection, member, value);
+                index.ChangingMember(change);
             }
         }
     }

@@ -420,7 +420,7 @@ public ref struct Collection
     {
         if (writer.KeyWatcher is { } watcher && _hasExisted && kind == Member && Database < StoreLimits.Databases)
         {
-            watcher.ChangingMember(this, member, value);
+            watcher.ChangingMember(new MemberChange { View = _view, Key = _key, Kind = Tag, Member = member, Value = value });
         }
     }
 

@@ -13,8 +13,7 @@ public interface IKeyWatcher
     void Amending(int database, ReadOnlySpan<byte> key) => Changing(database, key);
 
     /// <summary>A collection that exists gets or loses a member, or the member gets another value.</summary>
-    /// <param name="value">The new one; empty if the member goes.</param>
-    void ChangingMember(in Collection collection, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value)
+    void ChangingMember(in MemberChange change)
     {
     }
 
@@ -26,6 +25,21 @@ public interface IKeyWatcher
 
     /// <summary>Each of two databases gets the keys of the other.</summary>
     void Swapping(int first, int second);
+}
+
+/// <summary>A member that is about to change, at a key of the view's selected database.</summary>
+public readonly ref struct MemberChange
+{
+    public required KeyspaceView View { get; init; }
+
+    public required ReadOnlySpan<byte> Key { get; init; }
+
+    public required ValueKind Kind { get; init; }
+
+    public required ReadOnlySpan<byte> Member { get; init; }
+
+    /// <summary>The new one; empty if the member goes.</summary>
+    public required ReadOnlySpan<byte> Value { get; init; }
 }
 
 /// <summary>Hears of the collections that a batch writes, and of keys that come from elsewhere. The writer's thread.</summary>

@@ -5,12 +5,12 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Commands.Search.Aggregates;
 
-/// <summary>A place between two <see cref="StoredRows"/>.</summary>
+/// <summary>A place between two rows of a <see cref="CursorResult"/>.</summary>
 internal readonly record struct RowPosition(int Block, int Offset);
 
 /// <summary>The result of an FT.AGGREGATE with a cursor: in a file without a name, and in memory where the disk has no room. One thread at a time.</summary>
 /// <remarks>A row is <see cref="Packed"/>: its <see cref="Row.Bytes"/>, the number of fields, and their names and values.</remarks>
-internal sealed class StoredRows(CursorDisk disk) : IDisposable
+internal sealed class CursorResult(CursorDisk disk) : IDisposable
 {
     // A value begins with one of these. A list adds its length.
     private const int NullMark = 0;
