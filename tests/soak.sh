@@ -25,7 +25,7 @@
 #   ReplicaRowTests   random writes: real replicas have what the node has
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
 #   SlowReadBoundTests
-#                     80 to 100 slow reads at once, and a cursor of 400 MB, at a node of 256 MiB; takes its own time
+#                     100 and more slow reads at once, and a cursor of 400 MB, at a node of 256 MiB; takes its own time
 #   StockLuaTests     random scripts: the same results as in the original Lua
 #   PriceTests        random calls of Lua's functions: each ends within its budget
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time

@@ -36,7 +36,7 @@ public sealed class SlowReadBoundTests : IDisposable
     {
         const int Elements = 100_000;
         Assert.Equal("+OK", _client.Text("JSON.SET", "j", "$", $"[{string.Join(',', Enumerable.Repeat($"\"{new string('x', 101)}\"", Elements))}]"));
-        Send(8 * Times, "JSON.GET", "j", "INDENT", "____");
+        Send(16 * Times, "JSON.GET", "j", "INDENT", "____");
         var replies = _readers.ConvertAll(static reader => Task.Factory.StartNew(() => reader.Read().Bytes!.Length, TaskCreationOptions.LongRunning));
         while (!replies.TrueForAll(static reply => reply.IsCompleted))
         {
@@ -93,9 +93,9 @@ public sealed class SlowReadBoundTests : IDisposable
     }
 
     private static long NumberIn(string text, string name) =>
-        long.Parse(text.Split($"\n{name}:")[1].TrimStart().Split(' ', '\r')[0], CultureInfo.InvariantCulture);
+        long.Parse(text.Split($"\n{name}:")[1].Split('\r')[0], CultureInfo.InvariantCulture);
 
-    private void RequireWithinMemory() => Assert.InRange(NumberIn(_client.Call("INFO", "memory").Text, "used_memory_rss_anonymous") >> 20, 1, MemoryMiB);
+    private void RequireWithinMemory() => Assert.InRange(_node.Process.PrivateMemoryBytes >> 20, 1, MemoryMiB);
 
     private void WaitForReads(Func<long, long, bool> condition) => Assert.True(SpinWait.SpinUntil(
         () => _client.Call("INFO", "clients").Text is var info && condition(NumberIn(info, "slow_reads_running"), NumberIn(info, "slow_reads_waiting")), Patience));

@@ -44,14 +44,6 @@ internal sealed class SlowCommandPool(ServerStats stats, long sharedBytesMax)
         _ => Math.Clamp(Environment.ProcessorCount, Limits.SlowCommandsMin, Limits.SlowCommandsMax),
     };
 
-    /// <summary>Runs work on a thread that does nothing else meanwhile. The caller has its turn in a queue.</summary>
-    public static Task<T> StartAsync<T>(Func<T> work)
-    {
-        var task = new Task<T>(work);
-        new Thread(() => task.RunSynchronously(TaskScheduler.Default), Limits.SlowCommandStackBytes) { IsBackground = true, Name = "kv-slow" }.Start();
-        return task;
-    }
-
     /// <summary>Waits for its turn, and runs work that nothing interrupts.</summary>
     /// <exception cref="OperationCanceledException">The client went away before it was its turn.</exception>
     public async ValueTask<T> RunAsync<T>(SlowQueue queue, Func<T> work, CancellationToken gone)
@@ -59,7 +51,7 @@ internal sealed class SlowCommandPool(ServerStats stats, long sharedBytesMax)
         await EnterAsync(queue, gone);
         try
         {
-            return await StartAsync(work);
+            return await SlowThreads.RunAsync(work);
         }
         finally
         {
