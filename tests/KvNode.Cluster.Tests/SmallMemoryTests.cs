@@ -50,6 +50,39 @@ public sealed class SmallMemoryTests : IDisposable
         RequireBound(cluster, 256);
     }
 
+    /// <summary>The leader's entries merge the batches of all nodes, and a restart must stop each batch at the same write.</summary>
+    [Fact]
+    public void PipelinedAppendsAtAllNodesGetSmallEntries()
+    {
+        const int Appends = 700;
+        const long BatchLoad = 10_000_000;
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = ["--memory", "256mb"] });
+        RequireBound(cluster, 64);
+        _ = Parallel.ForEach(cluster.Nodes, (node, _, number) =>
+        {
+            using var client = Harness.Cluster.Connect(node);
+            client.Timeout = Patience;
+            client.Send("JSON.SET", $"chat{number}", "$", "[]");
+            for (var i = 0; i < Appends; i++)
+            {
+                client.Send("JSON.ARRAPPEND", $"chat{number}", ".", $"\"{new string('m', 198)}\"");
+            }
+
+            client.Flush();
+            Assert.Equal("+OK", client.Read().ToString());
+            Assert.All(Enumerable.Range(1, Appends), length => Assert.Equal($":{length}", client.Read().ToString()));
+        });
+        var follower = cluster.SomeFollower(cluster.WaitForLeader());
+        var info = Harness.Cluster.Ask(follower, "INFO", "stats").ToString();
+        Assert.InRange(Field("entry_work_peak"), 1, 3 * (BatchLoad + Field("write_work_peak")));
+        Assert.InRange(Field("entry_memory_peak"), 1, 3 * 10 * 200 * Appends);
+        follower.Kill9();
+        Restart(cluster, follower, "256mb");
+        cluster.RequireEqualStates();
+
+        long Field(string name) => long.Parse(info.Split($"{name}:")[1].TakeWhile(char.IsAsciiDigit).ToArray(), CultureInfo.InvariantCulture);
+    }
+
     [Fact]
     public void ASmallNodeRefusesWhatItCannotHold()
     {

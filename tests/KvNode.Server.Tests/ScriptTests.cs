@@ -4,7 +4,6 @@ using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;

@@ -312,6 +312,8 @@ public sealed class SlowCommandTests
                 value[i] = (byte)'b';
             }
 
+            // A random command may have made it a feed.
+            _ = client.Ask("FEED", "DROP", key);
             Assert.Equal("+OK\r\n", client.Ask(Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(key), value).Raw));
         }
 

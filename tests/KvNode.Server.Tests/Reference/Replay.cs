@@ -54,6 +54,9 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     // The writer counts as under a maxmemory. That changes no result, and each flush must come to the same count.
     private bool CountsWrites => _level == 2;
 
+    // From level 4 on it decides where a batch stops.
+    private string Load => _level < 4 ? "" : $" load {_node.Executor.Load}";
+
     private static ReadOnlySpan<byte> EndOfMessages => "end of the reference's entry"u8;
 
     /// <param name="text">A line of the log behind its database.</param>
@@ -103,7 +106,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     private string Run(string line)
     {
         var words = line.Split(' ');
-        var result = words[0] == "check" ? $"digest {_node.Store.ComputeDigest()} | commands {Show(ParsedSnapshot())}" : RunEntry(words);
+        var result = words[0] == "check" ? $"digest {_node.Store.ComputeDigest()}{Load} | commands {Show(ParsedSnapshot())}" : RunEntry(words);
         _node.Executor.Channels.Announce(EndOfMessages, default);
         return result;
     }

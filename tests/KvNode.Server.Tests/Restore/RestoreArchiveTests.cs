@@ -2,6 +2,8 @@ using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Core;
+using KvNode.Raft.Engine;
+using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
@@ -117,6 +119,18 @@ public sealed class RestoreArchiveTests : LetterArchive
         _ = (Backup(2), Log(3, 6), Backup(5));
         Assert.Equal("abcef", Restore(ToEnd with { SkippedEntry = new EntryId(1, 4) }));
         Assert.All<EntryId>([new(1, 2), new(2, 4), new(1, 7)], entry => Refuse(ExitCodes.NoInput, "--skip-entry", ToEnd with { SkippedEntry = entry }));
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(4, false)]
+    public void AnEntryThatIsLeftOutBeforePostponedWritesGivesAWarning(ulong skipped, bool warns)
+    {
+        var payload = Entry(3).Payload.ToArray();
+        new EntryHeader(1, IsLong: false) { IsPaced = true, RepeatsWrites = true }.Write(payload.AsSpan(EntryStamp.Bytes + EntryPart.HeaderBytes));
+        _ = (Backup(1), Segment.Write(Store, Own, 1, [Entry(2), Entry(3) with { Payload = payload }, Entry(4), Entry(5)], 0));
+        _ = Restore(ToEnd with { SkippedEntry = new EntryId(1, skipped) });
+        Assert.Equal(warns, Said.Contains("postpone slow writes", StringComparison.Ordinal));
     }
 
     [Fact]
