@@ -77,9 +77,11 @@ public sealed partial class MonitoringTests(NodeFixture fixture) : IClassFixture
         using RespClient admin = connect(), client = connect();
         _ = Run(admin, $"{User}; ACL LOG RESET");
         var before = Denials(admin);
-        var replies = Run(client, "AUTH u x; EVAL redis.call('incr','k') 0; EVAL redis.pcall('get','z') 0; EVAL redis.pcall('publish','z',1) 0; GET z; "
-            + "EVAL_RO redis.pcall('get','z') 0; MULTI; EVAL redis.pcall('get','y') 0; EXEC; EVAL redis.acl_check_cmd('get','q') 0");
-        List<string> lines = [.. replies, .. Entries(admin), .. Denials(admin).Zip(before, static (now, then) => $"{now - then}")];
+        var replies = Run(client, "AUTH u x; EVAL redis.call('incr','k') 0; EVAL redis.pcall('get','z') 0; EVAL redis.pcall('publish','z',1) 0");
+
+        // In one pipeline, the gate would refuse GET before the scripts run.
+        var later = Run(client, "GET z; EVAL_RO redis.pcall('get','z') 0; MULTI; EVAL redis.pcall('get','y') 0; EXEC; EVAL redis.acl_check_cmd('get','q') 0");
+        List<string> lines = [.. replies, .. later, .. Entries(admin), .. Denials(admin).Zip(before, static (now, then) => $"{now - then}")];
         _ = Run(admin, "CONFIG SET acllog-max-len 2");
         _ = Run(client, "GET v");
         lines.AddRange(Entries(admin));

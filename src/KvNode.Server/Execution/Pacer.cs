@@ -112,18 +112,22 @@ internal sealed class Pacer(Proposer proposer, ProposerLane lane, IConsensusEngi
             Settle(backlog, ref runs, isMeasured: outcome.Status == ProposalStatus.Committed);
         }
 
+        // The operations that still wait are certainly not executed.
+        var sendsAway = FailureReplies.SendsAway(outcome);
+        var refusal = sendsAway ? outcome : new ProposalOutcome(ProposalStatus.Superseded);
+        refusal = refusal.Status == ProposalStatus.Unknown ? new ProposalOutcome(ProposalStatus.NoLeader) : refusal;
+
         // The connections that the batch has not reached come first.
         for (var i = 0; i < batch.Backlogs.Count; i++)
         {
-            Requeue(batch.Backlogs[(served + i) % batch.Backlogs.Count], ref refused);
+            Requeue(batch.Backlogs[(served + i) % batch.Backlogs.Count], refusal, ref refused);
         }
 
-        if (FailureReplies.SendsAway(outcome))
+        if (sendsAway)
         {
-            // The others have waited for the same leader. They are certainly not executed.
-            var certain = outcome.Status == ProposalStatus.Unknown ? new ProposalOutcome(ProposalStatus.NoLeader) : outcome;
-            RefuseAll(_light, certain, ref refused);
-            RefuseAll(_heavy, certain, ref refused);
+            // They have waited for the same leader.
+            RefuseAll(_light, refusal, ref refused);
+            RefuseAll(_heavy, refusal, ref refused);
         }
 
         lane.EndTurn();
@@ -199,7 +203,8 @@ internal sealed class Pacer(Proposer proposer, ProposerLane lane, IConsensusEngi
         _bytes += backlog.Bytes;
     }
 
-    private void Requeue(Backlog backlog, ref List<CommandBatch>? refused)
+    /// <param name="refusal">For much work of a connection that ends.</param>
+    private void Requeue(Backlog backlog, ProposalOutcome refusal, ref List<CommandBatch>? refused)
     {
         if (backlog.Count == 0)
         {
@@ -208,7 +213,7 @@ internal sealed class Pacer(Proposer proposer, ProposerLane lane, IConsensusEngi
 
         if (backlog.IsEnding && backlog.LoadAt(backlog.Price.Load) > CommandLimits.BatchLoadMax)
         {
-            (refused ??= []).Add(Refuse(backlog, new ProposalOutcome(ProposalStatus.Superseded)));
+            (refused ??= []).Add(Refuse(backlog, refusal));
         }
         else if (backlog.WhenUnpausedAsync() is { IsCompleted: false } pause)
         {

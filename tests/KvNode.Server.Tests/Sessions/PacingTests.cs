@@ -198,6 +198,7 @@ public sealed class PacingTests : IDisposable
         WaitFor(() => pause.IsOn);
         var reader = Connect();
         _ = Assert.Single(Enumerable.Range(0, 5).Select(_ => reader.Ask("GET", "n")).Distinct());
+        Assert.False(asked.IsCompleted);
         _afterEntry = null;
         pause.End();
         Assert.Equal(Counting(20), await asked);
