@@ -73,6 +73,40 @@ public sealed class EqualWorkTests : IDisposable
         Node Open(string name, int bufferBytes) => new(_directory.Sub(name), bufferBytes);
     });
 
+    /// <summary>The first node publishes each entry, so it reuses no value of another entry. The others apply many in one batch.</summary>
+    [Fact]
+    public void LargeValuesAndAdministrationGiveTheSameLoadsAndStates() => Seeds.Run(nameof(LargeValuesAndAdministrationGiveTheSameLoadsAndStates), random =>
+    {
+        Node[] nodes = [new(_directory.Sub("serving"), 64 << 20), new(_directory.Sub("flushing"), 64 << 10), new(_directory.Sub("batching"), 64 << 20)];
+        try
+        {
+            nodes[0].Serve();
+            Array.ForEach(nodes, static node => node.Apply([Words("CONFIG SET work-budget 5")]));
+            for (var round = 0; round < (Soak.IsOn ? 1000 : 12); round++)
+            {
+                byte[][] entries = [Words("REPLICAS"), .. Enumerable.Range(0, 100).Select(_ => random.Next(12) == 0 ? Administration(random) : LargeStep(random))];
+                Array.ForEach(nodes, static node => node.LoadBefore = node.Machine.Executor.Load);
+                Array.ForEach(entries, entry => nodes[0].Apply([entry]));
+                foreach (var node in nodes[1..])
+                {
+                    node.Apply(entries);
+                    Assert.Equal((nodes[0].Counted.Load, nodes[0].Digest), (node.Counted.Load, node.Digest));
+                }
+
+                if (round % 5 == 0)
+                {
+                    nodes[1].Renew(round % 2 == 0 ? nodes[0] : null);
+                }
+            }
+
+            Assert.InRange(nodes[0].Refusals, 1, int.MaxValue);
+        }
+        finally
+        {
+            Array.ForEach(nodes, static node => node.Machine.Dispose());
+        }
+    });
+
     [Fact]
     public void ReplicasGetNothingOfARefusedWrite()
     {
@@ -172,6 +206,45 @@ public sealed class EqualWorkTests : IDisposable
             $"JSON.SET json $ [{at},[0.5]]", $"JSON.ARRAPPEND json $..* {at}", "JSON.NUMINCRBY json ..* 1", "JSON.GET json $..[?@>9]", "RENAME json a",
         ];
         return commands[random.Next(commands.Length)];
+    }
+
+    private static byte[] Administration(Random random)
+    {
+        const string Search = "SEARCH.CHANGE *1\r\n$1\r\ns\r\n";
+        string[] commands =
+        [
+            $"{Search} FT.CREATE i PREFIX 1 s SCHEMA 1 TEXT 2 TAG", $"{Search} FT.CREATE j ON JSON PREFIX 1 s SCHEMA $[0] AS t TEXT", $"{Search} FT.DROPINDEX i",
+            $"{Search} FT.DROPINDEX j DD", $"{Search} FT.ALTER i SCHEMA ADD 0 TEXT", "FEED CREATE s0 s VALUES MAXLEN 5", "FEED CREATE feed s VALUES", "FEED DROP feed",
+            "FEED DROP s0", "FLUSHDB", "SWAPDB 0 1", "PDEL s[12]", "SCRIPT FLUSH", "AS default CONFIG SET work-budget 5", $"AS default ACL SETUSER u ~{random.Next(9)}",
+            "AS default ACL DELUSER u", "EVAL redis.call('INFO')redis.call('DBSIZE')redis.call('RANDOMKEY') 0",
+        ];
+        return Words(commands[random.Next(commands.Length)]);
+    }
+
+    /// <summary>A write, or a transaction that its budget may take back at its end.</summary>
+    private static byte[] LargeStep(Random random)
+    {
+        if (random.Next(10) > 0)
+        {
+            return LargeWrite(random);
+        }
+
+        var last = Words($"EVAL redis.call('SETBIT','z',ARGV[1],1)redis.call('BITCOUNT','z')redis.call('DEL','z') 0 {random.Next(2) * 200_000_000}");
+        return Transaction([.. Enumerable.Range(0, 12).Select(_ => LargeWrite(random)), last]);
+    }
+
+    private static byte[] LargeWrite(Random random)
+    {
+        var (key, other, field) = ($"s{random.Next(6)}", $"s{random.Next(6)}", random.Next(3));
+        var text = new string((char)('a' + random.Next(26)), random.Next(3) == 0 ? 5 : random.Next(1000, 70_000));
+        string[] commands =
+        [
+            $"SET {key} {text}", $"APPEND {key} {text}", $"SETRANGE {key} {field} {text}", $"HSET {key} {field} {text}", $"HDEL {key} {field}",
+            $"HSETEX {key} PX 9 FIELDS 1 {field} {text}", $"JSON.SET {key} $ [\"{text}\"]", $"JSON.ARRAPPEND {key} $ {field}", $"RPUSH {key} {text}",
+            $"LMOVE {key} {other} LEFT RIGHT", $"XADD {key} MAXLEN 2 * f {text}", $"RENAME {key} {other}", $"COPY {key} {other} REPLACE", $"MOVE {key} 1",
+            $"DEL {key}", $"UNLINK {key} {other}", $"PEXPIRE {key} 9", $"GETDEL {key}",
+        ];
+        return Words((random.Next(4) == 0 ? "EVAL redis.pcall(unpack(ARGV))redis.pcall(unpack(ARGV)) 0 " : "") + commands[random.Next(commands.Length)]);
     }
 
     private static byte[][] Fill()
