@@ -1,6 +1,7 @@
 namespace KvNode.Commands.Projections;
 
 /// <summary>A radix tree. It finds the values of all prefixes of a key in one pass over the key, however many other prefixes it has.</summary>
+/// <remarks>One thread changes it. Each change is one store of a reference, so any thread may ask <see cref="HasPrefixOf"/>.</remarks>
 internal sealed class PrefixTree<T>
     where T : class
 {
@@ -12,8 +13,9 @@ internal sealed class PrefixTree<T>
         var node = _root;
         for (var at = 0; at < prefix.Length; at += node.Label.Length)
         {
-            node = node.LinkTo(prefix[at]) ??= new Node(prefix.AsMemory(at));
-            node.SplitAt(node.Label.Span.CommonPrefixLength(prefix.AsSpan(at)));
+            ref var link = ref node.LinkTo(prefix[at]);
+            node = link?.SplitAt(link.Label.Span.CommonPrefixLength(prefix.AsSpan(at))) ?? new Node(prefix.AsMemory(at));
+            link = node;
         }
 
         if (Array.IndexOf(node.Values, value) < 0)
@@ -53,13 +55,24 @@ internal sealed class PrefixTree<T>
         }
     }
 
+    public bool HasPrefixOf(ReadOnlySpan<byte> key)
+    {
+        var node = _root;
+        while (node is { Values.Length: 0 })
+        {
+            node = node.Descend(ref key);
+        }
+
+        return node is not null;
+    }
+
     private sealed class Node(ReadOnlyMemory<byte> label)
     {
         private readonly byte _first = label.IsEmpty ? default : label.Span[0];
         private Node? _child;
         private Node? _sibling;
 
-        public ReadOnlyMemory<byte> Label { get; private set; } = label;
+        public ReadOnlyMemory<byte> Label { get; } = label;
 
         public T[] Values { get; set; } = [];
 
@@ -69,9 +82,9 @@ internal sealed class PrefixTree<T>
         public ref Node? LinkTo(byte first)
         {
             ref var link = ref _child;
-            while (link is not null && link._first != first)
+            while (link is { } child && child._first != first)
             {
-                link = ref link._sibling;
+                link = ref child._sibling;
             }
 
             return ref link;
@@ -91,14 +104,16 @@ internal sealed class PrefixTree<T>
             return child;
         }
 
-        public void SplitAt(int length)
+        /// <summary>Returns the node that takes this one's place, with a label of this length.</summary>
+        public Node SplitAt(int length)
         {
-            if (length < Label.Length)
+            if (length == Label.Length)
             {
-                _child = new Node(Label[length..]) { _child = _child, Values = Values };
-                Label = Label[..length];
-                Values = [];
+                return this;
             }
+
+            var rest = new Node(Label[length..]) { _child = _child, Values = Values };
+            return new Node(Label[..length]) { _child = rest, _sibling = _sibling };
         }
     }
 }

@@ -82,6 +82,9 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
 
     public void Load(KeyspaceView view) => _slots = SlotTable.In(view);
 
+    /// <summary>Whether a projection hears of a client's key. Any thread; the answer may be outdated at once.</summary>
+    public bool Watches(int database, ReadOnlySpan<byte> key) => _byDatabase[database]?.HasPrefixOf(key) == true;
+
     public void Wake(IProjection projection)
     {
         _hasPending = true;

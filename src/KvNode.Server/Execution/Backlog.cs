@@ -24,7 +24,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
     // The one that is being added to a batch.
     private Operation _present;
 
-    // The operations that the last batch has got, less those that it has answered.
+    // So many of the first operations have been in a batch.
     private int _unanswered;
 
     public MeasuredPrice Price { get; } = new();
@@ -103,7 +103,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
     {
         batch.Backlogs.Add(this);
         batch.RepeatsWrites |= _unanswered > 0;
-        _unanswered = 0;
+        var copied = 0;
         for (var at = _start; at < _end; at += HeadBytes + _present.Length)
         {
             _present = MemoryMarshal.Read<Operation>(_bytes.AsSpan(at));
@@ -114,7 +114,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
             }
 
             batch.ExpectedLoad += load;
-            _unanswered++;
+            _unanswered = Math.Max(_unanswered, ++copied);
             var raw = _bytes.AsSpan(at + HeadBytes, _present.Length);
             if (_present.IsRead)
             {

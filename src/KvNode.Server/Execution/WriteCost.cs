@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -26,9 +27,9 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
 
     /// <summary>For a client's write.</summary>
     /// <param name="estimate">0: it is plain.</param>
-    public static WriteCost Of(CommandSpec spec, CommandArgs args, long estimate, Store store)
+    /// <param name="isWatched">See <see cref="IsWatched"/>.</param>
+    public static WriteCost Of(CommandSpec spec, CommandArgs args, long estimate, bool isWatched)
     {
-        var isWatched = HasWatchers(store);
         var isLong = ((WriteCommand)spec).NeedsBudget(args) || spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow)
             || (isWatched && spec.Cost.IsBlind is null);
         return new WriteCost(estimate, isLong, IsPaced: isLong || isWatched || estimate > 0);
@@ -36,6 +37,23 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
 
     /// <summary>An index or a feed can make any write costly.</summary>
     public static bool HasWatchers(Store store) => store.IsWatcherReading || store.Size.HasIndexes;
+
+    /// <summary>An index or a feed may hear of a write. The answer does not cover a write with a budget, which is paced anyway.</summary>
+    public static bool IsWatched(CommandSpec spec, CommandArgs args, int database, ProjectionSet projections)
+    {
+        var namesKeys = false;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            namesKeys = true;
+            if (projections.Watches(database, args[at]))
+            {
+                return true;
+            }
+        }
+
+        // MOVE also writes to another database.
+        return !namesKeys || spec.Name == "MOVE";
+    }
 
     /// <param name="copiesKeys">See <see cref="CommandCost.CopiesKeys"/>.</param>
     public WriteCost AtLevel(int level, bool copiesKeys)

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -122,7 +123,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <param name="estimate">0: the write is plain.</param>
     public WriteCost CostOf(CommandSpec spec, CommandArgs args, long estimate)
     {
-        var cost = WriteCost.Of(spec, args, estimate, services.Store);
+        var isWatched = WriteCost.HasWatchers(services.Store) && WriteCost.IsWatched(spec, args, client.Info.Database, services.Executor.State.Feature<ProjectionSet>());
+        var cost = WriteCost.Of(spec, args, estimate, isWatched);
         return cost.IsLong ? cost.AtLevel(gate.Level, CommandCost.CopiesKeys(spec)) : cost;
     }
 

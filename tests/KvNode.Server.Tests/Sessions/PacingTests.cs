@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
@@ -21,6 +22,7 @@ public sealed class PacingTests : IDisposable
 
     // It gets the log, and has no clients.
     private readonly MachineNode _other;
+    private readonly List<EntryHeader> _headers = [];
     private Action? _afterEntry;
 
     public PacingTests()
@@ -29,6 +31,7 @@ public sealed class PacingTests : IDisposable
         _node.AfterEntry = entry =>
         {
             _other.Machine.Apply([entry with { Proposal = null }], []);
+            _headers.Add(EntryHeader.Read(entry.Payload.Span));
             _afterEntry?.Invoke();
         };
         _client = Connect();
@@ -105,6 +108,28 @@ public sealed class PacingTests : IDisposable
         _node.Miss("SETRANGE a 4000000 x", "BITOP NOT k a");
         Assert.DoesNotContain("-", _client.Ask(Repeat(copy, 30)), StringComparison.Ordinal);
         Assert.InRange(Entries.WorkPeak, 4_000_000, (level < ClusterLevel.Fourth ? 8 : 2) * Entries.StepWorkPeak);
+    }
+
+    [Fact]
+    public void AnIndexOrAFeedPacesOnlyTheWritesThatItMayHearOf()
+    {
+        Assert.DoesNotContain("-", _client.Ask(Encode("FT.CREATE i PREFIX 2 doc: dog: SCHEMA text TEXT;FEED CREATE feed job:")), StringComparison.Ordinal);
+        Assert.All(["SET k v", "SET do v", "SETEX jo 9 v", "MSET a v b v", "SELECT 1;SET doc:1 v"], write => Assert.False(IsPaced(write)));
+        Assert.All(["SET doc:1 v", "SET dog: v", "MSET k v job:1 v", "SELECT 1;MOVE doc:1 0", "SWAPDB 0 1"], write => Assert.True(IsPaced(write)));
+
+        bool IsPaced(string write)
+        {
+            _ = Connect().Ask(Encode(write));
+            return _headers[^1].IsPaced;
+        }
+    }
+
+    [Fact]
+    public void EachBatchWithPostponedWritesSaysSo()
+    {
+        Assert.Equal(Counting(20), Connect().Ask(Repeat($"{Script} n 1", 20)));
+        Assert.InRange(_headers.Where(static header => header.RepeatsWrites).Sum(static header => header.Count), Entries.PostponedWrites, 20);
+        Assert.InRange(Entries.PostponedWrites, 1, 20);
     }
 
     [Fact]
