@@ -8,6 +8,8 @@ internal sealed class EntryFailedException(EntryId entry, Exception defect)
     : Exception($"a command in entry {entry} of the log cannot be executed. If all nodes end here, start all of them with --skip-entry {entry}: "
         + "they then leave out what this entry writes, which nobody has confirmed to a client", defect)
 {
+    public EntryId Entry { get; } = entry;
+
     /// <summary>The exception says that the program is wrong, and neither the disk nor the machine.</summary>
     public static bool IsDefect(Exception e) => e is IndexOutOfRangeException or NullReferenceException or ArgumentException or ArithmeticException
         or InvalidCastException or FormatException or KeyNotFoundException or InvariantException

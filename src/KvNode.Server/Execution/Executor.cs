@@ -37,8 +37,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>The <see cref="WorkMeter.Load"/> of all writes so far. Apply thread.</summary>
     public long Load { get; private set; }
 
-    /// <summary>Batches that have postponed writes, or have repeated such. Apply thread.</summary>
-    public long SplitBatches { get; private set; }
+    /// <summary>For a restore. Before each write of a paced batch, it hears whether the load has reached its bound, and decides whether the batch stops.</summary>
+    public Func<bool, bool>? StopRule { get; set; }
 
     public ServerStats Stats { get; } = stats.Counting(table.Stats);
 
@@ -156,7 +156,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         if (batch is null)
         {
             var nobody = new Replies(discard);
-            for (postponed = header.Count; postponed > 0 && Load < _loadMax; postponed--)
+            for (postponed = header.Count; postponed > 0 && !(header.IsPaced && Stops()); postponed--)
             {
                 discard.Reset();
                 ApplyNext(ref rest, view, nobody, stamp.Level);
@@ -168,7 +168,6 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
 
         Stats.Entries.PostponedWrites += postponed;
-        SplitBatches += postponed > 0 || header.RepeatsWrites ? 1 : 0;
         Invariant.Check(rest.IsEmpty || postponed > 0, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
         using var paused = view.Meter.Pause();
         State.Users.EndEntry(view, stamp.Level);
@@ -199,6 +198,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.ResetEarliestExpiry();
         _ = RunBatch(ref noWrites, batch, view, writes: null, level: 0);
     }
+
+    private bool Stops() => StopRule?.Invoke(Load >= _loadMax) ?? (Load >= _loadMax);
 
     /// <summary>Notes a timed command if it took long.</summary>
     private void NoteTime(CommandSpec command, CommandArgs args, TimeSpan time, ClientInfo client)

@@ -359,6 +359,8 @@ public sealed class CommandLineTests
         Assert.Equal(new Invocation.Restore(plain with { ToTimeMs = 1_798_192_800_500 }), With("--to-time 2026-12-25T10:00:00.5Z"));
         Assert.Equal(new Invocation.Restore(plain with { ToTimeMs = 1_798_192_800_000 }), With("--to-time 2026-12-25T11:00:00+01:00"));
         Assert.Equal(new Invocation.Restore(plain with { BeforeEntry = 7, SkippedEntry = new(2, 5) }), With("--before-entry 7 --skip-entry 5@2"));
+        Assert.Equal(new Invocation.Restore(plain with { SkippedEntry = new(2, 5), IsSkippedByNodes = true }), With("--skip-entry 5@2 --skipped-by-nodes"));
+        _ = Assert.IsType<Invocation.Refuse>(With("--skipped-by-nodes"));
         Assert.Contains("no time with a zone", Refusal("restore a --to-time 2026-12-25T10:00:00"), StringComparison.Ordinal);
         Assert.Equal(new Invocation.Restore(plain with { KeyFile = "k", AllowsUnencrypted = true }), With("--backup-key-file k --allow-unencrypted"));
         Assert.Contains("needs --backup-to", Refusal("--backup-key-file k"), StringComparison.Ordinal);

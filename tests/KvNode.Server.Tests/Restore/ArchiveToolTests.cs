@@ -219,6 +219,13 @@ public sealed class ArchiveToolTests : LetterArchive
         Assert.DoesNotContain("1970-01", Said, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void LogNotesThatLinesRepeatPostponedWrites()
+    {
+        _ = (Backup(1), Segment.Write(Store, Own, 1, [Paced(2, "FUNCTION FLUSH;INCR a;INCR b"), Paced(3, "INCR a;INCR b", repeats: true)], 0));
+        Assert.Equal("22233", List(ExitCodes.Ok, "up to 2 of these lines repeat a write", new LogQuery(Store.Location)));
+    }
+
     private void Check(int exitCode, string message, string keyFile = "") => Run(exitCode, message, output =>
     {
         using var tool = new ArchiveCheck(new Invocation.Check(Store.Location, "") { KeyFile = keyFile }, output);

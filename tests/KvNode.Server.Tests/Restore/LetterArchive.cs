@@ -62,11 +62,22 @@ public abstract class LetterArchive : IDisposable
         return write;
     }
 
-    protected static LoggedEntry Entry(int index)
+    protected static LoggedEntry Entry(int index) => EntryOf(index, WriteOf(index), ClusterLevel.First);
+
+    /// <param name="writes">With semicolons between them.</param>
+    protected static LoggedEntry Paced(int index, string writes, bool repeats = false)
     {
-        var part = new EntryPart(Origin: 7, Incarnation: 1, (ulong)index, WriteOf(index));
+        var commands = writes.Split(';');
+        byte[] batch = [.. new byte[EntryHeader.Bytes], .. commands.SelectMany(static command => Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw)];
+        new EntryHeader(commands.Length, IsLong: true) { IsPaced = true, RepeatsWrites = repeats }.Write(batch);
+        return EntryOf(index, batch, ClusterLevel.Fourth);
+    }
+
+    private static LoggedEntry EntryOf(int index, byte[] batch, int level)
+    {
+        var part = new EntryPart(Origin: 7, Incarnation: 1, (ulong)index, batch);
         var payload = new byte[EntryStamp.Bytes + part.EncodedBytes];
-        new EntryStamp(ClusterLevel.First, TimeOf(index)).Encode(payload);
+        new EntryStamp(level, TimeOf(index)).Encode(payload);
         _ = part.Encode(payload.AsSpan(EntryStamp.Bytes));
         return new LoggedEntry(new EntryId(1, (ulong)index), EntryKind.Normal, payload);
     }

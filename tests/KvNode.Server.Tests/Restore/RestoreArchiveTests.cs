@@ -2,8 +2,6 @@ using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Core;
-using KvNode.Raft.Engine;
-using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
@@ -14,6 +12,10 @@ namespace KvNode.Server.Tests;
 /// <summary>The moment that <c>kvnode restore</c> finds in an archive, also in one with gaps and damage.</summary>
 public sealed class RestoreArchiveTests : LetterArchive
 {
+    // The count has the load of a whole batch while the key exists.
+    private const string Grow = "SETRANGE zeros 44000000 x";
+    private const string CountBits = "EVAL redis.call('BITCOUNT','zeros') 0";
+
     [Fact]
     public void ATimeOrAnIndexEndsTheReplayAtTheNearestBackup()
     {
@@ -121,16 +123,38 @@ public sealed class RestoreArchiveTests : LetterArchive
         Assert.All<EntryId>([new(1, 2), new(2, 4), new(1, 7)], entry => Refuse(ExitCodes.NoInput, "--skip-entry", ToEnd with { SkippedEntry = entry }));
     }
 
+    /// <summary>By their own loads, entry 3 would run too much without entry 2, and entry 6 too little without entry 5.</summary>
     [Theory]
-    [InlineData(2, true)]
-    [InlineData(4, false)]
-    public void AnEntryThatIsLeftOutBeforePostponedWritesGivesAWarning(ulong skipped, bool warns)
+    [InlineData(2)]
+    [InlineData(5)]
+    public void EntriesAfterASkippedOneRunTheWritesThatTheyRanInTheCluster(ulong skipped)
     {
-        var payload = Entry(3).Payload.ToArray();
-        new EntryHeader(1, IsLong: false) { IsPaced = true, RepeatsWrites = true }.Write(payload.AsSpan(EntryStamp.Bytes + EntryPart.HeaderBytes));
-        _ = (Backup(1), Segment.Write(Store, Own, 1, [Entry(2), Entry(3) with { Payload = payload }, Entry(4), Entry(5)], 0));
-        _ = Restore(ToEnd with { SkippedEntry = new EntryId(1, skipped) });
-        Assert.Equal(warns, Said.Contains("postpone slow writes", StringComparison.Ordinal));
+        LoggedEntry[] entries =
+        [
+            Paced(2, Grow), Paced(3, $"APPEND k b;{CountBits};APPEND k c;APPEND k abandoned"), Paced(4, "APPEND k c", repeats: true),
+            Paced(5, "DEL zeros"), Paced(6, $"{CountBits};APPEND k d"), Paced(7, "DEL zeros"),
+        ];
+        _ = (Backup(1), Segment.Write(Store, Own, 1, entries, 0));
+        Assert.Equal("abcd", Restore(ToEnd));
+        Assert.Equal("abcd", Restore(ToEnd with { SkippedEntry = new EntryId(1, skipped) }));
+        Assert.DoesNotContain("--skipped-by-nodes", Said, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AnEntryThatFailsWasSkippedByTheNodesToo()
+    {
+        LoggedEntry[] entries = [Paced(2, Grow), Paced(3, "DEL zeros;SLOTS.DEL 99999"), Paced(4, $"{CountBits};APPEND k b"), Paced(5, "APPEND k b;DEL zeros", repeats: true)];
+        _ = (Backup(1), Segment.Write(Store, Own, 1, entries, 0));
+        Assert.Equal("ab", Restore(ToEnd with { SkippedEntry = new EntryId(1, 3) }));
+    }
+
+    [Fact]
+    public void TheOperatorSaysThatTheNodesHaveSkippedAnEntryThatNoLongerFails()
+    {
+        _ = (Backup(1), Segment.Write(Store, Own, 1, [Paced(2, Grow), Paced(3, $"{CountBits};APPEND k b") with { Id = new EntryId(2, 3) }], 0));
+        Assert.Equal("a", Restore(ToEnd with { SkippedEntry = new EntryId(1, 2) }));
+        Assert.Contains("restore again with --skipped-by-nodes", Said, StringComparison.Ordinal);
+        Assert.Equal("ab", Restore(ToEnd with { SkippedEntry = new EntryId(1, 2), IsSkippedByNodes = true }));
     }
 
     [Fact]

@@ -30,7 +30,8 @@ internal static class HelpText
               kvnode compare A B [--one-master] find keys and functions that differ between two running servers;
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
-                          [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
+                          [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX]
+                          [--skip-entry INDEX@TERM [--skipped-by-nodes]]
                           [--backup-key-file FILE [--allow-unencrypted]] [--all-shards [--to-end]] [--detach]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md

@@ -11,6 +11,7 @@ internal sealed class RestoreArguments
     private readonly Option<string> _toTime = new("--to-time");
     private readonly Option<string> _beforeEntry = new("--before-entry");
     private readonly Option<string> _skipEntry = new("--skip-entry");
+    private readonly Option<bool> _skippedByNodes = new("--skipped-by-nodes") { Arity = ArgumentArity.Zero };
     private readonly Option<string> _history = new("--history");
     private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
     private readonly Option<bool> _allShards = new("--all-shards") { Arity = ArgumentArity.Zero };
@@ -21,7 +22,7 @@ internal sealed class RestoreArguments
     public RestoreArguments(Option<string> keyFile)
     {
         _keyFile = keyFile;
-        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, _allShards, _toEnd, _detach, keyFile };
+        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach, keyFile };
     }
 
     public Command Command { get; }
@@ -41,12 +42,18 @@ internal sealed class RestoreArguments
             : beforeEntry is not null && !(ulong.TryParse(beforeEntry, NumberStyles.None, CultureInfo.InvariantCulture, out index) && index > 0)
                 ? $"--before-entry: '{beforeEntry}' is no index of an entry, such as 120"
             : null;
+        if (result.GetValue(_skippedByNodes) && skipped == default)
+        {
+            problem ??= "--skipped-by-nodes needs --skip-entry";
+        }
+
         return problem is not null ? new Invocation.Refuse(problem) : new Invocation.Restore(withFlagsOfNode(result.GetRequiredValue(_from)) with
         {
             ToTimeMs = toTime is null ? null : timeMs,
             BeforeEntry = beforeEntry is null ? null : index,
             History = result.GetValue(_history),
             SkippedEntry = skipped,
+            IsSkippedByNodes = result.GetValue(_skippedByNodes),
             KeyFile = result.GetValue(_keyFile) ?? "",
             AllowsUnencrypted = result.GetValue(_allowUnencrypted),
             IsOfAllShards = result.GetValue(_allShards),

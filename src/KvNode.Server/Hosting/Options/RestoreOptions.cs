@@ -19,6 +19,9 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
     /// <summary><c>--skip-entry</c>; default: none.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary><c>--skipped-by-nodes</c>: the cluster has not run <see cref="SkippedEntry"/> either.</summary>
+    public bool IsSkippedByNodes { get; init; }
+
     /// <summary><c>--backup-key-file</c>; empty for none.</summary>
     public string KeyFile { get; init; } = "";
 

@@ -24,6 +24,9 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
     /// <summary>The listed commands that are neither reads in a transaction nor steps of the nodes.</summary>
     public long ClientWrites { get; private set; }
 
+    /// <summary>The listed commands whose batch repeats postponed writes.</summary>
+    public long InRepeatingBatches { get; private set; }
+
     /// <exception cref="InvalidDataException">The payload is malformed.</exception>
     public void Write(ulong index, long timeMs, ReadOnlySpan<byte> payload)
     {
@@ -57,6 +60,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
             if (IsWanted(row, args))
             {
                 Count++;
+                InRepeatingBatches += header.RepeatsWrites ? 1 : 0;
                 ClientWrites += row.IsOfNodes || row.Flags.HasFlag(CommandFlags.ReadOnly) ? 0 : 1;
                 lines.Raw(Encoding.ASCII.GetBytes($"{index}\t{Moment.Text(timeMs)}\t"));
                 Monitors.Quote(lines, Encoding.Latin1.GetBytes(user.Length == 0 ? NodeUser : user));

@@ -49,6 +49,11 @@ internal sealed class LogTool : IDisposable
             {
                 lack = ListArchive();
             }
+
+            if (_lines.InRepeatingBatches > 0)
+            {
+                Note($"up to {_lines.InRepeatingBatches} of these lines repeat a write that an earlier entry has postponed. Only its last entry can have run it");
+            }
         }
         catch (OperationCanceledException) when (ToolOutput.HasLostReader())
         {

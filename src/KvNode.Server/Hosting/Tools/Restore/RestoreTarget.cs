@@ -72,16 +72,22 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory) :
         Libc.SyncDirectory(dataDirectory);
     }
 
+    /// <summary>Deletes an unfinished state, whose store is closed.</summary>
+    public void Clear()
+    {
+        using var dataLock = DirectoryLock.Acquire(dataDirectory);
+        if (File.Exists(Mark))
+        {
+            DeleteFiles();
+        }
+    }
+
     /// <summary>Gives the disk's space back after a failure. The mark stays, so that no node starts without the data.</summary>
     public void Abandon()
     {
         try
         {
-            using var dataLock = DirectoryLock.Acquire(dataDirectory);
-            if (File.Exists(Mark))
-            {
-                DeleteFiles();
-            }
+            Clear();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

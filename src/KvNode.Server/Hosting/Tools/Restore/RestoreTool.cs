@@ -3,6 +3,7 @@ using KvNode.Archive.Reading;
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Native;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -38,8 +39,9 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         target.Begin();
         try
         {
+            var stops = FindStops(plan, target);
             using var state = new RestoredState(options, target, plan.Backup, output);
-            state.Replay(plan);
+            Replay(state, plan, stops);
             Replayed?.Invoke(state.Store);
             WarnOfLaterSlots(plan, state.Store);
             var living = LivingOriginal(plan, state.Standing);
@@ -54,6 +56,51 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         }
 
         return ExitCodes.Ok;
+    }
+
+    /// <returns>Null: the loads of the restore give the cluster's stops.</returns>
+    private BatchStops? FindStops(RestorePlan plan, RestoreTarget target)
+    {
+        var skipped = options.SkippedEntry;
+        var last = skipped == default || options.IsSkippedByNodes ? 0 : BatchStops.FindLastIndex(plan, skipped);
+        if (last == 0)
+        {
+            return null;
+        }
+
+        output.WriteLine($"a first replay with entry {skipped} finds the writes that later entries have postponed");
+        var stops = new BatchStops();
+        try
+        {
+            using var state = new RestoredState(options with { SkippedEntry = default }, target, plan.Backup, output);
+            state.Replay(plan with { LastIndex = last, Entries = plan.Entries.TakeWhile(entry => entry.Id.Index <= last) }, skipped, stops.Record);
+        }
+        catch (EntryFailedException e) when (e.Entry == skipped)
+        {
+            output.WriteLine($"entry {skipped} cannot be executed, so the nodes have skipped it too");
+            stops = null;
+        }
+
+        target.Clear();
+        return stops;
+    }
+
+    private void Replay(RestoredState state, RestorePlan plan, BatchStops? stops)
+    {
+        if (stops is null)
+        {
+            state.Replay(plan);
+            return;
+        }
+
+        state.Replay(plan, options.SkippedEntry, stops.Repeat);
+
+        // Nodes skip an entry only after a restart, which begins a new term.
+        if (stops.HaveDiffered && state.Store.Status.AppliedTerm > options.SkippedEntry.Term)
+        {
+            output.WriteLine($"WARNING: this state is right only if the cluster has run entry {options.SkippedEntry}. "
+                + "If its nodes were started with --skip-entry, restore again with --skipped-by-nodes");
+        }
     }
 
     private void WarnOfLaterSlots(RestorePlan plan, Store store)

@@ -59,7 +59,6 @@ internal sealed class RestoredState : IDisposable
     {
         var first = plan.Backup.Position.Index;
         var progress = new RestoreProgress(_output, "replaying the log", (long)(plan.LastIndex - first), "entries");
-        long? splitBeforeSkip = null;
         foreach (var entry in plan.Entries)
         {
             if (Store.WriteRefusal is { } refusal)
@@ -68,19 +67,16 @@ internal sealed class RestoredState : IDisposable
             }
 
             _restore.Apply(entry);
-            splitBeforeSkip = entry.Id == _options.SkippedEntry ? _executor.SplitBatches : splitBeforeSkip;
             applied?.Invoke(entry);
             progress.Note((long)(entry.Id.Index - first));
         }
 
-        if (_executor.SplitBatches > splitBeforeSkip)
-        {
-            _output.WriteLine($"WARNING: entries after {_options.SkippedEntry} postpone slow writes. If the cluster has run that entry, "
-                + "some of these writes can be missing here or have run twice; --before-entry gives an exact state");
-        }
-
         Invariant.Check(Store.AppliedIndex == plan.LastIndex, "a restore applies all that it has verified", Store.AppliedIndex, plan.LastIndex);
     }
+
+    /// <param name="stopRule">The <see cref="Executor.StopRule"/> of the entries after <paramref name="after"/>.</param>
+    public void Replay(RestorePlan plan, EntryId after, Func<bool, bool> stopRule) =>
+        Replay(plan, entry => _executor.StopRule = entry.Id.Index >= after.Index ? stopRule : null);
 
     public void Checkpoint() => _machine.Checkpoint();
 
