@@ -6,6 +6,9 @@
 #   PowerLossTests    one node: power loss
 #   RestoreCrashTests kvnode restore under kill -9, power loss and a full disk; takes its own time
 #   SlowCommandTests  random commands of the table: none keeps others waiting
+#   CommandBoundsTests
+#                     each command in each size and way of sending: memory and entries stay bounded; takes its own time
+#   HeavyInputTests   three nodes of 256 MiB: the most expensive inputs, at once and tenfold; says latencies; takes its own time
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
 #   RandomCopyTests   copies of slots while random commands change them: equal keys and revisions
 #   LongStringTests   random changes of strings in chunks: the same results as with whole strings
@@ -53,7 +56,8 @@
 #                     each in a process of its own, with its log in artifacts/soak
 #   Upgrades          EarlierProgramTests and Containers.KubernetesTests
 #   Soaks             all others
-# All of them without it. Crashes, upgrades, LongLogTests and FailoverTests run the program of ./build.sh release, the others that of ./build.sh.
+# All of them without it. Crashes, upgrades, LongLogTests, FailoverTests and the two of bounds run the program of ./build.sh release,
+# the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it. The last line names the classes that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -63,7 +67,7 @@ upgrades="EarlierProgramTests Containers.KubernetesTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
-    FeedDeliveryTests ArqTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests Image Parsers"
+    FeedDeliveryTests ArqTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
@@ -116,7 +120,7 @@ for class in $classes; do
     case $class in
         Parsers) fuzz_parsers || failed+=("$class"); continue ;;
         SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | *NemesisTests) project=KvNode.Cluster.Tests ;;
-        FailoverTests) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
+        FailoverTests | CommandBoundsTests | HeavyInputTests) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

@@ -14,7 +14,6 @@ public sealed class SmallMemoryTests : IDisposable
     // About 80 MB.
     private const string Large = "local v=string.rep('x',10000) for i=1,8000 do redis.call('RPUSH','l',v) end return redis.call('DEL','l')";
 
-    private static readonly string[] Limited = ["sh", "-c", "ulimit -d 524288; exec \"$@\"", "sh"];
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     private readonly TempDirectory _directory = new();
@@ -214,7 +213,7 @@ public sealed class SmallMemoryTests : IDisposable
     public void ANodeWithoutMemoryNamesTheEntry()
     {
         // The flag promises more than the process has.
-        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = _directory.Sub("one"), Launcher = Limited, Arguments = ["--memory", "8gb"] });
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = _directory.Sub("one"), Launcher = SmallNode.Limited, Arguments = ["--memory", "8gb"] });
         using (var client = node.Connect(Patience))
         {
             Assert.Equal("+OK", client.Text("CONFIG", "SET", "script-memory", "1gb", "script-steps", "1000000000"));
@@ -254,6 +253,5 @@ public sealed class SmallMemoryTests : IDisposable
 
     private static void Until(Func<bool> isSo) => Assert.True(SpinWait.SpinUntil(isSo, Patience));
 
-    private NodeProcess StartSmall(string name, params string[] arguments) =>
-        NodeProcess.Start(new NodeOptions { DataDirectory = _directory.Sub(name), Launcher = Limited, Arguments = ["--memory", "256mb", .. arguments], StartTimeout = Patience });
+    private NodeProcess StartSmall(string name, params string[] arguments) => SmallNode.Start(_directory.Sub(name), arguments);
 }

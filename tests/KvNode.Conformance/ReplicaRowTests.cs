@@ -1,4 +1,3 @@
-using KvNode.Conformance.SameAsRedis;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
 
@@ -22,14 +21,14 @@ public sealed class ReplicaRowTests : IDisposable
     private readonly List<(Oracle Oracle, RespClient Client)> _replicas = [];
     private readonly NodeProcess _node;
     private readonly RespClient _client;
-    private readonly byte[] _noFunctions;
+    private readonly RowWords _words;
     private int _marks;
 
     public ReplicaRowTests()
     {
         _node = NodeProcess.Start(_directory.Sub("data"), "--durability", "low");
         _client = _node.Connect(Patience);
-        _noFunctions = _client.Call("FUNCTION", "DUMP").Bytes!;
+        _words = new RowWords(_client);
     }
 
     public void Dispose()
@@ -149,16 +148,7 @@ public sealed class ReplicaRowTests : IDisposable
         static string Fields(RespValue map, params string[] names) => string.Join(' ', names.Select(name => $"{name}={map.Field(name)}"));
     }
 
-    /// <summary>The word <c>&lt;key&gt;</c> stands for the payload of a key, <c>&lt;slot&gt;</c> for the Codis slot of <c>s</c>, and
-    /// <c>&lt;last&gt;</c> for the last id of <c>x</c>.</summary>
-    private RespValue Call(string command) => _client.Call([.. command.Split(' ').Select(word => word switch
-    {
-        "<slot>" => _client.Call("SLOTSHASHKEY", "s")[0].Text,
-        "<last>" => _client.Call("XINFO", "STREAM", "x").Field("last-generated-id")!.Text,
-        "<none>" => _noFunctions,
-        ['<', .. var key, '>'] => _client.Call("DUMP", key).Bytes!,
-        _ => Script.Words(word)[0],
-    })]);
+    private RespValue Call(string command) => _client.Call(_words.Of(command));
 
     private void StartReplicas()
     {
