@@ -105,8 +105,11 @@ internal static class Limits
     /// <summary>A read keeps its memory so long while its client takes the reply. Then only the bound of all clients' buffers covers that.</summary>
     public static readonly TimeSpan UnsentReadPatience = TimeSpan.FromSeconds(2);
 
-    /// <summary>A read that is not short ends so long after its client has stopped sending. TCP does not tell whether that client still listens.</summary>
+    /// <summary>So long after a client has stopped sending, its slow read finds out whether it still listens.</summary>
     public const int EndedReadMilliseconds = 2_000;
+
+    /// <summary>A proxy may pass a close on as a half-close. So that read ends in any case after this time.</summary>
+    public const int HalfClosedReadMillisecondsMax = 120_000;
 
     /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>
     public const int PageFetchersMax = 64;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 using KvNode.Testing;
 
 namespace KvNode.Conformance;
@@ -47,14 +48,23 @@ public sealed class SlowReadBoundTests : IDisposable
         Assert.All(replies, static reply => Assert.Equal((108 * Elements) + 1, reply.Result));
     }
 
+    [Fact]
+    public void AHalfClosedClientGetsItsReply()
+    {
+        SendEndlessQueries(clients: 1, timeoutMs: 3000);
+
+        // A node that has just started drops the commands of a connection that has ended.
+        _ = SpinWait.SpinUntil(() => _readers[0].Socket.Available > 0 || NumberIn(_client.Call("INFO", "clients").Text, "slow_reads_running") > 0, Patience);
+        _readers[0].Socket.Shutdown(SocketShutdown.Send);
+        Assert.Matches("^-.*(?i:timeout)", _readers[0].Read().ToString());
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void EndlessQueriesStarveNobodyAndEndWithTheirClients(bool areKilled)
     {
-        // The row joins one group 2^60 times.
-        _ = _client.Call("HSET", "a", "t", "a,a");
-        Send(10 * Times, ["FT.AGGREGATE", "i", "*", "APPLY", "split(@t)", "AS", "s", "GROUPBY", "60", .. Enumerable.Repeat("@s", 60), "TIMEOUT", "0"]);
+        SendEndlessQueries(10 * Times, timeoutMs: 0);
         WaitForReads((running, waiting) => running <= 8 && running + waiting == _readers.Count);
         Assert.Equal((":1", ":1", "+OK"), (_client.Text("DBSIZE"), _client.Text("EVAL_RO", "return 1", "0"), _client.Text("SET", "k", "v")));
         Assert.Equal(":2", _client.Text("EVAL_RO", "for i = 1, 300000 do end return 2", "0"));
@@ -99,6 +109,13 @@ public sealed class SlowReadBoundTests : IDisposable
 
     private void WaitForReads(Func<long, long, bool> condition) => Assert.True(SpinWait.SpinUntil(
         () => _client.Call("INFO", "clients").Text is var info && condition(NumberIn(info, "slow_reads_running"), NumberIn(info, "slow_reads_waiting")), Patience));
+
+    private void SendEndlessQueries(int clients, int timeoutMs)
+    {
+        // The row joins one group 2^60 times.
+        _ = _client.Call("HSET", "a", "t", "a,a");
+        Send(clients, ["FT.AGGREGATE", "i", "*", "APPLY", "split(@t)", "AS", "s", "GROUPBY", "60", .. Enumerable.Repeat("@s", 60), "TIMEOUT", timeoutMs]);
+    }
 
     private void Send(int clients, params RespArgument[] command)
     {

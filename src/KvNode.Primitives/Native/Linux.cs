@@ -101,6 +101,7 @@ public static class Linux
     public const int EFD_CLOEXEC = 0x80000;
     public const int EFD_NONBLOCK = 0x800;
 
+    public const int MSG_OOB = 0x1;
     public const int MSG_NOSIGNAL = 0x4000;
     public const int IPPROTO_TCP = 6;
     public const int TCP_USER_TIMEOUT = 18;

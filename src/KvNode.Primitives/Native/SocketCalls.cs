@@ -22,6 +22,10 @@ internal static unsafe class SocketCalls
     /// <exception cref="IOException">The connection is broken or closed.</exception>
     public static int Send(SafeSocketHandle socket, ReadOnlySpan<byte> bytes) => Math.Max(0, Call(SendPointer, socket, bytes, MSG_NOSIGNAL));
 
+    /// <summary>Sends a byte of urgent data, which is no part of the stream. A second one would make the first a part of it.</summary>
+    /// <inheritdoc cref="Send"/>
+    public static int SendUrgent(SafeSocketHandle socket) => Math.Max(0, Call(SendPointer, socket, "\n"u8, MSG_OOB | MSG_NOSIGNAL));
+
     private static int Call(delegate* unmanaged<int, byte*, nint, int, nint> call, SafeSocketHandle socket, ReadOnlySpan<byte> bytes, int flags)
     {
         try

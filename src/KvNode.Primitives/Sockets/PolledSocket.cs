@@ -29,6 +29,7 @@ public sealed class PolledSocket
     private ISocketEvents? _events;
     private long _key;
     private long _resumedSends;
+    private bool _hasProbed;
     private bool _wasFull;
     private volatile bool _isEnding;
     private int _isClosed;
@@ -76,12 +77,30 @@ public sealed class PolledSocket
     }
 
     /// <summary>As <see cref="HasPeerEnded"/>, also before the loop has heard of it. It asks the kernel. Any thread.</summary>
-    public bool HasPeerEndedByNow()
+    public bool HasPeerEndedByNow() => IsHungUp(Linux.POLLRDHUP);
+
+    /// <summary>Tells a close from a half-close, a round trip after its first call: only a closed socket answers urgent data with a reset. One thread at a time.</summary>
+    public bool ProbeForClose()
+    {
+        try
+        {
+            _hasProbed = _hasProbed || SocketCalls.SendUrgent(_handle) > 0;
+        }
+        catch (IOException)
+        {
+            // It is closed, or a Unix socket, which needs no probe.
+            _hasProbed = true;
+        }
+
+        return IsHungUp(events: 0);
+    }
+
+    private bool IsHungUp(short events)
     {
         try
         {
             using var descriptor = new Descriptor(_handle);
-            return Libc.IsHungUp(descriptor.Number, Linux.POLLRDHUP);
+            return Libc.IsHungUp(descriptor.Number, events);
         }
         catch (ObjectDisposedException)
         {

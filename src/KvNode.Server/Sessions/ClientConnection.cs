@@ -78,9 +78,6 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Set when nobody takes the replies any more.</summary>
     public CancellationToken Gone => _gone.Token;
 
-    /// <summary>Since the client has ended its sending, or was stopped; negative before that.</summary>
-    public long SinceEndedMs => Environment.TickCount64 - Volatile.Read(ref _endedAtMs);
-
     /// <summary>It was stopped or cut off.</summary>
     public bool IsEnding => _stopping || Output.Closed;
 
@@ -238,6 +235,18 @@ internal sealed class ClientConnection : IDisposable
                 .ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
             _slowRead.Release();
         }
+    }
+
+    /// <summary>For a slow read. A client that has only half-closed its connection has not left.</summary>
+    public bool HasLeft()
+    {
+        var sinceEndedMs = Environment.TickCount64 - Volatile.Read(ref _endedAtMs);
+        if (sinceEndedMs <= Limits.EndedReadMilliseconds)
+        {
+            return false;
+        }
+
+        return _stopping || Socket is null || sinceEndedMs > Limits.HalfClosedReadMillisecondsMax || Socket.ProbeForClose();
     }
 
     public void CloseAfterReply() => ClosesAfterReply = true;

@@ -17,7 +17,7 @@ internal sealed class SlowRead(SlowCommandPool pool, ClientConnection connection
     /// <summary>Other reads may wait for <see cref="Release"/>.</summary>
     public bool HoldsMemory => _sharedBytes > 0 || _entered is not null;
 
-    private bool IsAbandoned => connection.Output.Closed || (_needed > SlowQueue.Short && connection.SinceEndedMs > Limits.EndedReadMilliseconds);
+    private bool IsAbandoned => connection.Output.Closed || (_needed > SlowQueue.Short && connection.HasLeft());
 
     /// <summary>Its memory stays reserved for the reply, until <see cref="Release"/> or the next read.</summary>
     /// <param name="read">May run several times.</param>
