@@ -103,23 +103,24 @@ public sealed class SmallMemoryTests : IDisposable
         Assert.Equal(":1", reader.Text("DBSIZE"));
     }
 
-    [Fact]
-    public async Task EachClientGetsTheLongValueThatItHasDeleted()
+    [Theory]
+    [InlineData("GETDEL", 4, 60_000_000)]
+    [InlineData("EVAL return(redis.call('GETDEL',KEYS[1])) 1", 20, 8_000_000)]
+    public async Task EachClientGetsTheLongValueThatItHasDeleted(string command, int clients, int bytes)
     {
-        const int Bytes = 60_000_000;
         using var node = StartSmall("one");
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(key => Task.Run(async () =>
+        await Task.WhenAll(Enumerable.Range(0, clients).Select(key => Task.Run(async () =>
         {
             using var client = node.Connect(Patience);
-            Assert.Equal($":{Bytes}", client.Text("SETRANGE", $"{key}", Bytes - 1, "x"));
-            client.Send("GETDEL", $"{key}");
+            Assert.Equal($":{bytes}", client.Text("SETRANGE", $"{key}", bytes - 1, "x"));
+            client.Send([.. command.Split(' '), key]);
             client.Flush();
 
             // The node looks at its clients' memory once a second.
             await Task.Delay(2000);
             var received = 0L;
             client.ReadRawInParts(part => received += part.Length);
-            Assert.InRange(received, Bytes, Bytes + 20);
+            Assert.InRange(received, bytes, bytes + 20);
         })));
     }
 

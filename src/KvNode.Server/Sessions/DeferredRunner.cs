@@ -149,10 +149,18 @@ internal sealed class DeferredRunner(
             await Task.Delay(1);
         }
 
-        if (!connection.Output.Closed)
+        if (connection.Output.Closed)
         {
-            connection.Replies.Expect(1);
-            invoker.Propose(command, sink);
+            return;
+        }
+
+        sink.HasHadLongReply = false;
+        connection.Replies.Expect(1);
+        invoker.Propose(command, sink);
+        if (connection.ReservedReplyBytes > 0 && ScriptCommands.RunsScript(command.Spec))
+        {
+            await connection.Replies.WhenDrainedAsync();
+            services.ReplyRoom.Scripts.Note(command.Args, sink.HasHadLongReply);
         }
     }
 

@@ -72,7 +72,17 @@ internal static class PassWrites
             return WriteWithinCost(ref pass, spec, args);
         }
 
-        return WriteLogForm(ref pass, spec, args, estimate: 0);
+        return NeedsReplyRoom(ref pass, spec, args) ? pass.Defer(spec, args, isSlow: true) : WriteLogForm(ref pass, spec, args, estimate: 0);
+    }
+
+    private static bool NeedsReplyRoom(ref Pass pass, CommandSpec spec, CommandArgs args)
+    {
+        if (!pass.Services.Store.HoldsLongValues || (ScriptCommands.RunsScript(spec) && pass.Services.ReplyRoom.Scripts.AreShort(args)))
+        {
+            return false;
+        }
+
+        return ReplyRoom.Estimate(spec, args, pass.Estimates()) >= Limits.ReservedReplyBytesMin;
     }
 
     /// <summary>A write whose work its own length does not bound; one that costs very much waits by itself.</summary>
@@ -84,7 +94,7 @@ internal static class PassWrites
         }
 
         var view = pass.Estimates();
-        if (pass.Services.Store.HoldsLongValues && ReplyRoom.Estimate(spec, args, view) >= Limits.ReservedReplyBytesMin)
+        if (NeedsReplyRoom(ref pass, spec, args))
         {
             return pass.Defer(spec, args, isSlow: true);
         }

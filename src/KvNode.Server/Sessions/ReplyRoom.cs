@@ -1,3 +1,4 @@
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -20,6 +21,8 @@ internal sealed class ReplyRoom(long bytesMax, TimeSpan patience)
 
     public static ReadOnlySpan<byte> Refusal => "TRYAGAIN The command was not executed: other clients have not read their long replies, which fill the node's memory"u8;
 
+    public ScriptReplies Scripts { get; } = new();
+
     /// <summary>Its reply may be the only copy of what it removes.</summary>
     public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops;
 
@@ -28,13 +31,19 @@ internal sealed class ReplyRoom(long bytesMax, TimeSpan patience)
     {
         var returnsString = spec.Group.Values == GroupValues.Strings && spec.KeyAccess.HasFlag(KeyAccess.Access) && spec.Cost.Parts is null;
         var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
-        if (!(returnsString || returnsItems) || spec.Cost.IsBlind?.Invoke(args) == true)
+        var isScript = ScriptCommands.RunsScript(spec);
+        if (!(returnsString || returnsItems || isScript) || spec.Cost.IsBlind?.Invoke(args) == true)
         {
             return 0;
         }
 
         try
         {
+            if (isScript)
+            {
+                return OfOneItem(spec, args, view);
+            }
+
             return returnsString ? CommandCost.OfLargestKey(spec, args, view) : Math.Max(spec.Cost.Work?.Invoke(args, view) ?? 0, OfOneItem(spec, args, view));
         }
         catch (LongWalkException)
@@ -81,12 +90,14 @@ internal sealed class ReplyRoom(long bytesMax, TimeSpan patience)
         Admit();
     }
 
+    /// <summary>A string counts as one item.</summary>
     private static long OfOneItem(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         var most = 0L;
         foreach (var at in new KeyPositions(spec, args))
         {
-            var (items, bytes) = view.SampleItems(args[at], SampledItems);
+            var isString = view.TryGet(args[at], out var value, out var kind) && kind == ValueKind.String;
+            var (items, bytes) = isString ? (1L, value.Length) : view.SampleItems(args[at], SampledItems);
             most = Math.Max(most, bytes / Math.Max(items, 1));
         }
 

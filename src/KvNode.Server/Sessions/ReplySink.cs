@@ -42,6 +42,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     /// <summary>About what the pops since then return. The session's thread.</summary>
     public long PoppedBytes { get; set; }
 
+    public bool HasHadLongReply { get; set; }
+
     /// <summary>The batch of the last outstanding operation, if that is a read. The session's thread.</summary>
     public CommandBatch? LastReads { get; set; }
 
@@ -59,12 +61,14 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
 
     public void Release(ReadOnlySpan<byte> replies)
     {
+        HasHadLongReply |= replies.Length >= Limits.ReservedReplyBytesMin;
         connection.Output.Release(replies.Length);
         _replies.Stream(replies);
     }
 
     public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
     {
+        HasHadLongReply |= replies.Length >= Limits.ReservedReplyBytesMin;
         _replies.Deliver(replies, operations, isPart);
         if (Info.Tracking is { HasOwn: true } tracking)
         {

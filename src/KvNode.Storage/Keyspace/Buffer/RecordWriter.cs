@@ -51,7 +51,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         return copy;
     }
 
-    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length, the tag and the expiry of the new one.</summary>
+    /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the length, the tag and the expiry of the new one.</summary>
     public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
         var found = index.Find(table, key, hash);

@@ -1,0 +1,30 @@
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Learns which scripts name long values and return short replies, as one does that sets bits of a bitmap. They need no <see cref="ReplyRoom"/>.
+/// Any thread.</summary>
+internal sealed class ScriptReplies
+{
+    private const int ShortRunsMin = 16;
+
+    private readonly Lock _lock = new();
+    private readonly (int Hash, int ShortRuns)[] _scripts = new (int, int)[byte.MaxValue + 1];
+
+    public bool AreShort(CommandArgs call)
+    {
+        var hash = KeyComparer.Instance.GetHashCode(call[1]);
+        using var locked = _lock.EnterScope();
+        return _scripts[(byte)hash] == (hash, ShortRunsMin);
+    }
+
+    public void Note(CommandArgs call, bool isLong)
+    {
+        var hash = KeyComparer.Instance.GetHashCode(call[1]);
+        using var locked = _lock.EnterScope();
+        ref var script = ref _scripts[(byte)hash];
+        var earlier = script.Hash == hash ? script.ShortRuns : 0;
+        script = (hash, isLong ? 0 : Math.Min(earlier + 1, ShortRunsMin));
+    }
+}
