@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>The threads of the <see cref="SlowCommandPool"/>. An idle one stays for a moment: the start of a thread blocks its caller until that
@@ -30,20 +32,22 @@ internal static class SlowThreads
 
     private static void Serve(object? first)
     {
-        for (var task = (Task?)first; task is not null; task = TakeNext())
+        var task = (Task)first!;
+        do
         {
             task.RunSynchronously(TaskScheduler.Default);
         }
+        while (TryTakeNext(out task));
     }
 
-    private static Task? TakeNext()
+    private static bool TryTakeNext([NotNullWhen(true)] out Task? task)
     {
         lock (Tasks)
         {
             s_idle++;
             _ = Monitor.Wait(Tasks, IdleMilliseconds);
             s_idle--;
-            return Tasks.TryDequeue(out var task) ? task : null;
+            return Tasks.TryDequeue(out task);
         }
     }
 }

@@ -50,14 +50,14 @@ internal readonly unsafe struct Page(byte* start)
         for (var i = Count - 1; i >= 0; i--)
         {
             var node = this[i];
-            var start = node.Start - Start;
-            if (start > pageBytes - PageFile.NodeBytes)
+            var offset = node.Start - Start;
+            if (offset > pageBytes - PageFile.NodeBytes)
             {
                 return false;
             }
 
-            var end = (start + (IsLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.Key.Length) + 1) & ~1L;
-            rest -= (end * end) - (start * start);
+            var end = (offset + (IsLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.Key.Length) + 1) & ~1L;
+            rest -= (end * end) - (offset * offset);
         }
 
         return rest == 0;
