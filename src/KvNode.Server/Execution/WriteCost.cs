@@ -15,6 +15,9 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
 {
     private const int EstimatePerLoad = 4;
 
+    // A plain write has an estimate only because other keys have long values.
+    private const long PlainEstimateMax = 32 * 1024;
+
     // Below cluster level 4 no batch stops early. So it takes only about 100 writes that may be long, or 8 copies.
     private const long UnstoppedEstimateMin = EstimatePerLoad * CommandLimits.BatchLoadMax / 128;
     private const long UnstoppedCopyEstimateMin = EstimatePerLoad * CommandLimits.BatchLoadMax / 10;
@@ -32,7 +35,8 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     {
         var isLong = ((WriteCommand)spec).NeedsBudget(args) || spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow)
             || (isWatched && spec.Cost.IsBlind is null);
-        return new WriteCost(estimate, isLong, IsPaced: isLong || isWatched || estimate > 0);
+        var mayCostMuch = estimate > PlainEstimateMax || (estimate > 0 && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: false));
+        return new WriteCost(estimate, isLong, IsPaced: isLong || isWatched || mayCostMuch);
     }
 
     /// <summary>An index or a feed can make any write costly.</summary>
