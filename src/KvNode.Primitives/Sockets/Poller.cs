@@ -37,7 +37,7 @@ internal sealed class Poller(SocketLoop loop)
     /// <inheritdoc cref="SocketLoop.PassBegan"/>
     public long PassBegan => _passBegan;
 
-    public void Start() => new Thread(Run) { Name = "sockets", IsBackground = true }.Start();
+    public void Start() => new Thread(Run, ThreadStacks.ApplyingBytes) { Name = "sockets", IsBackground = true }.Start();
 
     public void RunAfterPass(Action work)
     {

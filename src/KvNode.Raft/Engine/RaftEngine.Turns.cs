@@ -211,7 +211,7 @@ public sealed partial class RaftEngine
             {
                 Fail(e);
             }
-        })
+        }, ThreadStacks.ApplyingBytes)
         { Name = name, IsBackground = true };
         thread.Start();
         return thread;

@@ -124,7 +124,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     {
         Invariant.Check(_machine is null);
         _machine = machine;
-        new Thread(() => Run(machine, cancellationToken)) { Name = "raft", IsBackground = true }.Start();
+        new Thread(() => Run(machine, cancellationToken), ThreadStacks.ApplyingBytes) { Name = "raft", IsBackground = true }.Start();
         return new ValueTask(_started.Task);
     }
 

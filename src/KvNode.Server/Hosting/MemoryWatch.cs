@@ -22,6 +22,10 @@ internal sealed class MemoryWatch : IDisposable
 
     private const int BusyBytes = 4 << 20;
 
+    // Memory that was in use at the last shrink becomes garbage without any growth. So a process near its limit tries again.
+    private const int RetryMillisecondsMin = 500;
+    private const int RetryMillisecondsMax = 60_000;
+
     private readonly long _limitBytes;
     private readonly long _boundBytes;
     private readonly long _stepBytes;
@@ -34,6 +38,8 @@ internal sealed class MemoryWatch : IDisposable
     // The least that the process has had since it was shrunk, and the heap since it was collected.
     private long _inUseBytes;
     private long _heapBytes;
+    private long _retryAtMs;
+    private int _fruitlessShrinks;
     private long _warnedAtMs = long.MinValue / 2;
 
     public MemoryWatch(MemoryPlan plan, long boundBytes, ClientList clients, Func<EntryNeed?> presentNeed, ILogger log)
@@ -65,10 +71,12 @@ internal sealed class MemoryWatch : IDisposable
 
             // Both ways stop all threads. So each waits until it has enough to gain, also when more than the bound is in use.
             var gain = Math.Max(_stepBytes, _inUseBytes / 8);
-            if (bytes > Math.Max(_boundBytes - _stepBytes, _inUseBytes + gain))
+            if (bytes > Math.Max(_boundBytes - _stepBytes, _inUseBytes + gain) || (IsNearLimit(bytes) && Environment.TickCount64 >= _retryAtMs))
             {
                 Shrink(bytes);
                 _inUseBytes = gauge.Read();
+                _fruitlessShrinks = bytes - _inUseBytes < gain ? _fruitlessShrinks + 1 : 0;
+                _retryAtMs = Environment.TickCount64 + (long)new Backoff(RetryMillisecondsMin, RetryMillisecondsMax).After(_fruitlessShrinks).TotalMilliseconds;
             }
             else if (bytes > _boundBytes - (3 * _stepBytes) && GC.GetTotalMemory(forceFullCollection: false) > _heapBytes + Math.Max(gain, _heapBytes / 4))
             {
@@ -81,11 +89,13 @@ internal sealed class MemoryWatch : IDisposable
         }
     }
 
+    private bool IsNearLimit(long bytes) => bytes > _limitBytes / 8 * 7;
+
     /// <summary>The kernel kills a process beyond the limit of its control group without a word. So the log names the entry before that.</summary>
     private void WarnNearLimit(long bytes)
     {
         const int PauseMilliseconds = 10_000;
-        if (bytes > _limitBytes / 8 * 7 && Environment.TickCount64 - _warnedAtMs > PauseMilliseconds && _presentNeed() is { } need)
+        if (IsNearLimit(bytes) && Environment.TickCount64 - _warnedAtMs > PauseMilliseconds && _presentNeed() is { } need)
         {
             _warnedAtMs = Environment.TickCount64;
             Log.MemoryNearLimit(_log, bytes >> 20, _limitBytes >> 20, need.ToString());

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics;
+using System.IO.Pipelines;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Server.Execution;
@@ -21,6 +22,7 @@ internal sealed class Session : IDisposable
 
     private readonly DeferredRunner _deferred;
     private ReadOnlySequence<byte> _received;
+    private bool _hasInput;
     private PendingCommand? _pending;
     private int _secondsBehind;
     private long _servedAtMs = long.MinValue;
@@ -155,12 +157,11 @@ internal sealed class Session : IDisposable
                 await PauseAsync();
             }
 
-            var result = await reading;
+            var isLastInput = TakeInput(await reading);
             var now = hasWaited ? Connection.BeginTurn() : Stopwatch.GetTimestamp();
 
             // The loop may have served other clients since it found these bytes.
             Connection.Timer.NoteInput(hasWaited && SocketLoop.PassBegan is not 0 and var found ? found : now);
-            _received = result.Buffer;
             Gate.NoteInput();
             _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
             _ = Services.Stats.NetReads.Add();
@@ -186,9 +187,8 @@ internal sealed class Session : IDisposable
 
             carried = _received.Length;
             Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
-            input.AdvanceTo(_received.Start, _received.End);
-            _received = default;
-            if (turn == Turn.Close || result.IsCompleted || Connection.IsEnding || Client.HasLostRights())
+            ReturnInput();
+            if (turn == Turn.Close || isLastInput || Connection.IsEnding || Client.HasLostRights())
             {
                 return;
             }
@@ -198,6 +198,24 @@ internal sealed class Session : IDisposable
                 // A client that does not take its replies is not asked for more commands.
                 await Connection.WhenDrainedAsync();
             }
+        }
+    }
+
+    /// <returns>True: the client sends nothing more.</returns>
+    private bool TakeInput(in ReadResult result)
+    {
+        _received = result.Buffer;
+        _hasInput = true;
+        return result.IsCompleted;
+    }
+
+    private void ReturnInput()
+    {
+        if (_hasInput)
+        {
+            Connection.Input.AdvanceTo(_received.Start, _received.End);
+            _received = ReadOnlySequence<byte>.Empty;
+            _hasInput = false;
         }
     }
 
@@ -272,7 +290,13 @@ internal sealed class Session : IDisposable
 
         if (turn == Turn.Deferred)
         {
-            await _deferred.RunAsync(_pending!);
+            if (_pending!.Spec.Wait is not null && _received.IsEmpty)
+            {
+                // Thousands of clients may be blocked, and need no buffer meanwhile.
+                ReturnInput();
+            }
+
+            await _deferred.RunAsync(_pending);
             _pending = null;
             Reader.EndCommand();
             await WhenDrainedAsync();

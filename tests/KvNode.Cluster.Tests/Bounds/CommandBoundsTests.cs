@@ -8,7 +8,7 @@ namespace KvNode.Cluster.Tests;
 /// <remarks>It takes a sample of all combinations, and the soak takes all. <c>KVNODE_CASES</c> selects those whose names match a regular expression.</remarks>
 public sealed class CommandBoundsTests
 {
-    private const int SampleRuns = 40;
+    private const int SampleRuns = 20;
 
     // So many versions of a large value would not fit the node.
     private const int Repeats = 320;
@@ -40,6 +40,7 @@ public sealed class CommandBoundsTests
     }
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void NoCommandExceedsTheBounds() => Seeds.Run(nameof(NoCommandExceedsTheBounds), random =>
     {
         var rig = new RowRig();
