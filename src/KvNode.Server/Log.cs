@@ -166,10 +166,10 @@ internal static partial class Log
     public static partial void JoiningByOrder(ILogger logger, string member, string file);
 
     [LoggerMessage(2511, LogLevel.Error, "{Problem}. This node serves no more clients, and has accepted {Writes} writes. Without writes it joins that cluster "
-        + "once that has a leader. Otherwise start it on a new directory with --join. A restart on this directory keeps it as a cluster of its own")]
+        + "once that has a leader. Otherwise start it on a new directory with --join, or restart it to keep it as a cluster of its own")]
     public static partial void DiskLost(ILogger logger, string problem, long writes);
 
-    [LoggerMessage(2512, LogLevel.Warning, "This empty node serves no clients yet: {Problem}. For a new cluster, stop that node, or restart this one")]
+    [LoggerMessage(2512, LogLevel.Warning, "This empty node serves no clients yet: {Problem}. For a new cluster, stop that node, or use another address")]
     public static partial void MemberExpectedHere(ILogger logger, string problem);
 
     [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]

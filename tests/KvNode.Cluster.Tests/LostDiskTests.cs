@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
 
 namespace KvNode.Cluster.Tests;
@@ -31,17 +32,21 @@ public sealed class LostDiskTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void OnOneMachineItWaitsAsLongAsAMemberLives(bool membersReturn)
+    [InlineData(true, "--maxmemory 64mb")]
+    [InlineData(false, $"--cluster-secret {Secret}")]
+    public void OnOneMachineItWaitsAsLongAsAMemberLives(bool membersReturn, string flags)
     {
-        using var cluster = Start(3);
+        using var archive = new TempDirectory();
+        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, .. flags.Split(' '), "--backup-to", archive.Sub("archive")] });
         var first = cluster.Nodes[0];
         var others = cluster.Nodes.Skip(1).ToList();
         Assert.Equal("+OK", Ask(first, "ACL", "SETUSER", "default", "-echo").ToString());
         others.ForEach(static node => node.Pause());
         first.Kill9();
         first.Wipe();
+        first.Spawn();
+        _ = first.Process.LogWith("Listening on");
+        first.Kill9();
         first.Spawn();
         _ = first.Process.LogWith("Listening on");
         Assert.Equal("+PONG", Ask(first, "PING").ToString());
@@ -63,20 +68,20 @@ public sealed class LostDiskTests
                 return reply.StartsWith("-NOPERM", StringComparison.Ordinal);
             },
             "it does not get the users of its cluster");
+        _ = Assert.Single(Directory.GetDirectories(archive.Sub("archive")));
         cluster.WaitForVoters(3);
     }
 
     [Fact]
     public void AfterAWriteItStopsServingAndKeepsItsFiles()
     {
-        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-secret", Secret] });
+        using var cluster = Start(3);
         var first = cluster.Nodes[0];
-        first.Kill9();
+        cluster.Nodes.ToList().ForEach(static node => node.Kill9());
         first.Wipe();
-        cluster.Links.Partition([first.Index], cluster.Others(first.Index));
         first.Start();
         Assert.Equal("+OK", Ask(first, "SET", "key", "stray").ToString());
-        cluster.Heal();
+        cluster.Nodes.Skip(1).ToList().ForEach(static node => node.Spawn());
         _ = first.Process.LogWith("has accepted 1 writes");
         Assert.StartsWith("-LOADING", Echo(first), StringComparison.Ordinal);
 

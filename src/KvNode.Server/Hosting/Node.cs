@@ -63,6 +63,7 @@ internal sealed class Node : IAsyncDisposable
     // A node that starts hears of the leader and of its announced address at the same moment.
     private readonly Lock _leaderNews = new();
     private Task _founding = Task.CompletedTask;
+    private Task _featuresServing = Task.CompletedTask;
     private Task _admission = Task.CompletedTask;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
@@ -131,7 +132,7 @@ internal sealed class Node : IAsyncDisposable
         _machine.AnswerOfNode = question => _addresses.Answer(question) ?? _startup.AnswerMember(question);
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
-        _lostDisk = new LostDiskWatch(_engine, _store, _gate, log, Strand);
+        _lostDisk = new LostDiskWatch(options, _engine, _store, _gate, log, Strand) { MayHaveRemotePeers = !security.LoopbackOnly };
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
@@ -240,6 +241,7 @@ internal sealed class Node : IAsyncDisposable
         var clock = Stopwatch.StartNew();
         _gate.Abandon();
         await _lostDisk.DisposeAsync();
+        await _featuresServing;
         await _watch.DisposeAsync();
         _memory.Dispose();
         await _startup.DisposeAsync();
@@ -268,6 +270,7 @@ internal sealed class Node : IAsyncDisposable
         var began = Stopwatch.GetTimestamp();
         var durable = _store.DurableIndex;
         SkippedEntryNote.Check(_options, durable, _log);
+        _lostDisk.Prepare();
         await _engine.StartAsync(_machine, CancellationToken.None);
         if (!_options.HasTcp && _engine.Status.Members.Count > 1)
         {
@@ -361,22 +364,31 @@ internal sealed class Node : IAsyncDisposable
         await _users.BeginAsync(_engine, services.Proposer);
         await _settings.BeginAsync(_engine, services.Proposer);
         _startup.Begin(_users, _settings);
-        _lostDisk.Begin(_options, _listening.Task, mayHaveRemotePeers: !_security.LoopbackOnly);
+        _lostDisk.Begin(_listening.Task);
         _founding = EndFoundingAsync();
         EachFeature(feature => feature.Start(control, TimeProvider.System));
-        _admission = Task.WhenAll([_lostDisk.Admission, .. _executor.State.Features.Select(static feature => feature.Admission)]);
+        _admission = Task.WhenAll([_lostDisk.Confirmed, .. _executor.State.Features.Select(static feature => feature.Admission)]);
         _gate.FirstChecks = Task.WhenAny(OpenGateAsync(), Task.Delay(_admission.IsCompleted ? TimeSpan.Zero : Limits.FirstChecksTimeMax));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _listening.SetResult();
-        _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
+        _featuresServing = ServeFeaturesAsync();
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+    }
+
+    /// <summary>A cluster that may be deleted again must leave no history in the archive.</summary>
+    private async Task ServeFeaturesAsync()
+    {
+        if (await _lostDisk.Confirmed)
+        {
+            _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
+        }
     }
 
     private async Task OpenGateAsync()
     {
         await _admission;
-        if (await _startup.Opened)
+        if (await _lostDisk.Confirmed && await _startup.Opened)
         {
             _gate.Open();
         }

@@ -25,8 +25,8 @@ public sealed class FormerClusterSearch
         _links.CalledByOtherCluster = caller => _ = _callers.Writer.TryWrite(caller);
     }
 
-    /// <summary>A node on this machine has a peer at this node's address, and will call. Only nodes without a secret and TLS show that.</summary>
-    public bool IsExpectedLocally() => MemberMark.Exists(_survey.First);
+    /// <summary>A node on this machine has a peer at this address, and will call it.</summary>
+    public static bool IsExpectedLocally(string address) => MemberMark.Exists(address);
 
     /// <returns>The address of the next caller.</returns>
     public ValueTask<string> NextCallerAsync(CancellationToken cancellation) => _callers.Reader.ReadAsync(cancellation);

@@ -507,7 +507,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         using var mark = new MemberMark();
         while (!either.IsCancellationRequested)
         {
-            if (_options.Security.LoopbackOnly && link.Address is { } address)
+            if (link.Address is { } address)
             {
                 mark.MoveTo(address);
             }
