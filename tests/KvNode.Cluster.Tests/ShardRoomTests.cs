@@ -83,6 +83,9 @@ public sealed class ShardRoomTests
         Fill(a, "{foo}", 5_000);
         BeginSlowMove(sharded, a, b);
         FillDisk(sharded, a, "zap");
+
+        // The end of the move frees the log's reserve. That is room enough for a store that has not yet released its own.
+        sharded.WaitUntil(() => isLogFull || a.AllLog().Contains("reserved", StringComparison.Ordinal), "the store gets no reserve");
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
         Assert.Equal(("cancelled", ":1"), (Last(a, "state"), Text(a, "EXISTS", "{foo}0")));
         sharded.WaitUntil(() => a.AllLog().Contains("reserved", StringComparison.Ordinal), "the node does not say that it uses a reserve");
