@@ -379,9 +379,16 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>A cluster that may be deleted again must leave no history in the archive.</summary>
     private async Task ServeFeaturesAsync()
     {
-        if (await _lostDisk.Confirmed)
+        try
         {
-            _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
+            if (await _lostDisk.Confirmed)
+            {
+                _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
+            }
+        }
+        catch (Exception e)
+        {
+            _engine.Fail(e);
         }
     }
 
