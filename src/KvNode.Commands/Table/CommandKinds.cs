@@ -77,11 +77,17 @@ internal sealed class WriteCommand(
     /// <summary>No budget ends it: its row says so, or it walks keys or administers the cluster.</summary>
     public bool IsNeverRefused => Cost.IsNeverRefused || Flags.HasFlag(CommandFlags.Slow) || (Flags.HasFlag(CommandFlags.Admin) && Reach.InnerCommandAt == 0);
 
+    /// <summary>No argument can make it need a budget, or take long on a short value.</summary>
+    public bool IsAlwaysShort => IsPlain && HasBoundedWork && !Cost.AppliesSlowly;
+
+    private bool HasBoundedWork =>
+        Cost.Work is null && (Flags.HasFlag(CommandFlags.Fast) || (Group.Values == GroupValues.Strings && KeyRules.FurtherAccess == KeyAccess.None));
+
     /// <summary>Whether it runs within the <see cref="WorkBudget"/> outside of a script or a transaction. It does not if its arguments, or the length
     /// of one value, bound its work. The answer is a part of the log's meaning.</summary>
     public bool NeedsBudget(CommandArgs args)
     {
-        if (Cost.Work is null && (Flags.HasFlag(CommandFlags.Fast) || (Group.Values == GroupValues.Strings && KeyRules.FurtherAccess == KeyAccess.None)))
+        if (HasBoundedWork)
         {
             return Cost.OptionWork?.IsGiven(args) == true;
         }

@@ -20,6 +20,11 @@ internal static class PassWrites
             return pass.Defer(spec, args);
         }
 
+        if (estimate == 0 && spec is WriteCommand { IsAlwaysShort: true } && !WriteCost.HasWatchers(pass.Services.Store))
+        {
+            return Add(ref pass, args.Raw, cost: default);
+        }
+
         return Add(ref pass, args.Raw, pass.Session.Invoker.CostOf(spec, args, estimate));
     }
 
