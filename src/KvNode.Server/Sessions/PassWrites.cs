@@ -15,7 +15,7 @@ internal static class PassWrites
     {
         // The bytes of a large one take a way of their own, on which it could pass the writes before it.
         if (pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct)
-            || (ReplyRoom.IsPop(spec) && !TryCountPop(ref pass, spec, args)))
+            || (!pass.Direct && !TryCountReply(ref pass, spec, args)))
         {
             return pass.Defer(spec, args);
         }
@@ -29,8 +29,20 @@ internal static class PassWrites
     }
 
     /// <returns>False: the client must take its replies first. Beyond its output buffer it would be cut off, and lose what it has popped.</returns>
-    private static bool TryCountPop(ref Pass pass, CommandSpec spec, CommandArgs args)
+    private static bool TryCountReply(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
+        if (spec.Cost.ReturnsString?.Invoke(args) == true)
+        {
+            // Any number of clients can ask for the same string again and again.
+            pass.Sink.PoppedBytes += ReplyRoom.Estimate(spec, args, pass.Estimates());
+            return pass.Sink.PoppedBytes <= Math.Min(Limits.ReservedReplyBytesMin, pass.Services.Options.OutputBufferBytesMax / 4);
+        }
+
+        if (!ReplyRoom.IsPop(spec))
+        {
+            return true;
+        }
+
         if (pass.Outstanding >= Limits.UncountedPopsMax)
         {
             pass.Sink.PoppedBytes += ReplyRoom.Estimate(spec, args, pass.Estimates());

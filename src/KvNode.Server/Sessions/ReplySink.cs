@@ -39,7 +39,7 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     /// <summary>About what the writes add to the size of the data, since nothing was outstanding. The session's thread.</summary>
     public long WrittenBytes { get; set; }
 
-    /// <summary>About what the pops since then return. The session's thread.</summary>
+    /// <summary>About what the writes since then return of stored values. The session's thread.</summary>
     public long PoppedBytes { get; set; }
 
     public bool HasHadLongReply { get; set; }

@@ -70,6 +70,14 @@ public sealed class CommandBoundsTests
         Assert.True(failures.Count == 0, string.Join('\n', failures));
     });
 
+    [Fact]
+    public void WritesThatReturnAStringWaitForTheirClients()
+    {
+        using var rig = new RowRig();
+        Check(rig, new Run("SET s 1 NX GET", ValueSize.LongItems, Sending.FromManyClients, Observer.None));
+        Check(rig, new Run("GETEX s PERSIST", ValueSize.LongItems, Sending.Pipelined, Observer.None));
+    }
+
     private static Run[] Choose(List<string> lines, Random random)
     {
         Run[] runs =

@@ -26,6 +26,9 @@ internal readonly struct CostRules()
     /// <summary>No budget ends this write, because users need it to get rid of data, or to change the budget.</summary>
     public bool IsNeverRefused { get; init; }
 
+    /// <summary>Whether the reply of a write is the whole string of its key. Null for most.</summary>
+    public Func<CommandArgs, bool>? ReturnsString { get; init; }
+
     /// <summary>Whether a write stores without looking at what its keys hold, so that it needs no page of the disk. Null for most.</summary>
     public Func<CommandArgs, bool>? IsBlind { get; init; }
 

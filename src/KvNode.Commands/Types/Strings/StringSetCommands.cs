@@ -29,7 +29,11 @@ internal static class StringSetCommands
                 Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)),
                 LacksOption = HasDigest,
             },
-            Cost = new() { IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind) },
+            Cost = new()
+            {
+                ReturnsString = static args => args.Count > 3 && args.HasWord(3, "GET"u8),
+                IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
+            },
             Event = NotifySet,
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
@@ -48,6 +52,7 @@ internal static class StringSetCommands
             Syntax = "key value",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             Event = KeyEvent.Plain("set"),
+            Cost = new() { ReturnsString = static _ => true },
         },
         new WriteCommand("GETDEL", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key, and deletes the key.", GetAndDelete)
@@ -56,6 +61,7 @@ internal static class StringSetCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Event = KeyEvent.Deleted,
+            Cost = new() { ReturnsString = static _ => true },
         },
         new WriteCommand("GETEX", -2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key, and changes when the key expires.", GetAndExpire)
@@ -64,7 +70,7 @@ internal static class StringSetCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             KeyRules = new() { Notes = "RW and UPDATE because it changes the TTL" },
-            Cost = new() { CopiesValue = true },
+            Cost = new() { ReturnsString = static _ => true, CopiesValue = true },
             Check = ExpiryFits,
             Event = NotifyExpiry,
         },
