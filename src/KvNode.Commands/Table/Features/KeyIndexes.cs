@@ -119,39 +119,9 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
         }
     }
 
-    public void Changing(int database, ReadOnlySpan<byte> key)
-    {
-        using var paused = _view.Meter.Pause();
-        if (_events.IsWanted)
-        {
-            _events.Changing(database, key);
-        }
+    public void Changing(int database, ReadOnlySpan<byte> key) => TellOfWrite(database, key, static (index, database, key) => index.Changing(database, key));
 
-        foreach (var index in all)
-        {
-            if (index.IsOn)
-            {
-                index.Changing(database, key);
-            }
-        }
-    }
-
-    public void Amending(int database, ReadOnlySpan<byte> key)
-    {
-        using var paused = _view.Meter.Pause();
-        if (_events.IsWanted)
-        {
-            _events.Changing(database, key);
-        }
-
-        foreach (var index in all)
-        {
-            if (index.IsOn)
-            {
-                index.Amending(database, key);
-            }
-        }
-    }
+    public void Amending(int database, ReadOnlySpan<byte> key) => TellOfWrite(database, key, static (index, database, key) => index.Amending(database, key));
 
     public void ChangingMember(in MemberChange change)
     {
@@ -213,6 +183,23 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
             if (index.IsOn)
             {
                 index.Swapping(first, second);
+            }
+        }
+    }
+
+    private void TellOfWrite(int database, ReadOnlySpan<byte> key, Action<IKeyIndex, int, ReadOnlySpan<byte>> tell)
+    {
+        using var paused = _view.Meter.Pause();
+        if (_events.IsWanted)
+        {
+            _events.Changing(database, key);
+        }
+
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                tell(index, database, key);
             }
         }
     }
