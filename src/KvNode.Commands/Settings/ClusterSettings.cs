@@ -15,6 +15,8 @@ namespace KvNode.Commands.Settings;
 /// </code></remarks>
 internal sealed record ClusterSettings
 {
+    public const string CollectionOrderName = "collection-order";
+
     public static ClusterSettings Default { get; } = new();
 
     private static ClusterSetting LatencyTracking { get; } = ClusterSetting.YesOrNo(
@@ -134,6 +136,11 @@ internal sealed record ClusterSettings
             + "`all` is the form of Redis 8.8 and release 1.1.0, and `oldest` that of Redis 7.0 and release 1.0.0.",
             static settings => XInfoWords[(int)settings.XInfoFields],
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
+        ClusterSetting.Word(
+            CollectionOrderName, ["redis", "bytes"],
+            "The order in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
+            static settings => settings.HasRedisOrder ? "redis" : "bytes",
+            static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = ClusterLevel.Fourth },
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
@@ -214,6 +221,9 @@ internal sealed record ClusterSettings
     public KeyEventKinds KeyEvents { get; private init; }
 
     public XInfoFields XInfoFields { get; private init; }
+
+    /// <summary><c>collection-order redis</c>.</summary>
+    public bool HasRedisOrder { get; init; }
 
     public ScriptSlotRule ScriptSlots { get; private init; }
 
