@@ -1,17 +1,12 @@
 using System.ComponentModel;
 using System.Reflection;
 using System.Runtime.InteropServices;
-using System.Text;
-using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
-/// <summary>The owner of a file, which .NET does not tell.</summary>
+/// <summary>Lets a tool work as the owner of its files.</summary>
 public static unsafe class FileOwner
 {
-    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
-        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
-
     private static readonly delegate* unmanaged<nuint, uint*, int> SetGroupsPointer =
         (delegate* unmanaged<nuint, uint*, int>)Libc.Export("setgroups");
 
@@ -24,20 +19,15 @@ public static unsafe class FileOwner
     /// <exception cref="IOException">The system refused.</exception>
     public static void Become(string path)
     {
-        var status = stackalloc byte[sizeof_statx];
-        fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
-        {
-            Check(StatusPointer(AT_FDCWD, name, 0, STATX_UID | STATX_GID, status), path);
-        }
-
-        if (Libc.UserId == 0 && *(uint*)(status + offsetof_statx__stx_uid) is not 0 and var user)
+        var status = FileStatus.Of(path) ?? throw Refusal(path);
+        if (Libc.UserId == 0 && status.User != 0)
         {
             LoadOwnAssemblies();
 
             // The user last: only root may change the others.
             Check(SetGroupsPointer(0, null), path);
-            Check(SetGroupPointer(*(uint*)(status + offsetof_statx__stx_gid)), path);
-            Check(SetUserPointer(user), path);
+            Check(SetGroupPointer(status.Group), path);
+            Check(SetUserPointer(status.User), path);
         }
     }
 
@@ -58,7 +48,13 @@ public static unsafe class FileOwner
     {
         if (result != 0)
         {
-            throw new IOException($"the process cannot go on as the owner of '{path}': {new Win32Exception(Marshal.GetLastSystemError()).Message}");
+            throw Refusal(path);
         }
+    }
+
+    private static IOException Refusal(string path)
+    {
+        var error = Marshal.GetLastSystemError();
+        return new IOException($"the process cannot go on as the owner of '{path}': {new Win32Exception(error).Message}");
     }
 }

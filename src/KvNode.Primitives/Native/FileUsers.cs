@@ -6,9 +6,6 @@ namespace KvNode.Native;
 /// <summary>Finds out whether anybody else can still read a file.</summary>
 internal static unsafe class FileUsers
 {
-    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
-        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
-
     private static readonly delegate* unmanaged<int, int, nint, int> ControlPointer =
         (delegate* unmanaged<int, int, nint, int>)Libc.Export("fcntl");
 
@@ -17,9 +14,7 @@ internal static unsafe class FileUsers
     public static bool IsLastUser(SafeFileHandle file)
     {
         var descriptor = (int)file.DangerousGetHandle();
-        var status = stackalloc byte[sizeof_statx];
-        byte noPath = 0;
-        if (StatusPointer(descriptor, &noPath, AT_EMPTY_PATH, STATX_NLINK, status) != 0 || *(uint*)(status + offsetof_statx__stx_nlink) != 0)
+        if (FileStatus.Of(descriptor) is not { Links: 0 })
         {
             return false;
         }

@@ -50,11 +50,13 @@ public static class Linux
     public const uint STATX_NLINK = 4;
     public const uint STATX_UID = 8;
     public const uint STATX_GID = 0x10;
+    public const uint STATX_INO = 0x100;
     public const int sizeof_statx = 256;
     public const int offsetof_statx__stx_nlink = 16;
     public const int offsetof_statx__stx_uid = 20;
     public const int offsetof_statx__stx_gid = 24;
     public const int offsetof_statx__stx_mode = 28;
+    public const int offsetof_statx__stx_ino = 32;
     public const int offsetof_statx__stx_dev_major = 136;
     public const int offsetof_statx__stx_dev_minor = 140;
 
@@ -82,6 +84,7 @@ public static class Linux
     public const int offsetof_timespec__tv_nsec = 8;
 
     public const int STDOUT_FILENO = 1;
+    public const int STDERR_FILENO = 2;
     public const int POLLERR = 8;
     public const int POLLHUP = 0x10;
     public const int POLLRDHUP = 0x2000;

@@ -1,14 +1,8 @@
-using System.Text;
-using static KvNode.Native.Linux;
-
 namespace KvNode.Native;
 
 /// <summary>Tells file systems apart by their devices. The table of mounts would mislead, because systemd binds directories onto themselves.</summary>
-public static unsafe class MountPoint
+public static class MountPoint
 {
-    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
-        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
-
     /// <summary>The longest beginning of a path that lies on another file system than its parent. It may be a symbolic link, and is the root at least.</summary>
     /// <param name="path">A full path, which need not exist.</param>
     public static string Of(string path) =>
@@ -16,14 +10,5 @@ public static unsafe class MountPoint
 
     public static bool IsShared(string one, string other) => DeviceOf(one) is { } device && device == DeviceOf(other);
 
-    private static (uint Major, uint Minor)? DeviceOf(string path)
-    {
-        var status = stackalloc byte[sizeof_statx];
-        fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
-        {
-            return StatusPointer(AT_FDCWD, name, 0, STATX_TYPE, status) == 0
-                ? (*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor))
-                : null;
-        }
-    }
+    private static ulong? DeviceOf(string path) => FileStatus.Of(path)?.Device;
 }

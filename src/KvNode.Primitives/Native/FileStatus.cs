@@ -1,0 +1,42 @@
+using System.Text;
+using static KvNode.Native.Linux;
+
+namespace KvNode.Native;
+
+/// <summary>The facts of statx(2) that .NET does not tell.</summary>
+/// <param name="Device">Of the file system, as <c>st_dev</c> has it.</param>
+public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint User, uint Group, uint Links, bool IsRegular)
+{
+    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
+        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
+
+    /// <returns>Null: the system refused, and errno says why.</returns>
+    public static FileStatus? Of(string path, bool followsLink = true) =>
+        Read(AT_FDCWD, Encoding.UTF8.GetBytes(path + '\0'), followsLink ? 0 : AT_SYMLINK_NOFOLLOW);
+
+    /// <inheritdoc cref="Of(string, bool)"/>
+    public static FileStatus? Of(int descriptor) => Read(descriptor, [0], AT_EMPTY_PATH);
+
+    private static FileStatus? Read(int descriptor, ReadOnlySpan<byte> path, int flags)
+    {
+        var status = stackalloc byte[sizeof_statx];
+        fixed (byte* name = path)
+        {
+            if (StatusPointer(descriptor, name, flags, STATX_TYPE | STATX_NLINK | STATX_UID | STATX_GID | STATX_INO, status) != 0)
+            {
+                return null;
+            }
+        }
+
+        return new FileStatus(
+            MakeDevice(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
+            *(ulong*)(status + offsetof_statx__stx_ino),
+            *(uint*)(status + offsetof_statx__stx_uid),
+            *(uint*)(status + offsetof_statx__stx_gid),
+            *(uint*)(status + offsetof_statx__stx_nlink),
+            (*(ushort*)(status + offsetof_statx__stx_mode) & S_IFMT) == S_IFREG);
+    }
+
+    /// <summary>makedev(3) for the kernel's numbers, which have 12 and 20 bits.</summary>
+    private static ulong MakeDevice(ulong major, ulong minor) => (minor >> 8 << 20) | (major << 8) | (minor & 0xff);
+}
