@@ -59,6 +59,9 @@ internal static partial class Log
     [LoggerMessage(1010, LogLevel.Information, "SIGHUP: certificates and the file of the cluster's secret are read again. All other flags count from the next start")]
     public static partial void HungUp(ILogger logger);
 
+    [LoggerMessage(1080, LogLevel.Warning, "Cannot send {State} to the service manager at NOTIFY_SOCKET={Address}: {Reason}")]
+    public static partial void NotifyFailed(ILogger logger, string state, string address, string reason);
+
     [LoggerMessage(1011, LogLevel.Warning, "These variables are no settings of kvnode and have no effect: {Names}")]
     public static partial void UnknownVariables(ILogger logger, string names);
 

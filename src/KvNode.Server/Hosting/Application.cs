@@ -14,7 +14,7 @@ internal static class Application
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {
-            await Console.Error.WriteLineAsync($"kvnode: {known.Message}{known.HintForService}");
+            await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {known.Message}{Remedy.For(known.Message)}"));
             return known.ExitCode;
         }
     }
@@ -67,7 +67,7 @@ internal static class Application
                 await Console.Out.WriteAsync(say.Text);
                 return ExitCodes.Ok;
             case Invocation.Refuse refuse:
-                await Console.Error.WriteLineAsync($"kvnode: {refuse.Reason}\nTry 'kvnode --help'.");
+                await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}{Remedy.For(refuse.Reason)}\nTry 'kvnode --help'."));
                 return ExitCodes.Usage;
             default:
                 throw new InvalidOperationException($"no way to run {invocation.GetType().Name}");

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using System.Runtime.InteropServices;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands;
@@ -18,12 +17,6 @@ namespace KvNode.Server.Hosting;
 /// <param name="Message">For people; names what to do where that is known.</param>
 internal sealed record Failure(int ExitCode, string Message)
 {
-    /// <summary>Empty, or the sentence for an operator whose disk is read-only for the service alone. systemd sets this variable.</summary>
-    public string HintForService =>
-        Environment.GetEnvironmentVariable("INVOCATION_ID") is not null && Message.Contains(Marshal.GetPInvokeErrorMessage(Linux.EROFS), StringComparison.Ordinal)
-            ? ". The service may write only where its unit allows it: add the directory to ReadWritePaths= with 'systemctl edit kvnode'"
-            : "";
-
     /// <summary>
     /// Explains an exception to the person who started the program. An unknown exception is a defect of ours, and its
     /// message carries the stack.

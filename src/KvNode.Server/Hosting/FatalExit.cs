@@ -26,7 +26,7 @@ internal sealed partial class FatalExit
         }
 
         var exitCode = CodeOf(cause);
-        var text = Text(cause, exitCode);
+        var text = Journal.WithPriority(LogLevel.Critical, Text(cause, exitCode));
         var message = new Thread(() => Console.Error.WriteLine(text))
         {
             IsBackground = true,
@@ -55,7 +55,7 @@ internal sealed partial class FatalExit
     /// <summary>The text for an ending, with the stack only where it helps: a refusal by the cluster or wrong data on
     /// disk needs none.</summary>
     internal static string Text(Exception cause, int exitCode) =>
-        $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)} (exit code {exitCode})"
+        $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)}{Remedy.For(cause.Message)} (exit code {exitCode})"
         + (exitCode is ExitCodes.JoinRefused or ExitCodes.Removed or ExitCodes.BadData ? "" : $"\n{cause}");
 
     [LibraryImport("libc", EntryPoint = "_exit")]

@@ -35,6 +35,7 @@ internal static class KvNodeHost
             Log.SettingWarning(log, warning);
         }
 
+        using var service = new ServiceNotifier(log);
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
@@ -45,6 +46,7 @@ internal static class KvNodeHost
             await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN")))
             {
                 node.Succeed(earlier);
+                service.Ready();
                 Log.Stopping(log, await Task.WhenAny(stop.Task, node.Stranded) == stop.Task ? await stop.Task : "to start again as a new node");
             }
 
@@ -72,6 +74,7 @@ internal static class KvNodeHost
         {
             // Cancelling the default keeps the process until the node is down.
             signal.Cancel = true;
+            service.Stopping();
             stop.TrySetResult(signal.Signal.ToString());
         }
     }

@@ -55,9 +55,11 @@ internal sealed class LogSink : ILoggerProvider
         _ = _writer.Join(Limits.LogDrainMillisecondsMax);
     }
 
+    private byte[] Format(in LogLine line) => Journal.WithPriority(line.Level, line.Format(_format));
+
     private void Add(in LogLine line)
     {
-        var bytes = line.Format(_format);
+        var bytes = Format(line);
         try
         {
             if (_lines.TryAdd(bytes))
@@ -83,8 +85,7 @@ internal sealed class LogSink : ILoggerProvider
             {
                 var message = $"{dropped - _droppedReported} log lines were lost here: standard error was not read";
                 _droppedReported = dropped;
-                Write(new LogLine(_clock.GetUtcNow(), LogLevel.Warning, new EventId(1900, "LinesLost"), message, null, null)
-                    .Format(_format));
+                Write(Format(new LogLine(_clock.GetUtcNow(), LogLevel.Warning, new EventId(1900, "LinesLost"), message, null, null)));
             }
         }
     }
