@@ -17,7 +17,7 @@ packages() {
     mkdir -p "$dist"
     ./build.sh release
     tests/packages.sh
-    tests/image.sh "$@" --save "$dist/kvnode-$version-image-$(uname -m).tar"
+    tests/image.sh "$@" --save "$dist/kvnode-$version-image-$(uname -m)"
     gzip "$dist"/*.tar
     cp artifacts/release/*.{deb,tar.gz} "$dist"
     # The .NET tool and the chart are the same for all architectures.
@@ -31,7 +31,8 @@ checksums() {
     # The notes stand outside the repository, so their links name the tag.
     changes | sed -E "s,\]\(([^):#][^):]*)\),](${GITHUB_SERVER_URL:-}/${GITHUB_REPOSITORY:-}/blob/v$version/\1),g" >artifacts/notes.md
     cd "$dist"
-    sha256sum "kvnode_$version"_{amd64,arm64}.deb "kvnode-$version"-{linux,image}-{x86_64,aarch64}.tar.gz "kvnode.$version.nupkg" "kvnode-$version.tgz" |
+    sha256sum "kvnode_$version"_{amd64,arm64}.deb "kvnode-$version"-{linux,image}-{x86_64,aarch64}.tar.gz \
+        "kvnode-$version"-image-{x86_64,aarch64}-redis.tar.gz "kvnode.$version.nupkg" "kvnode-$version.tgz" |
         tee SHA256SUMS
 }
 

@@ -22,10 +22,7 @@ services:
   node1:
     <<: *node
     pull_policy: build
-    build:
-      context: .
-      additional_contexts:
-        program: ../artifacts/release
+    build: ../artifacts/release/image
     environment:
       <<: *variables
       KVNODE_ADVERTISE: node1:4920

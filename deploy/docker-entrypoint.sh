@@ -47,11 +47,15 @@ take_flags() {
     fi
 }
 
+# A subcommand wins over a program of the same name, such as sync.
+is_program() { type -P "$1" >/dev/null && [[ $(kvnode --help) != *"  kvnode $1 "* ]]; }
+
 case ${0##*/} in redis-server | valkey-server) as_redis "$@" ;; esac
 case ${1-} in
     redis-server | valkey-server) shift; as_redis "$@" ;;
     -*) take_flags "$@" ;;
     *.conf) as_redis "$@" ;;
-    redis-* | valkey-* | sh | bash | /*) exec "$@" ;;
+    redis-* | valkey-* | /*) exec "$@" ;;
+    ?*) ! is_program "$1" || exec "$@" ;;
 esac
 exec kvnode "$@"

@@ -6,7 +6,7 @@ has_only_variables() {
     local file words
     for file in /proc/[0-9]*/cmdline; do
         mapfile -d '' words 2>/dev/null <"$file" || continue
-        [ "${words[*]}" != kvnode ] || return 0
+        case ${words[*]}:${KVNODE_CONFIG-} in kvnode:* | "kvnode redis-server":*/redis-image.conf) return 0 ;; esac
     done
     return 1
 }

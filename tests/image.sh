@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Builds the image from the tarball of ./build.sh release, and runs it. It needs root and a few minutes, and no container engine:
+# Builds both images from the tarball of ./build.sh release, and runs them. It needs root and a few minutes, and no container engine:
 # buildah works in a chroot, and a Debian by debootstrap stands for the base image.
 #   --pull        builds on the real base image, from its registry
-#   --save FILE   writes the tested image as an archive for "docker load"
+#   --save FILE   writes the tested images as archives for "docker load": FILE.tar and FILE-redis.tar
 set -euo pipefail
 
 # shellcheck source=tests/tools.sh
@@ -12,6 +12,7 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 port=$((32000 + RANDOM % 768))
 work=$(mktemp -d)
 node=
+volume=()
 export BUILDAH_ISOLATION=chroot BUILDAH_FORMAT=docker
 
 finish() {
@@ -27,7 +28,7 @@ expect() { # what expected found
     [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
 }
 
-inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
+inside() { buildah run "${volume[@]}" --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
 
 health() { inside "$check" >/dev/null && echo healthy || echo unhealthy; }
 
@@ -57,9 +58,10 @@ make_base() {
     quietly buildah commit --rm "$base" docker.io/library/debian:bookworm-slim
 }
 
-make_image() {
+make_images() {
     tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=package --strip-components=1
     quietly buildah build "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
+    quietly buildah build --pull-never --tag kvnode-redis --target redis "$work/package/image"
 }
 
 pull=--pull-never archive=
@@ -76,7 +78,7 @@ done
 need_command redis-cli redis-tools
 type -P buildah >/dev/null || install_packages buildah buildah
 [ "$pull" = --pull-always ] || make_base
-make_image
+make_images
 container=$(buildah from --pull-never kvnode)
 check=$(buildah inspect --type image --format '{{index .Docker.Config.Healthcheck.Test 1}}' kvnode)
 expect "the user" 4920 "$(inside id -u)"
@@ -89,5 +91,18 @@ start_node valkey-server --bind 127.0.0.1 --port "$port" --maxmemory 64mb
 expect "the command of Valkey's image" "maxmemory 67108864" "$(inside valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
 expect "a node with flags" healthy "$(health)"
 stop_node
-[ -z "$archive" ] || quietly buildah push kvnode "docker-archive:$archive:$(inside kvnode --version | tr ' ' :)"
-printf 'image: built and used\n'
+
+container=$(buildah from --pull-never kvnode-redis)
+mkdir "$work/volume"
+volume=(--volume "$work/volume:/data")
+start_node
+expect "the owner of root's volume, and of the node's files" "999 999" "$(stat --format %u "$work"/volume{,/lmdb} | xargs)"
+expect "the order of the image for Redis's users" "collection-order redis" "$(inside docker-entrypoint.sh kvnode cli CONFIG GET collection-order | xargs)"
+stop_node
+
+if [ -n "$archive" ]; then
+    tag=$(inside kvnode --version | tr ' ' :)
+    quietly buildah push kvnode "docker-archive:$archive.tar:$tag"
+    quietly buildah push kvnode-redis "docker-archive:$archive-redis.tar:$tag-redis"
+fi
+printf 'images: built and used\n'

@@ -69,11 +69,19 @@ stop_node() {
 # A stand-in for systemctl notes the calls. Without the reload, the new program would start under the filter of the old unit.
 upgrade_under_systemd() {
     mkdir -p "$debian/run/systemd/system"
-    printf '#!/bin/sh\necho "$*" >>/tmp/systemctl\ncase "$*" in *is-enabled*) echo enabled ;; esac\n' >"$debian/usr/sbin/systemctl"
+    cat >"$debian/usr/sbin/systemctl" <<'END'
+#!/bin/sh
+echo "$*" >>/tmp/systemctl
+case "$*" in
+    *is-enabled*) echo enabled ;;
+    *list-units*) echo kvnode@a.service loaded active running ;;
+esac
+END
     chmod +x "$debian/usr/sbin/systemctl"
     quietly inside dpkg --install /tmp/kvnode.deb || die 1 "the upgrade failed (see above)"
     expect "the calls of systemctl in an upgrade" "daemon-reload restart" \
         "$(grep -ow 'daemon-reload\|restart\|start\|stop' "$debian/tmp/systemctl" | uniq | xargs)"
+    expect "the restarted units" "kvnode.service kvnode@a.service" "$(sed -n 's/.*restart //p' "$debian/tmp/systemctl" | xargs)"
     rm -r "$debian/run/systemd" "$debian/usr/sbin/systemctl"
 }
 
@@ -88,7 +96,8 @@ try_deb() {
     expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
     expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
     expect "the chart" "" "$(diff -r "$root/deploy/chart" "$debian/usr/share/doc/kvnode/deploy/chart" 2>&1)"
-    expect "the program for the image" "program: /usr/bin" "$(grep -o 'program: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
+    expect "the context of the image" "build: /usr/lib/kvnode/image" "$(grep -o 'build: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
+    expect "the files of that context" "" "$(diff -r "$root/artifacts/release/image" "$debian/usr/lib/kvnode/image" 2>&1)"
     start_node
     expect "SET" OK "$(redis set city Berlin)"
     stop_node
@@ -108,7 +117,7 @@ try_deb() {
 # The unit beside the program and systemd's own units, which a Debian this small does not have.
 verify_unit() {
     cp --no-clobber /usr/lib/systemd/system/*.{target,slice,mount,socket} "$debian/usr/lib/systemd/system"
-    expect "systemd-analyze verify" "" "$(systemd-analyze verify --man=no --root="$debian" kvnode.service 2>&1)"
+    expect "systemd-analyze verify" "" "$(systemd-analyze verify --man=no --root="$debian" kvnode.service kvnode@a.service 2>&1)"
     quietly systemd-analyze security --offline=yes --threshold=20 --no-pager --root="$debian" kvnode.service ||
         die 1 "the unit is more open than it was (see above)"
 }

@@ -46,6 +46,9 @@ public sealed class RedisFlagsTests : IDisposable
     [InlineData("valkey-server --hz 1", "redis-defaults.conf | redis-server --hz 1")]
     [InlineData("/etc/redis.conf --port 7", "redis-defaults.conf | redis-server /etc/redis.conf --port 7")]
     [InlineData("/bin/echo other", "other")]
+    [InlineData("ls -d /", "/")]
+    [InlineData("kvnode cli PING", "0.0.0.0:4920 0.0.0.0:7379 /data | cli PING")]
+    [InlineData("cli PING", "0.0.0.0:4920 0.0.0.0:7379 /data | cli PING")]
     public void TheImageKeepsItsDefaultsUnlessTheLineIsRedis(string line, string started)
     {
         File.WriteAllText(_directory.Sub("kvnode"), $$"""
@@ -141,7 +144,7 @@ public sealed class RedisFlagsTests : IDisposable
     /// <summary>With the variables of the Dockerfile, and the test's directory as the volume.</summary>
     private ChildProcess Enter(string[] arguments, bool hasNoOtherVariable = false)
     {
-        var variables = File.ReadLines(Path.Combine(Path.GetDirectoryName(EntryPoint)!, "Dockerfile")).Single(static line => line.StartsWith("ENV ", StringComparison.Ordinal));
+        var variables = File.ReadLines(Path.Combine(Path.GetDirectoryName(EntryPoint)!, "Dockerfile")).Last(static line => line.StartsWith("ENV ", StringComparison.Ordinal));
         var environment = variables.Split(' ').Skip(1).Select(static pair => pair.Split('=')).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
         foreach (var name in Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(name => hasNoOtherVariable && name.StartsWith("KVNODE_", StringComparison.Ordinal)))
         {

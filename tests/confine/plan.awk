@@ -92,7 +92,7 @@ key == "RestrictAddressFamilies" { rules = rules each("narrow", value); next }
 /^Protect(Clock|ControlGroups|Hostname|KernelLogs|KernelModules|KernelTunables)=yes$/ { next }
 
 # These say what systemd does before and after the process.
-key ~ /^(Type|StateDirectoryMode|RemoveIPC|Restart|RestartSec|RestartPreventExitStatus)$/ { next }
+key ~ /^(Type|NotifyAccess|StateDirectoryMode|RemoveIPC|Restart|RestartSec|RestartPreventExitStatus)$/ { next }
 
 { fail("tests/confine/plan.awk cannot imitate " $0) }
 

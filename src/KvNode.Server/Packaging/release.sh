@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Makes what people install, in artifacts/release:
 #   kvnode                              the native program: one file that needs glibc only
-#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd unit, its settings, and the files of deploy/
+#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET
+#   image/                              the context for "docker build"; the tarball and the .deb have it too
 # "./build.sh release" runs this file, and "./build.sh native" only its first step. It takes no time when nothing has changed.
 set -euo pipefail
 
@@ -92,21 +93,39 @@ copy_pages() { # directory
 }
 
 # A file .env has the password of somebody's Compose project.
-copy_deploy() { # directory, and the program's directory as seen from the copy
+copy_deploy() { # directory, and the parent of image/ as seen from the copy
     tar --create --directory "$root" --exclude='.env' --mode='u=rwX,go=rX' deploy | tar --extract --directory "$1" --no-same-owner --same-permissions
-    sed -i "s|\.\./artifacts/release|$2|" "$1"/deploy/{Dockerfile,compose.yaml}
+    sed -i "s|\.\./artifacts/release|$2|" "$1/deploy/compose.yaml"
+}
+
+# Docker 20.10 takes files from one directory only, and follows no symbolic link out of it. A hard link costs no space.
+make_image_context() { # directory program
+    install -D -m 644 --target-directory "$1" "$root"/deploy/{Dockerfile,*.conf}
+    install -m 755 --target-directory "$1" "$root"/deploy/*.sh
+    ln "$2" "$1/kvnode"
+}
+
+# The template differs only in its paths: kvnode@NAME has /etc/default/kvnode-NAME, /var/lib/kvnode-NAME and /run/kvnode-NAME.
+copy_units() { # directory
+    install -D -m 644 --target-directory "$1" "$packaging/kvnode.service"
+    sed -E 's#(Directory=|/var/lib/|/etc/default/|/run/)kvnode#&-%i#; s/^Description=KvNode/& %i/' "$packaging/kvnode.service" |
+        install -m 644 /dev/stdin "$1/kvnode@.service"
 }
 
 make_tarball() { # version
     local name=kvnode-$1-linux-$(uname -m)
-    local tree=$new/$name
+    local entries tree=$new/$name
     mkdir "$tree"
-    cp "$new/kvnode" "$packaging/kvnode.service" "$packaging/kvnode.default" "$tree"
+    cp "$new/kvnode" "$packaging/kvnode.default" "$tree"
+    copy_units "$tree"
+    make_image_context "$tree/image" "$tree/kvnode"
     copy_pages "$tree"
     copy_deploy "$tree" ..
     write_licences >"$tree/LICENSE"
     unlink_sources "$tree"
-    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 "$name"
+    # In reverse order the program comes before its link in image/, so that tar can extract it alone.
+    mapfile -t entries < <(cd "$new" && printf '%s\n' "$name"/* | sort --reverse)
+    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 "${entries[@]}"
     rm -r "$tree"
 }
 
@@ -117,10 +136,11 @@ make_deb() { # version
     local architecture tree=$new/deb
     architecture=$(dpkg --print-architecture)
     install -D -m 755 "$new/kvnode" "$tree/usr/bin/kvnode"
-    install -D -m 644 "$packaging/kvnode.service" "$tree/usr/lib/systemd/system/kvnode.service"
+    copy_units "$tree/usr/lib/systemd/system"
+    make_image_context "$tree/usr/lib/kvnode/image" "$tree/usr/bin/kvnode"
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"
-    copy_deploy "$tree/usr/share/doc/kvnode" /usr/bin
+    copy_deploy "$tree/usr/share/doc/kvnode" /usr/lib/kvnode
     write_licences >"$tree/usr/share/doc/kvnode/copyright"
     ln -s copyright "$tree/usr/share/doc/kvnode/LICENSE"
     unlink_sources "$tree/usr/share/doc/kvnode"
@@ -141,6 +161,7 @@ make_release() {
     make_tool || die 1 "the .NET tool failed (see above)"
     version=$("$new/kvnode" --version)
     version=${version#kvnode }
+    make_image_context "$new/image" "$new/kvnode"
     make_tarball "$version"
     make_deb "$version" || die 1 "the Debian package failed (see above)"
     rm -rf "$release"

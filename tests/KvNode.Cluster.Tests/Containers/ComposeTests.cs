@@ -29,7 +29,7 @@ public sealed class ComposeTests : IDisposable
         var config = Config("PASSWORD=short");
         Assert.Equal((0, ""), (config.ExitCode, config.Errors));
         var services = JsonNode.Parse(config.Text)!["services"]!.AsObject();
-        Assert.Equal(Path.Combine(Repository.Root, "artifacts", "release"), services["node1"].Text("build.additional_contexts.program"));
+        Assert.Equal(Path.Combine(Repository.Root, "artifacts", "release", "image"), services["node1"].Text("build.context"));
         using var network = new ContainerNetwork();
         var nodes = services.Select(service => ContainerOf(service.Key, service.Value!, network.Attach())).ToArray();
         network.Publish(nodes.Select(static node => $"{node.Sandbox.Address} {node.HostName}"));

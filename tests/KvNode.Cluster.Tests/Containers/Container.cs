@@ -72,5 +72,5 @@ internal sealed record Container(Sandbox Sandbox, string HostName, string Progra
     }
 
     private static string Instruction(string name) =>
-        File.ReadLines(Path.Combine(Deploy, "Dockerfile")).Single(line => line.StartsWith(name + " ", StringComparison.Ordinal))[(name.Length + 1)..];
+        File.ReadLines(Path.Combine(Deploy, "Dockerfile")).Last(line => line.StartsWith(name + " ", StringComparison.Ordinal))[(name.Length + 1)..];
 }
