@@ -13,12 +13,14 @@
 #                                   release     the packages, installed as people do, and the way back to the last release
 #   ./test.sh Storage Tidy          the test projects whose name contains one of these words
 #   ./test.sh quick Server [CLASS]  the loop of edit and test: see tests/quick.sh
+#   ./test.sh vm [PART...]          outside "all": the packages under a real systemd and Docker, and power cuts; see tests/vm/README.md
 set -euo pipefail
 
 # shellcheck source=tests/tools.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tests/tools.sh"
 cd "$root"
 [ "${1:-}" != quick ] || exec tests/quick.sh "${@:2}"
+[ "${1:-}" != vm ] || exec tests/vm/run.sh "${@:2}"
 source tests/processes.sh
 source tests/report.sh
 

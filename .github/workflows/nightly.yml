@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [seeds, simulation, stalls, soaks, upgrades]
+        job: [seeds, simulation, stalls, soaks, upgrades, vm]
     uses: ./.github/workflows/job.yml
     with:
       name: ${{ matrix.job }}
@@ -23,3 +23,4 @@ jobs:
         artifacts/nightly.log
         artifacts/soak
         artifacts/test
+        artifacts/vm/**/*.log
