@@ -9,7 +9,8 @@ public sealed class LiveSizeTests : IDisposable
 {
     private const int Batches = 500;
     private const int Keys = 40;
-    private const int Databases = 3;
+
+    private static readonly int[] Databases = [0, 1, 300];
 
     private readonly DiskTestDirectory _directory = new();
     private readonly HeldFlushes _flushes = new();
@@ -107,7 +108,7 @@ public sealed class LiveSizeTests : IDisposable
         store.Size.Expire(store.ClockMs, enoughBytes: 0);
         var walked = default(ByteCounts);
         using var view = store.OpenView();
-        for (var database = 0; database < Databases; database++)
+        foreach (var database in Databases)
         {
             view.Database = database;
             using var keys = view.Scan();
@@ -158,7 +159,7 @@ public sealed class LiveSizeTests : IDisposable
 
     private static void Change(WriteView view, Random random)
     {
-        view.Database = random.Next(2) * random.Next(Databases);
+        view.Database = random.Next(2) * Databases[random.Next(Databases.Length)];
         var (key, other) = (KeyOf(random.Next(Keys)), KeyOf(Keys + random.Next(3)));
         (key, other) = random.Next(6) == 0 ? (other, key) : (key, other);
         var expireAtMs = random.Next(2) == 0 ? 0 : view.ClockMs + (random.Next(4) == 0 ? 1 << 30 : 1 + random.Next(300));
@@ -171,7 +172,7 @@ public sealed class LiveSizeTests : IDisposable
                 _ = view.SetExpiry(key, expireAtMs);
                 break;
             case < 45:
-                _ = random.Next(2) == 0 ? view.Move(key, random.Next(Databases), other) : view.Copy(key, random.Next(Databases), other);
+                _ = random.Next(2) == 0 ? view.Move(key, Databases[random.Next(Databases.Length)], other) : view.Copy(key, Databases[random.Next(Databases.Length)], other);
                 break;
             case < 50:
                 _ = view.Remove(key);
@@ -180,7 +181,7 @@ public sealed class LiveSizeTests : IDisposable
                 _ = view.RemoveMatching(random.Next(2) == 0 ? "a*"u8 : "z*1"u8, singlesMin: 0);
                 break;
             case 51:
-                view.SwapDatabases(1, 2);
+                view.SwapDatabases(Databases[1], Databases[2]);
                 break;
             case 52 when view.Database > 0:
                 view.Clear();

@@ -23,7 +23,7 @@ internal static class TableZero
     /// <summary>Says how many keys table 0 has.</summary>
     public static void SetCount(this DiskWriter writer, long keys)
     {
-        var counts = default(TableCounts);
+        var counts = new ByTable<KeyCounts>();
         counts[0] = new KeyCounts(keys, 0);
         writer.WriteDatabases(DatabaseTables.First, counts);
     }

@@ -29,7 +29,7 @@ internal interface IClientControl
     /// <summary>Sets the RESP version for this and the following replies.</summary>
     void SetProtocol(int version);
 
-    /// <summary>Sets the database, 0 to 15, that the following commands speak of.</summary>
+    /// <summary>Sets the database that the following commands speak of.</summary>
     void SelectDatabase(int database);
 
     /// <summary>Whether reads of this connection may be served from this node's own state, however old.</summary>

@@ -8,12 +8,12 @@ using KvNode.Storage;
 namespace KvNode.Commands.Feeds;
 
 /// <summary>Writes the changes of a prefix to a stream. Apply thread.</summary>
-internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : ChangeCapture(feeds.Projections, name, database: name[1], prefix)
+internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : ChangeCapture(feeds.Projections, name, FeedKeys.DatabaseOf(name), prefix)
 {
     // A command of this step has written the stream's key, and may have given it a TTL.
     private bool _isKeyWritten;
 
-    public ReadOnlySpan<byte> Key => Name.AsSpan(FeedKeys.KeyAt);
+    public ReadOnlySpan<byte> Key => FeedKeys.KeyOf(Name);
 
     public override byte[][] Prefixes => [Prefix, Key.ToArray()];
 

@@ -41,7 +41,8 @@ internal sealed record FeedReport(int Database, string Key, string Prefix, FeedR
     private static List<FeedReport> All(IFeatureHost host)
     {
         using var view = host.OpenView();
-        return FeedRecord.All(view).ConvertAll(feed => new FeedReport(feed.Name[1], MetricsText.Show(feed.Name[FeedKeys.KeyAt..]), MetricsText.Show(feed.Prefix),
+        return FeedRecord.All(view).ConvertAll(feed => new FeedReport(
+            FeedKeys.DatabaseOf(feed.Name), MetricsText.Show(FeedKeys.KeyOf(feed.Name).ToArray()), MetricsText.Show(feed.Prefix),
             feed.Record, host.State.Feature<FeedsFeature>().BytesMaxOf(feed.Record), new ProjectionRecords(feed.Name).NextOfWalk(view) is not null));
     }
 }

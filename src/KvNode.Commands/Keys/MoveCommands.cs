@@ -100,7 +100,7 @@ internal static class MoveCommands
                 cx.Reply.Error(RespError.Syntax);
                 return;
             }
-            else if (!TryReadDatabase(cx.Args[i], cx.Reply, out database))
+            else if (!TryReadDatabase(cx.Db, cx.Args[i], cx.Reply, out database))
             {
                 return;
             }
@@ -119,7 +119,7 @@ internal static class MoveCommands
 
     private static void Move(ref WriteContext cx)
     {
-        if (!TryReadDatabase(cx.Args[2], cx.Reply, out var database))
+        if (!TryReadDatabase(cx.Db, cx.Args[2], cx.Reply, out var database))
         {
             return;
         }
@@ -144,7 +144,7 @@ internal static class MoveCommands
         {
             cx.Reply.Error("ERR invalid second DB index"u8);
         }
-        else if (!IsDatabase(first) || !IsDatabase(second))
+        else if (!IsDatabase(cx.Db, first) || !IsDatabase(cx.Db, second))
         {
             cx.Reply.Error(RespError.DbIndexOutOfRange);
         }
@@ -156,16 +156,16 @@ internal static class MoveCommands
     }
 
     /// <summary>False after the error has been written.</summary>
-    private static bool TryReadDatabase(ReadOnlySpan<byte> text, RespWriter reply, out int database)
+    private static bool TryReadDatabase(WriteView db, ReadOnlySpan<byte> text, RespWriter reply, out int database)
     {
         var isInt = CommandNumbers.TryParseInt(text, out database);
-        return (isInt && IsDatabase(database)) || reply.Refuse(
+        return (isInt && IsDatabase(db, database)) || reply.Refuse(
             isInt ? RespError.DbIndexOutOfRange
             : CommandNumbers.TryParse(text, out _) ? "ERR value is out of range, value must between -2147483648 and 2147483647"u8
             : RespError.NotInteger);
     }
 
-    private static bool IsDatabase(int number) => number is >= 0 and < StoreLimits.Databases;
+    private static bool IsDatabase(WriteView db, int number) => number >= 0 && number < DatabaseNumber.CountIn(db);
 
     private static bool Exists(WriteView db, int database, ReadOnlySpan<byte> key)
     {

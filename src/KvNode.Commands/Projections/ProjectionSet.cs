@@ -9,7 +9,7 @@ namespace KvNode.Commands.Projections;
 internal sealed class ProjectionSet : IFeature, IKeyIndex
 {
     private readonly ProjectionAlarm _alarm = new();
-    private readonly PrefixTree<IProjection>?[] _byDatabase = new PrefixTree<IProjection>?[StoreLimits.Databases];
+    private volatile PrefixTree<IProjection>?[] _byDatabase = new PrefixTree<IProjection>?[StoreLimits.Databases];
     private readonly List<IProjection> _found = [];
     private ClusterState _state = null!;
     private WriteView _view = null!;
@@ -69,6 +69,11 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
 
         foreach (var added in projections.Where(projection => !_positions.ContainsKey(projection)))
         {
+            if (added.Database >= _byDatabase.Length)
+            {
+                _byDatabase = [.. _byDatabase, .. new PrefixTree<IProjection>?[added.Database + 1 - _byDatabase.Length]];
+            }
+
             var tree = _byDatabase[added.Database] ??= new PrefixTree<IProjection>();
             Array.ForEach(added.Prefixes, prefix => tree.Add(prefix, added));
         }
@@ -83,7 +88,7 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
     public void Load(KeyspaceView view) => _slots = SlotTable.In(view);
 
     /// <summary>Whether a projection hears of a client's key. Any thread; the answer may be outdated at once.</summary>
-    public bool Watches(int database, ReadOnlySpan<byte> key) => _byDatabase[database]?.HasPrefixOf(key) == true;
+    public bool Watches(int database, ReadOnlySpan<byte> key) => database < _byDatabase.Length && _byDatabase[database]?.HasPrefixOf(key) == true;
 
     public void Wake(IProjection projection)
     {

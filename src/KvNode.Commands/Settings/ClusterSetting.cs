@@ -25,7 +25,10 @@ internal sealed record ClusterSetting(
     /// <summary>It is a second name of another setting, and the store keeps only that one.</summary>
     public bool IsAlias { get; init; }
 
-    /// <summary>Only the flags and the file of a node can set it. Clients can neither change it nor see it.</summary>
+    /// <summary>Only the flags and the file of a node can set it.</summary>
+    public bool IsImmutable { get; init; }
+
+    /// <summary>Clients cannot see it.</summary>
     public bool IsHidden { get; init; }
 
     public static ClusterSetting Number(

@@ -16,6 +16,7 @@ namespace KvNode.Commands.Settings;
 internal sealed record ClusterSettings
 {
     public const string CollectionOrderName = "collection-order";
+    public const string DatabasesName = "databases";
 
     public static ClusterSettings Default { get; } = new();
 
@@ -54,6 +55,11 @@ internal sealed record ClusterSettings
             + "`loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
             static settings => ScriptSlotWords[(int)settings.ScriptSlots],
             static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
+        ClusterSetting.Number(
+            DatabasesName, StoreLimits.Databases, StoreLimits.DatabasesMax,
+            "The number of [databases](commands.md#databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
+            static settings => settings.Databases,
+            static (settings, value) => settings with { Databases = Math.Max(settings.Databases, (int)value) }) with { Level = ClusterLevel.Fourth, IsImmutable = true },
         ClusterSetting.Memory(
             "maxmemory", 0, long.MaxValue, "Bytes that the live keys and values may take; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
             static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
@@ -154,6 +160,7 @@ internal sealed record ClusterSettings
             static (settings, text) => CommandRenames.TryParse(text, out var renames) ? (settings with { Renames = renames }, "") : (null, "argument couldn't be parsed"))
         {
             Level = ClusterLevel.Third,
+            IsImmutable = true,
             IsHidden = true,
         },
         ClusterSetting.Line(
@@ -191,7 +198,7 @@ internal sealed record ClusterSettings
     // Flags of the node decide most of them.
     private static readonly ClusterSetting[] FixedRows = Array.ConvertAll<string, ClusterSetting>(
     [
-        "appendfsync", "databases", "cluster-enabled", "dir", "bind", "port", "unixsocket", "maxclients",
+        "appendfsync", "cluster-enabled", "dir", "bind", "port", "unixsocket", "maxclients",
         "proto-max-bulk-len", "client-query-buffer-limit", "loglevel",
         "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
@@ -217,6 +224,9 @@ internal sealed record ClusterSettings
     public long ScriptSteps { get; private init; } = CommandLimits.ScriptSteps.Default;
 
     public long ScriptMemoryBytes { get; private init; } = CommandLimits.ScriptMemoryBytes.Default;
+
+    /// <summary>It only grows, so no key and no connection is ever in a database that does not exist.</summary>
+    public int Databases { get; private init; } = StoreLimits.Databases;
 
     public KeyEventKinds KeyEvents { get; private init; }
 

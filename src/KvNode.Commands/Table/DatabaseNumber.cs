@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -6,17 +7,27 @@ namespace KvNode.Commands.Table;
 /// <summary>The argument of SELECT.</summary>
 internal static class DatabaseNumber
 {
+    /// <summary>The number of databases in this state. The meter does not count the lookup, because commands of all cluster levels ask.</summary>
+    public static int CountIn(KeyspaceView view)
+    {
+        using var paused = view.Meter.Pause();
+        return ClusterSettings.In(view).Databases;
+    }
+
+    /// <summary>Reads the number of any database that a cluster may have.</summary>
+    public static bool TryParse(ReadOnlySpan<byte> argument, out int database) => TryParse(argument, isClusterMode: false, StoreLimits.DatabasesMax, out database);
+
     /// <summary>Whether SELECT would select a database for this argument, and which.</summary>
-    public static bool TryParse(ReadOnlySpan<byte> argument, bool isClusterMode, out int database)
+    public static bool TryParse(ReadOnlySpan<byte> argument, bool isClusterMode, int databases, out int database)
     {
         var isNumber = CommandNumbers.TryParse(argument, out var index);
         database = (int)index;
-        return isNumber && index is >= 0 and < StoreLimits.Databases && (index == 0 || !isClusterMode);
+        return isNumber && index >= 0 && index < databases && (index == 0 || !isClusterMode);
     }
 
     /// <summary>The same; false after the error has been written.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> argument, bool isClusterMode, RespWriter reply, out int database) =>
-        TryParse(argument, isClusterMode, out database) || reply.Refuse(
+    public static bool TryRead(ReadOnlySpan<byte> argument, bool isClusterMode, int databases, RespWriter reply, out int database) =>
+        TryParse(argument, isClusterMode, databases, out database) || reply.Refuse(
             !CommandNumbers.TryParse(argument, out _) ? RespError.NotInteger
             : isClusterMode ? "ERR SELECT is not allowed in cluster mode"u8
             : RespError.DbIndexOutOfRange);

@@ -89,7 +89,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         }
 
         MakeRoom(HeadBytes + raw.Length);
-        var operation = new Operation(cost, client.ArrivedAt, client.UsersRevision, raw.Length, (byte)client.Database, isRead, client.HasKept);
+        var operation = new Operation(cost, client.ArrivedAt, client.UsersRevision, raw.Length, (ushort)client.Database, isRead, client.HasKept);
         MemoryMarshal.Write(_bytes.AsSpan(_end), in operation);
         raw.CopyTo(_bytes.AsSpan(_end + HeadBytes));
         _end += HeadBytes + raw.Length;
@@ -185,5 +185,5 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         _start = 0;
     }
 
-    private readonly record struct Operation(WriteCost Cost, long ArrivedAt, long UsersRevision, int Length, byte Database, bool IsRead, bool HasKept);
+    private readonly record struct Operation(WriteCost Cost, long ArrivedAt, long UsersRevision, int Length, ushort Database, bool IsRead, bool HasKept);
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
@@ -22,8 +23,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 {
     private static readonly byte[] HeaderRoom = new byte[EntryHeader.Bytes];
 
-    // "SELECT n" for each database.
-    private static readonly byte[][] Selects = MakeSelects();
+    // "SELECT n" for each database that was used.
+    private static readonly ConcurrentDictionary<int, byte[]> Selects = [];
 
     private readonly BatchUsers _users = new();
     private byte[] _payload = [];
@@ -91,7 +92,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public ReadOnlySpan<Run> Runs => _runs.AsSpan(0, _runCount);
 
     /// <summary>The SELECT before a command whose database differs from the one before.</summary>
-    public static ReadOnlySpan<byte> SelectOf(int database) => Selects[database];
+    public static ReadOnlySpan<byte> SelectOf(int database) => Selects.GetOrAdd(database, MakeSelect);
 
     /// <summary>Adds a write to the entry. Under its lane's lock.</summary>
     public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
@@ -139,7 +140,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void AddAgain(IReplySink sink, OldReads reads)
     {
         MakeRoomForHeader();
-        if (!Array.Exists(Selects, select => reads.Raw.AsSpan().StartsWith(select)))
+        if (!reads.Raw.AsSpan().StartsWith("*2\r\n$6\r\nSELECT\r\n"u8))
         {
             Select(reads.FirstDatabase, ref _readsDatabase, ref _reads, ref _readsLength);
         }
@@ -402,17 +403,11 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Shrink(ref _reads);
     }
 
-    private static byte[][] MakeSelects()
+    private static byte[] MakeSelect(int database)
     {
-        var selects = new byte[StoreLimits.Databases][];
-        for (var i = 0; i < selects.Length; i++)
-        {
-            using var writer = new RespWriter();
-            writer.Select(i);
-            selects[i] = writer.Written.ToArray();
-        }
-
-        return selects;
+        using var writer = new RespWriter();
+        writer.Select(database);
+        return writer.Written.ToArray();
     }
 
     /// <summary>All old runs of a connection go into the next entry together, and their replies are dropped.</summary>
@@ -446,7 +441,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     {
         if (database != selected)
         {
-            Append(ref commands, ref length, Selects[database]);
+            Append(ref commands, ref length, SelectOf(database));
             selected = database;
         }
     }

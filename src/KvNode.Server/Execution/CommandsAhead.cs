@@ -78,7 +78,7 @@ internal sealed class CommandsAhead(CommandTable table)
 
     /// <summary>The database that a SELECT names.</summary>
     public static int DatabaseOf(CommandArgs args) =>
-        args.Count == 2 && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database)
+        args.Count == 2 && DatabaseNumber.TryParse(args[1], out var database)
             ? database
             : throw new InvalidDataException("a log entry selects a database that there is not");
 

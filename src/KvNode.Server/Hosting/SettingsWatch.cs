@@ -168,7 +168,8 @@ internal sealed class SettingsWatch : IAsyncDisposable
     {
         var settings = ClusterSettings.Of(_store);
         var changes = ClusterSettings.Rows.Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
-            .Where(change => change.Text != change.Row.TextOf(settings) && change.Row.TextOf(settings) == change.Row.TextOf(first)).ToList();
+            .Where(change => change.Text != change.Row.TextOf(settings))
+            .Where(change => change.Row.Name == ClusterSettings.DatabasesName || change.Row.TextOf(settings) == change.Row.TextOf(first)).ToList();
         var due = changes.FindAll(change => change.Row.Level <= level);
         var failure = due.Count == 0 ? null
             : await RunAsync(proposer, ["CONFIG", "SET", .. due.SelectMany(static change => (string[])[change.Row.Name, change.Text])]);
@@ -184,6 +185,12 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
     private string NextOf(ClusterSetting row, string present)
     {
+        if (row.Name == ClusterSettings.DatabasesName)
+        {
+            // The number only grows, so the highest of all members holds.
+            return row.TextOf(row.Change(ClusterSettings.Of(_store), _wanted.Values.GetValueOrDefault(row.Name, present)).Changed!);
+        }
+
         if (row.Name == Password)
         {
             // The first password is one of the first users. A flag that is forgotten must not open the cluster.

@@ -35,6 +35,8 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
 
     public StartupGate Startup => _session.Services.Startup;
 
+    public int Databases => _session.Services.Executor.State.Databases;
+
     public ClientState Client => _session.Client;
 
     /// <summary>The commands, as the session reads them.</summary>

@@ -12,6 +12,9 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; init; }
 
+    /// <inheritdoc cref="HttpSettings.Database"/>
+    public int Database { get; init; }
+
     /// <summary>Answers the request if it is refused.</summary>
     /// <param name="isHealthCheck">Without a login, it does not wait for the cluster's state.</param>
     /// <returns>The client, as the user that it may be; null: the request is answered.</returns>
@@ -50,6 +53,11 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
         if (!caller.Startup.IsOpen && !(isHealthCheck && context.Request.Headers.Authorization.Count == 0))
         {
             return AdmitAfterStartupAsync(context, caller);
+        }
+
+        if (!isHealthCheck && Database >= caller.Databases)
+        {
+            return RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "the cluster lacks the database of --http-config: see --databases");
         }
 
         if (context.Request.Headers.Authorization is [{ Length: > 0 } login, ..] && !rules.Knows(login))

@@ -197,7 +197,7 @@ internal sealed class HttpSettingsFile
 
     private static string TextOrLiteral(JsonElement value) => value.ValueKind == JsonValueKind.String ? Text(value) : value.GetRawText();
 
-    private static int Database(JsonElement value) => Number(value, 0, StoreLimits.Databases - 1);
+    private static int Database(JsonElement value) => Number(value, 0, StoreLimits.DatabasesMax - 1);
 
     private static int Number(JsonElement value, int least, int most) =>
         int.TryParse(TextOrLiteral(value), CultureInfo.InvariantCulture, out var number) && number >= least && number <= most

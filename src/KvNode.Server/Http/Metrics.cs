@@ -190,7 +190,7 @@ internal static class Metrics
         var (keys, expiring) = (new List<(int, long)>(), new List<(int, long)>());
         using (var view = node.OpenPresentView())
         {
-            for (var database = 0; database < StoreLimits.Databases; database++)
+            foreach (var database in view.ListDatabases())
             {
                 view.Database = database;
                 var counts = view.Counts;

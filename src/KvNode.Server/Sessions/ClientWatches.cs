@@ -37,7 +37,7 @@ internal sealed class ClientWatches(WatchedKeys ofNode)
         for (var i = 1; i < args.Count; i++)
         {
             // The key's state when it was watched first counts.
-            byte[] name = [(byte)database, .. args[i]];
+            var name = DatabaseCode.Of(database, args[i]);
             if (_names.Add(name))
             {
                 _watches.Add(new KeyWatch(name, ofNode.Add(name)));
@@ -60,7 +60,7 @@ internal sealed class ClientWatches(WatchedKeys ofNode)
     {
         for (; Count < _watches.Count; Count++)
         {
-            var version = view.VersionOf(_watches[Count].Name.AsSpan(1));
+            var version = view.VersionOf(DatabaseCode.Skip(_watches[Count].Name));
             _watches[Count] = _watches[Count] with { Version = version, Index = view.Index };
             _hasAbsentKey |= version == 0;
         }
@@ -99,7 +99,7 @@ internal sealed class ClientWatches(WatchedKeys ofNode)
         var countAt = TransactionHeader.Write(writer, Count, watches: default, hasOffset ? offset : null);
         foreach (var watch in _watches)
         {
-            TransactionHeader.WriteWatch(writer, watch.Name[0], watch.Name.AsSpan(1), hasChanged ? TransactionHeader.ChangedVersion : watch.Version);
+            TransactionHeader.WriteWatch(writer, DatabaseCode.Read(watch.Name), DatabaseCode.Skip(watch.Name), hasChanged ? TransactionHeader.ChangedVersion : watch.Version);
         }
 
         return countAt;

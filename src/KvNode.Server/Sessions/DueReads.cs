@@ -37,7 +37,7 @@ internal static class DueReads
             view.Database = database;
             if (spec is LocalCommand)
             {
-                _ = DatabaseNumber.TryParse(args[1], isClusterMode: false, out database);
+                _ = DatabaseNumber.TryParse(args[1], out database);
             }
             else if (spec is not TransactionCommand && MayFind(spec, args, view, timeMs))
             {

@@ -117,7 +117,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     /// <summary>Adds a command.</summary>
     /// <param name="logForm">The command as it stands in the log, or among the reads; null: as the client sent it.</param>
     /// <returns>False when the transaction is too long for it.</returns>
-    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, bool isClusterMode, int argumentsMax)
+    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, int databases, int argumentsMax)
     {
         _arguments += args.Count;
         if (_arguments > argumentsMax || _length + _localBytes + args.Raw.Length > bytesMax - SelectBytesMax)
@@ -127,7 +127,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
 
         if (spec is LocalCommand or AsyncCommand)
         {
-            AddLocal(spec, args, isClusterMode);
+            AddLocal(spec, args, databases);
             return true;
         }
 
@@ -185,9 +185,9 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
         _cost = default;
     }
 
-    private void AddLocal(CommandSpec spec, CommandArgs args, bool isClusterMode)
+    private void AddLocal(CommandSpec spec, CommandArgs args, int databases)
     {
-        if (spec.Name == "SELECT" && DatabaseNumber.TryParse(args[1], isClusterMode, out var database))
+        if (spec.Name == "SELECT" && DatabaseNumber.TryParse(args[1], isClusterMode: false, databases, out var database))
         {
             _database = database;
         }

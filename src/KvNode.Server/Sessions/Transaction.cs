@@ -65,7 +65,7 @@ internal sealed class Transaction(
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
         if (gate.AdmitsAfterMulti(spec, args, reply) && FitsInMemory(spec, args, reply)
-            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode, ArgumentsMax)
+            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode ? 1 : services.Node.State.Databases, ArgumentsMax)
                 || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
             reply.Raw("+QUEUED\r\n"u8);

@@ -22,7 +22,7 @@ internal static class KeyHash
 
     /// <summary>The hash by which the write buffer and the index of leaves find a key of a table.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static ulong Of(byte table, ReadOnlySpan<byte> key) => Of(key) ^ (table * 0x9E37_79B9_7F4A_7C15);
+    public static ulong Of(int table, ReadOnlySpan<byte> key) => Of(key) ^ ((uint)table * 0x9E37_79B9_7F4A_7C15);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Of(ReadOnlySpan<byte> key)

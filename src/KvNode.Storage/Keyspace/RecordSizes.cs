@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace KvNode.Storage;
 
 /// <summary>Bytes of live data, and the part of them that belongs to keys which expire.</summary>
@@ -12,17 +10,16 @@ internal readonly record struct ByteCounts(long All, long Expiring)
     public static ByteCounts Of(long bytes, long expireAtMs) => new(bytes, expireAtMs == 0 ? 0 : bytes);
 }
 
-/// <summary>The bytes of each table of user keys, and behind them those of the system database.</summary>
-[InlineArray(Slots)]
-internal struct TableBytes
+/// <summary>The numbers under which tables have their bytes: a table of user keys its own, and the system database 64. PERSISTED.</summary>
+internal static class SizeSlots
 {
-    public const int Slots = Tables.KeyTables + 1;
+    public const int OfSystem = Tables.KeyTables;
 
-    private ByteCounts _bytes;
+    public static int SlotOf(int table) => table == Tables.Replicated ? OfSystem : table;
 
-    public static int SlotOf(byte table) => Math.Min((int)table, Tables.KeyTables);
+    public static int TableAt(int slot) => slot == OfSystem ? Tables.Replicated : slot;
 
-    public static byte TableAt(int slot) => slot < Tables.KeyTables ? (byte)slot : Tables.Replicated;
+    public static int After(int slot) => slot == OfSystem ? Tables.FirstFurther : slot + 1;
 }
 
 /// <summary>The size of a key without its items. The default stands for no key.</summary>

@@ -3,8 +3,11 @@ namespace KvNode.Storage;
 /// <summary>Limits of keys and values.</summary>
 public static class StoreLimits
 {
-    /// <summary>Databases, numbered from 0.</summary>
+    /// <summary>The databases that each cluster has, numbered from 0.</summary>
     public const int Databases = 16;
+
+    /// <summary>PERSISTED. Most databases that a cluster may be configured to have.</summary>
+    public const int DatabasesMax = 16_384;
 
     /// <summary>Longest key, in bytes.</summary>
     public const int KeyBytesMax = 65_536;

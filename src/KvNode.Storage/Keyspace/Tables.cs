@@ -1,20 +1,16 @@
-using System.Buffers.Binary;
-using System.Numerics;
-using System.Runtime.CompilerServices;
-
 namespace KvNode.Storage;
 
 /// <summary>The tables of the store by number. The write buffer puts the number in front of each key.</summary>
 /// <remarks>PERSISTED: numbers of user key tables stand in <c>sys databases</c> and in <c>e</c>; names are LMDB's.</remarks>
 internal static class Tables
 {
-    /// <summary>Tables of user keys: numbers 0 to 63. Each database has one; the others wait for an emptied database.</summary>
+    /// <summary>Tables of user keys with a tree of their own: 0 to 63. Each of the first databases has one; the others wait for an emptied database.</summary>
     public const int KeyTables = 64;
 
     /// <summary>Items of collections: id 8, kind 1, member.</summary>
     public const byte Items = 64;
 
-    /// <summary>Keys by time of expiry: milliseconds 6, table 1, user key.</summary>
+    /// <summary>Keys by time of expiry: milliseconds 6, table, user key.</summary>
     public const byte Expiry = 65;
 
     /// <summary>Replicated state that is no user key: see <see cref="KeyspaceView.SystemDatabase"/>.</summary>
@@ -27,6 +23,22 @@ internal static class Tables
 
     /// <summary>Stands for <c>sys</c> in lists of changed records. No table has this number.</summary>
     public const byte SystemRecords = Count;
+
+    /// <summary>Always empty. Readers see it in the place of a database that has no table yet.</summary>
+    public const int Empty = SystemRecords + 1;
+
+    /// <summary>Further tables of user keys have the numbers from this one to before <see cref="End"/>.</summary>
+    public const int FirstFurther = Empty + 1;
+
+    public const int End = ushort.MaxValue;
+
+    /// <summary>The table has no tree of its own. Its keys stand among the <see cref="Items"/>, behind a prefix.</summary>
+    public static bool IsFurther(int table) => table >= Empty;
+
+    public static bool HasUserKeys(int table) => table is < KeyTables or >= Empty;
+
+    /// <summary>The next table of user keys.</summary>
+    public static int After(int table) => table == KeyTables - 1 ? FirstFurther : table + 1;
 
     /// <summary>Name of the table in LMDB.</summary>
     public static byte[] Name(int table) => table switch
@@ -71,46 +83,6 @@ internal static class Tables
         table == 0 ? name.ToArray() : [.. name, .. System.Text.Encoding.ASCII.GetBytes($"{table}")];
 }
 
-/// <summary>The table of each database, of those aside too. Database n begins with table n.</summary>
-[InlineArray(Count)]
-internal struct DatabaseTables
-{
-    public const int Count = 2 * StoreLimits.Databases;
-
-    private byte _table;
-
-    public static DatabaseTables First
-    {
-        get
-        {
-            var tables = default(DatabaseTables);
-            for (var database = 0; database < Count; database++)
-            {
-                tables[database] = (byte)database;
-            }
-
-            return tables;
-        }
-    }
-
-    /// <summary>A bit for each table that a database has.</summary>
-    public readonly ulong Mask
-    {
-        get
-        {
-            var mask = 0UL;
-            foreach (var table in this)
-            {
-                mask |= 1UL << table;
-            }
-
-            return mask;
-        }
-    }
-
-    public readonly bool Contains(byte table) => (Mask & (1UL << table)) != 0;
-}
-
 /// <summary>Keys, and how many of them expire.</summary>
 public readonly record struct KeyCounts(long Keys, long Expiring)
 {
@@ -124,68 +96,30 @@ public readonly record struct KeyCounts(long Keys, long Expiring)
     internal static KeyCounts Of(ReadOnlySpan<byte> stored) => new(1, ValueHead.ExpireAt(stored) == 0 ? 0 : 1);
 }
 
-/// <summary>Records of each table of user keys, those that are due and not yet removed included.</summary>
-[InlineArray(Tables.KeyTables)]
-internal struct TableCounts
+/// <summary>A value for each table. It takes memory up to the highest table that has one. One thread at a time.</summary>
+internal sealed class ByTable<T>
+    where T : struct
 {
-    private KeyCounts _count;
+    private T[] _values = new T[Tables.Count];
 
-    /// <summary>A bit for each table that has records.</summary>
-    public readonly ulong Mask
+    /// <summary>All tables from this one on have the default.</summary>
+    public int End => _values.Length;
+
+    public T this[int table]
     {
-        get
+        get => table < End ? _values[table] : default;
+        set
         {
-            var mask = 0UL;
-            for (var table = 0; table < Tables.KeyTables; table++)
+            if (table >= End)
             {
-                mask |= this[table].Keys == 0 ? 0 : 1UL << table;
+                Array.Resize(ref _values, Math.Min(2 * table, Tables.End));
             }
 
-            return mask;
-        }
-    }
-}
-
-/// <summary>The record <c>sys databases</c>: 32 table numbers, then for 64 tables keys 8 and expiring keys 8. PERSISTED.</summary>
-internal static class DatabasesRecord
-{
-    public const int Bytes = DatabaseTables.Count + (Tables.KeyTables * CountBytes);
-
-    private const int CountBytes = 2 * sizeof(long);
-
-    public static void Write(Span<byte> target, in DatabaseTables tables, in TableCounts counts)
-    {
-        ((ReadOnlySpan<byte>)tables).CopyTo(target);
-        for (var table = 0; table < Tables.KeyTables; table++)
-        {
-            var count = target[(DatabaseTables.Count + (table * CountBytes))..];
-            BinaryPrimitives.WriteInt64BigEndian(count, counts[table].Keys);
-            BinaryPrimitives.WriteInt64BigEndian(count[sizeof(long)..], counts[table].Expiring);
+            _values[table] = value;
         }
     }
 
-    /// <summary>False when the record is damaged: its length, a number out of range, or one table of two databases.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> record, out DatabaseTables tables, out TableCounts counts)
-    {
-        tables = default;
-        counts = default;
-        if (record.Length != Bytes || record[..DatabaseTables.Count].ContainsAnyExceptInRange((byte)0, (byte)(Tables.KeyTables - 1)))
-        {
-            return false;
-        }
+    public Span<T> AsSpan() => _values;
 
-        record[..DatabaseTables.Count].CopyTo(tables);
-        for (var table = 0; table < Tables.KeyTables; table++)
-        {
-            counts[table] = ReadCount(record, table);
-        }
-
-        return BitOperations.PopCount(tables.Mask) == DatabaseTables.Count;
-    }
-
-    public static KeyCounts ReadCount(ReadOnlySpan<byte> record, int table)
-    {
-        var count = record[(DatabaseTables.Count + (table * CountBytes))..];
-        return new KeyCounts(BinaryPrimitives.ReadInt64BigEndian(count), BinaryPrimitives.ReadInt64BigEndian(count[sizeof(long)..]));
-    }
+    public ByTable<T> Copy() => new() { _values = [.. _values] };
 }

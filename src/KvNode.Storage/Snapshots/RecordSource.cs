@@ -47,6 +47,9 @@ public interface IRecordSource : IDisposable
 /// <summary>A view of the store as a snapshot's source. The view stays the caller's, and is disposed after it.</summary>
 public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 {
+    private readonly int[] _databases =
+        [.. view.DatabaseTables.List(), .. view.DatabaseTables.List(isAside: true).ConvertAll(KeyspaceView.AsideOf), KeyspaceView.SystemDatabase];
+
     private KeyCursor? _keys;
     private ItemCursor? _items;
 
@@ -89,7 +92,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
             _keys.Dispose();
             _keys = null;
-            view.Database++;
+            view.Database = _databases[Array.BinarySearch(_databases, view.Database) + 1];
         }
     }
 
@@ -225,10 +228,10 @@ internal sealed class RecordEncoder(IRecordSource source)
         _previousDatabase = source.Database;
 
         _head[0] = SnapshotFormat.KeyRecord;
-        _head[1] = (byte)source.Database;
-        _head[2] = (byte)((byte)info.Kind | (info.ExpireAtMs == 0 ? 0 : SnapshotFormat.ExpiryFlag));
-        BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(3), info.Revision);
-        _headLength = 11;
+        _headLength = 1 + DatabaseCode.Write(_head.AsSpan(1), source.Database);
+        _head[_headLength++] = (byte)((byte)info.Kind | (info.ExpireAtMs == 0 ? 0 : SnapshotFormat.ExpiryFlag));
+        BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(_headLength), info.Revision);
+        _headLength += sizeof(long);
         if (info.ExpireAtMs != 0)
         {
             BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(_headLength), info.ExpireAtMs);

@@ -159,13 +159,14 @@ public sealed class SnapshotReader : ISnapshotRecords
 
     private void ReadKey(long at)
     {
-        int database = ReadByte();
+        var code = ReadByte();
+        var database = code == DatabaseCode.Further ? DatabaseCode.Read([code, ReadByte(), ReadByte()]) : DatabaseCode.Read([code]);
         var tag = ReadByte();
         var kind = (ValueKind)(tag & ~SnapshotFormat.ExpiryFlag);
         var revision = (long)_input.ReadUInt64("a record");
         var expires = (tag & SnapshotFormat.ExpiryFlag) != 0;
         var expireAt = expires ? (long)_input.ReadUInt64("a record") : 0;
-        if (database > KeyspaceView.SystemDatabase || (int)kind >= ValueHead.Tags || revision < 0 ||
+        if (database < 0 || (int)kind >= ValueHead.Tags || revision < 0 ||
             expireAt < 0 || expires != (expireAt != 0))
         {
             throw new SnapshotFormatException($"corrupt: a key with impossible numbers at byte {at} of the content");

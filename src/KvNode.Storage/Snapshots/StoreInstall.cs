@@ -63,10 +63,10 @@ public sealed class StoreInstall : IDisposable
     private long _pendingBytes;
 
     // The new tables so far.
-    private readonly DatabaseTables _databases = DatabaseTables.First;
-    private TableCounts _counts;
-    private TableCounts _timedCounts;
-    private readonly DiskSizes _sizes = new() { NextSlot = TableBytes.Slots };
+    private DatabaseTables _databases = DatabaseTables.First;
+    private readonly ByTable<KeyCounts> _counts = new();
+    private readonly ByTable<KeyCounts> _timedCounts = new();
+    private readonly DiskSizes _sizes = new() { NextSlot = DiskSizes.NoSlot };
     private ulong _nextCollectionId = Layout.FirstId;
 
     // Written by the loader, read by others after it has ended.
@@ -270,12 +270,18 @@ public sealed class StoreInstall : IDisposable
     private void LoadKey(SnapshotReader reader, DiskWriter writer)
     {
         var isUserKey = reader.Database != KeyspaceView.SystemDatabase;
-        var table = isUserKey ? _databases[reader.Database] : Tables.Replicated;
+        var table = _databases[reader.Database];
+        if (table == Tables.Empty)
+        {
+            table = Tables.FirstFurther + _databases.Further.Count;
+            _databases = _databases.With(reader.Database, table);
+        }
+
         var times = reader.Info.Kind == ItemTimes.Tag ? ItemTimes.Read(reader.Metadata) : default;
         var info = reader.Info with { EndMs = times.EndMs };
         if (info.AbsentAtMs != 0)
         {
-            AddExpiring(writer, _expiring, ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + reader.Key.Length], info.AbsentAtMs, table, reader.Key).ToArray());
+            AddExpiring(writer, _expiring, ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, reader.Key)], info.AbsentAtMs, table, reader.Key).ToArray());
         }
 
         if (times.IndexedMs(info.ExpireAtMs) is not 0 and var indexedMs)
@@ -329,7 +335,7 @@ public sealed class StoreInstall : IDisposable
     }
 
     /// <summary>A string goes into chunks if it is long, or if its zeros would take room that they do not take at the sender.</summary>
-    private void LoadString(SnapshotReader reader, DiskWriter writer, byte table)
+    private void LoadString(SnapshotReader reader, DiskWriter writer, int table)
     {
         var mayChunk = _manifest.UsesSecondLevelForms && table != Tables.Replicated;
         if (mayChunk && reader.ValueLength > StoreLimits.WholeStringBytesMax)
@@ -354,7 +360,7 @@ public sealed class StoreInstall : IDisposable
 
     /// <summary>Leaves out the chunks that have only zeros.</summary>
     /// <param name="whole">The string, if it has been read; else empty.</param>
-    private void LoadChunks(SnapshotReader reader, DiskWriter writer, byte table, Span<byte> whole)
+    private void LoadChunks(SnapshotReader reader, DiskWriter writer, int table, Span<byte> whole)
     {
         var (id, chunks) = (_nextCollectionId++, 0L);
         Span<byte> name = stackalloc byte[StringChunks.NameBytes];
@@ -379,7 +385,7 @@ public sealed class StoreInstall : IDisposable
         PutKey(writer, table, reader.Key, StringChunks.WriteHead(stackalloc byte[StringChunks.HeadBytesMax], reader.Info, id, chunks, reader.ValueLength));
     }
 
-    private void LoadItems(SnapshotReader reader, DiskWriter writer, byte table)
+    private void LoadItems(SnapshotReader reader, DiskWriter writer, int table)
     {
         var inline = new InlineItems(reader.Layout, _draft);
         var mayBeInline = _manifest.UsesSecondLevelForms && InlineItems.AreAllowed(reader.Layout, reader.Database)
@@ -414,17 +420,17 @@ public sealed class StoreInstall : IDisposable
             bytes += PutItem(writer, id, KindOf(reader, out var name), name, value);
         }
 
-        _sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
+        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
         if (ValueHead.ItemCount(head) > DiskSizes.WalkedItemsMax)
         {
             DiskSizes.WriteItems(writer, id, bytes);
         }
     }
 
-    private void PutKey(DiskWriter writer, byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
+    private void PutKey(DiskWriter writer, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
         var head = HeadSize.Of(key.Length, stored);
-        _sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(head.Bytes, head.ExpireAtMs);
+        _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes, head.ExpireAtMs);
         writer.PutStored(table, key, stored);
     }
 

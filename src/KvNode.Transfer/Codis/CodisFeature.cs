@@ -31,7 +31,7 @@ internal sealed class CodisFeature : IFeature
             return;
         }
 
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in CodisDatabases.In(view))
         {
             using var selected = new SelectedDatabase(view, database);
             using var moving = new MovingKeys(view);

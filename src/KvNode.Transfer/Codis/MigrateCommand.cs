@@ -65,7 +65,7 @@ internal static class MigrateCommand
             return;
         }
 
-        var turn = cx.Node.State.Moves.Turns[cx.Client.Database];
+        var turn = cx.Node.State.Moves.TurnOf(cx.Client.Database);
         await turn.WaitAsync(cx.Gone);
         try
         {

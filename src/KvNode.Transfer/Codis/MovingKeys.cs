@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
@@ -9,7 +10,7 @@ namespace KvNode.Transfer.Codis;
 /// <para>Nobody may delete them here before the other server has confirmed them, and nobody may lose what is written meanwhile. So a write is
 /// executed as ever, and noted: what it has changed stays here when the batch ends. All nodes know the batch, so it survives its node.</para>
 /// <para>While it lives, the view speaks of <see cref="KeyspaceView.SystemDatabase"/>. Dispose it: that writes its head.</para>
-/// <para>PERSISTED, big-endian: a hash at the key <c>v</c>, database 1.</para>
+/// <para>PERSISTED, big-endian: a hash at the key <c>v</c>, <see cref="DatabaseCode"/>.</para>
 /// <code>
 /// 's'                             -> number of the batch 8, until when it holds 8
 /// 'g' <see cref="SlotSortKey"/> 5              -> changed 1       all keys of a tag, which move together
@@ -21,7 +22,7 @@ internal ref struct MovingKeys
     private const byte GroupKind = (byte)'g';
     private const int StateBytes = 2 * sizeof(long);
 
-    private static readonly byte[][] Names = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static database => (byte[])[(byte)'v', (byte)database])];
+    private static readonly ConcurrentDictionary<int, byte[]> Names = [];
 
     private readonly KeyspaceView _view;
     private HashValue _items;
@@ -32,7 +33,7 @@ internal ref struct MovingKeys
         _view = view;
         Database = view.Database;
         view.Database = KeyspaceView.SystemDatabase;
-        _items = view.Hash(Names[Database]);
+        _items = view.Hash(NameOf(Database));
         if (_items.TryGet([StateKind], out var state))
         {
             Batch = BinaryPrimitives.ReadInt64BigEndian(state);
@@ -132,8 +133,8 @@ internal ref struct MovingKeys
     public void Clear()
     {
         _items.Dispose();
-        _ = ((WriteView)_view).Remove(Names[Database]);
-        _items = _view.Hash(Names[Database]);
+        _ = ((WriteView)_view).Remove(NameOf(Database));
+        _items = _view.Hash(NameOf(Database));
         (Batch, UntilMs) = (0, 0);
     }
 
@@ -142,6 +143,8 @@ internal ref struct MovingKeys
         _items.Dispose();
         _view.Database = Database;
     }
+
+    private static byte[] NameOf(int database) => Names.GetOrAdd(database, static number => [(byte)'v', .. DatabaseCode.Of(number)]);
 
     private static KeyRange Groups => new() { Start = [GroupKind], End = [GroupKind + 1], HasEnd = true };
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
@@ -9,7 +10,7 @@ namespace KvNode.Transfer.Codis;
 /// bring it.</summary>
 /// <remarks><para>While it lives, the view speaks of <see cref="KeyspaceView.SystemDatabase"/>; dispose it.</para>
 /// <para>Each slot is a hash of its own. So a key is found among few others, and the hash itself counts them.</para>
-/// <para>PERSISTED, big-endian. The key of each record begins with <c>i</c> and the database 1:</para>
+/// <para>PERSISTED, big-endian. The key of each record begins with <c>i</c> and the <see cref="DatabaseCode"/>:</para>
 /// <code>
 /// 'b'                  -> 0: the index has all keys; 1 and a key: those before it, and those written since
 /// 's' slot 2           -> hash: <see cref="SlotSortKey"/> 5, key -> when the key expires 6; nothing: never
@@ -25,7 +26,7 @@ internal readonly ref struct SlotIndex
     // Most keys are short.
     private const int ShortNameBytes = 128;
 
-    private static readonly Names[] s_names = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static database => new Names((byte)database))];
+    private static readonly ConcurrentDictionary<int, Names> s_names = [];
 
     private readonly KeyspaceView _view;
     private readonly int _database;
@@ -37,7 +38,7 @@ internal readonly ref struct SlotIndex
         _view = view;
         _database = view.Database;
         view.Database = KeyspaceView.SystemDatabase;
-        _ = view.TryGetRecord(s_names[_database].State, out _state);
+        _ = view.TryGetRecord(NamesOf(_database).State, out _state);
     }
 
     public bool Exists => !_state.IsEmpty;
@@ -49,12 +50,12 @@ internal readonly ref struct SlotIndex
     public byte[] NextToTakeIn => Exists ? _state[1..].ToArray() : [];
 
     /// <summary>Keys of a slot. An expired one counts until the state's clock has passed its time.</summary>
-    public long CountOf(int slot) => _view.Hash(s_names[_database].Slots[slot]).Count;
+    public long CountOf(int slot) => _view.Hash(NamesOf(_database).Slots[slot]).Count;
 
     /// <summary>Walks the keys of a slot.</summary>
     /// <param name="from">A sort key, and maybe a key, at which the walk begins.</param>
     public SlotKeys Scan(int slot, ReadOnlySpan<byte> from = default) =>
-        new(_view.Hash(s_names[_database].Slots[slot]).Scan(new KeyRange { Start = from }));
+        new(_view.Hash(NamesOf(_database).Slots[slot]).Scan(new KeyRange { Start = from }));
 
     /// <summary>Walks all keys of a tag.</summary>
     public SlotKeys Scan(SlotSortKey tag)
@@ -63,7 +64,7 @@ internal readonly ref struct SlotIndex
         tag.Write(bounds);
         tag.Write(bounds[SlotSortKey.Bytes..]);
         bounds[^1]++;
-        return new SlotKeys(_view.Hash(s_names[_database].Slots[tag.Slot]).Scan(
+        return new SlotKeys(_view.Hash(NamesOf(_database).Slots[tag.Slot]).Scan(
             new KeyRange { Start = bounds[..SlotSortKey.Bytes], End = bounds[SlotSortKey.Bytes..], HasEnd = true }));
     }
 
@@ -90,7 +91,7 @@ internal readonly ref struct SlotIndex
         expireAtMs = Math.Min(expireAtMs, LastMs);
         var sortKey = SlotSortKey.Of(key);
         var name = sortKey.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
-        using var keys = _view.Hash(s_names[_database].Slots[sortKey.Slot]);
+        using var keys = _view.Hash(NamesOf(_database).Slots[sortKey.Slot]);
         var isKnown = keys.TryGet(name, out var stored);
         var before = isKnown ? ReadExpiry(stored) : 0;
         if (isKnown && before == expireAtMs)
@@ -112,7 +113,7 @@ internal readonly ref struct SlotIndex
     {
         var sortKey = SlotSortKey.Of(key);
         var name = sortKey.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
-        using var keys = _view.Hash(s_names[_database].Slots[sortKey.Slot]);
+        using var keys = _view.Hash(NamesOf(_database).Slots[sortKey.Slot]);
         if (!keys.TryGet(name, out var stored))
         {
             return;
@@ -131,7 +132,7 @@ internal readonly ref struct SlotIndex
     /// <returns>When the next key expires; long.MaxValue: none does.</returns>
     public long RemoveExpired(int most)
     {
-        using var expiring = _view.Hash(s_names[_database].Expiring).Scan();
+        using var expiring = _view.Hash(NamesOf(_database).Expiring).Scan();
         while (expiring.MoveNext())
         {
             var expireAtMs = ReadExpiry(expiring.Name);
@@ -153,7 +154,7 @@ internal readonly ref struct SlotIndex
     public static void TakenInUpTo(WriteView view, int database, byte[]? next)
     {
         using var system = new SystemDatabase(view);
-        view.SetString(s_names[database].State, next is null ? [0] : [1, .. next]);
+        view.SetString(NamesOf(database).State, next is null ? [0] : [1, .. next]);
     }
 
     /// <summary>The keys that move when somebody names these.</summary>
@@ -183,12 +184,12 @@ internal readonly ref struct SlotIndex
     public static void Clear(WriteView view, int database)
     {
         using var system = new SystemDatabase(view);
-        foreach (var record in s_names[database].All)
+        foreach (var record in NamesOf(database).All)
         {
             _ = view.Remove(record);
         }
 
-        view.SetString(s_names[database].State, [0]);
+        view.SetString(NamesOf(database).State, [0]);
     }
 
     /// <summary>Gives each of two databases the index of the other.</summary>
@@ -196,13 +197,15 @@ internal readonly ref struct SlotIndex
     {
         using var system = new SystemDatabase(view);
         ReadOnlySpan<byte> aside = "i"u8;
-        foreach (var (one, other) in s_names[first].All.Zip(s_names[second].All))
+        foreach (var (one, other) in NamesOf(first).All.Zip(NamesOf(second).All))
         {
             _ = view.Move(one, KeyspaceView.SystemDatabase, aside);
             _ = view.Move(other, KeyspaceView.SystemDatabase, one);
             _ = view.Move(aside, KeyspaceView.SystemDatabase, other);
         }
     }
+
+    private static Names NamesOf(int database) => s_names.GetOrAdd(database, static number => new Names(DatabaseCode.Of(number)));
 
     private static long ReadExpiry(ReadOnlySpan<byte> stored) => stored.IsEmpty ? 0
         : ((long)BinaryPrimitives.ReadUInt32BigEndian(stored) << 16) | BinaryPrimitives.ReadUInt16BigEndian(stored[4..]);
@@ -216,7 +219,7 @@ internal readonly ref struct SlotIndex
     private bool TryFind(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
         var sortKey = SlotSortKey.Of(key);
-        return _view.Hash(s_names[_database].Slots[sortKey.Slot]).TryGet(sortKey.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
+        return _view.Hash(NamesOf(_database).Slots[sortKey.Slot]).TryGet(sortKey.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
     }
 
     /// <summary>Puts a key at another position in the order of expiry; 0: it has none.</summary>
@@ -224,7 +227,7 @@ internal readonly ref struct SlotIndex
     {
         var name = new byte[ExpiryBytes + key.Length];
         key.CopyTo(name.AsSpan(ExpiryBytes));
-        using var expiring = _view.Hash(s_names[_database].Expiring);
+        using var expiring = _view.Hash(NamesOf(_database).Expiring);
         if (before != 0)
         {
             WriteExpiry(before, name);
@@ -239,14 +242,14 @@ internal readonly ref struct SlotIndex
     }
 
     /// <summary>The keys of a database's records.</summary>
-    private sealed class Names(byte database)
+    private sealed class Names(byte[] database)
     {
-        public byte[] State { get; } = [(byte)'i', database, (byte)'b'];
+        public byte[] State { get; } = [(byte)'i', .. database, (byte)'b'];
 
-        public byte[] Expiring { get; } = [(byte)'i', database, (byte)'x'];
+        public byte[] Expiring { get; } = [(byte)'i', .. database, (byte)'x'];
 
-        public byte[][] Slots { get; } =
-            [.. Enumerable.Range(0, SlotSortKey.Slots).Select(slot => (byte[])[(byte)'i', database, (byte)'s', (byte)(slot >> 8), (byte)slot])];
+        public byte[][] Slots => field ??=
+            [.. Enumerable.Range(0, SlotSortKey.Slots).Select(slot => (byte[])[(byte)'i', .. database, (byte)'s', (byte)(slot >> 8), (byte)slot])];
 
         public IEnumerable<byte[]> All => [State, Expiring, .. Slots];
     }

@@ -14,7 +14,7 @@ namespace KvNode.Transfer.Codis;
 internal sealed class SlotIndexer : IKeyIndex
 {
     // By database: no key of its index expires earlier. 0: nobody has looked.
-    private readonly long[] _nextExpiryMs = new long[StoreLimits.Databases];
+    private readonly SortedList<int, long> _nextExpiryMs = [];
 
     private readonly ChangedKeys<ValueTuple> _changed = new();
     private WriteView _view = null!;
@@ -27,8 +27,8 @@ internal sealed class SlotIndexer : IKeyIndex
     public void Load(KeyspaceView view)
     {
         _isFollowing = false;
-        Array.Clear(_nextExpiryMs);
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        ForgetExpiries(view);
+        foreach (var database in CodisDatabases.In(view))
         {
             view.Database = database;
             using var index = new SlotIndex(view);
@@ -44,7 +44,7 @@ internal sealed class SlotIndexer : IKeyIndex
     {
         using var selected = new SelectedDatabase(view, 0);
         _hasBatches = false;
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in CodisDatabases.In(view))
         {
             view.Database = database;
             using var moving = new MovingKeys(view);
@@ -56,7 +56,8 @@ internal sealed class SlotIndexer : IKeyIndex
     public void FollowIndex(in WriteContext cx)
     {
         _isFollowing = true;
-        Array.Clear(_nextExpiryMs);
+        ForgetExpiries(cx.Db);
+        _nextExpiryMs[cx.Db.Database] = 0;
         cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
     }
 
@@ -75,9 +76,10 @@ internal sealed class SlotIndexer : IKeyIndex
         }
 
         using var selected = new SelectedDatabase(view, 0);
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        for (var i = 0; i < _nextExpiryMs.Count; i++)
         {
-            if (_nextExpiryMs[database] <= view.ClockMs)
+            var database = _nextExpiryMs.GetKeyAtIndex(i);
+            if (_nextExpiryMs.GetValueAtIndex(i) <= view.ClockMs)
             {
                 view.Database = database;
                 using var index = new SlotIndex(view);
@@ -90,7 +92,7 @@ internal sealed class SlotIndexer : IKeyIndex
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        if (database < StoreLimits.Databases)
+        if (database < StoreLimits.DatabasesMax)
         {
             _ = _changed.TryAdd(database, key, out _);
         }
@@ -173,7 +175,15 @@ internal sealed class SlotIndexer : IKeyIndex
         index.Put(key, info.AbsentAtMs);
         if (info.AbsentAtMs != 0)
         {
-            _nextExpiryMs[database] = Math.Min(_nextExpiryMs[database], info.AbsentAtMs);
+            _nextExpiryMs[database] = Math.Min(_nextExpiryMs.GetValueOrDefault(database), info.AbsentAtMs);
+        }
+    }
+
+    private void ForgetExpiries(KeyspaceView view)
+    {
+        foreach (var database in CodisDatabases.In(view))
+        {
+            _nextExpiryMs[database] = 0;
         }
     }
 

@@ -1,4 +1,4 @@
-using KvNode.Storage;
+using System.Collections.Concurrent;
 
 namespace KvNode.Transfer.Codis;
 
@@ -7,12 +7,13 @@ internal sealed class SlotMoves
 {
     private readonly Lock _lock = new();
     private readonly List<MoveConnection> _idle = [];
-    private readonly AsyncMove?[] _running = new AsyncMove?[StoreLimits.Databases];
-    private readonly MoveConnection?[] _ofDatabase = new MoveConnection?[StoreLimits.Databases];
+    private readonly ConcurrentDictionary<int, AsyncMove> _running = [];
+    private readonly ConcurrentDictionary<int, MoveConnection> _ofDatabase = [];
+    private readonly ConcurrentDictionary<int, SemaphoreSlim> _turns = [];
     private bool _isClosing;
 
     /// <summary>For each database a turn: the commands that wait for their target's answer go one after another.</summary>
-    public SemaphoreSlim[] Turns { get; } = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static _ => new SemaphoreSlim(1))];
+    public SemaphoreSlim TurnOf(int database) => _turns.GetOrAdd(database, static _ => new SemaphoreSlim(1));
 
     /// <summary>Takes an idle connection that still works; null: there is none.</summary>
     public MoveConnection? TakeIdle(string name)
@@ -47,27 +48,27 @@ internal sealed class SlotMoves
     }
 
     /// <summary>Begins an asynchronous move, unless there is one.</summary>
-    public bool TryBegin(int database, AsyncMove move) => Interlocked.CompareExchange(ref _running[database], move, null) is null;
+    public bool TryBegin(int database, AsyncMove move) => _running.TryAdd(database, move);
 
     /// <summary>The asynchronous move is over.</summary>
-    public void End(int database) => Volatile.Write(ref _running[database], null);
+    public void End(int database) => _running.TryRemove(database, out _);
 
     /// <summary>The asynchronous move of a database; null: there is none.</summary>
-    public AsyncMove? Running(int database) => Volatile.Read(ref _running[database]);
+    public AsyncMove? Running(int database) => _running.GetValueOrDefault(database);
 
     /// <summary>Takes the connection for the asynchronous moves of a database, if there is one.</summary>
-    public MoveConnection? Take(int database) => Interlocked.Exchange(ref _ofDatabase[database], null);
+    public MoveConnection? Take(int database) => _ofDatabase.TryRemove(database, out var kept) ? kept : null;
 
     /// <summary>Keeps it for the next move.</summary>
     public void Keep(int database, MoveConnection connection)
     {
         connection.LastUsedMs = Environment.TickCount64;
-        Volatile.Write(ref _ofDatabase[database], connection);
+        _ofDatabase[database] = connection;
         CloseUnusedLater();
     }
 
     /// <summary>The connection that <see cref="Keep"/> keeps.</summary>
-    public MoveConnection? Kept(int database) => Volatile.Read(ref _ofDatabase[database]);
+    public MoveConnection? Kept(int database) => _ofDatabase.GetValueOrDefault(database);
 
     /// <summary>Looks at the connections once a second while there are any.</summary>
     private async void CloseUnusedLater()
@@ -101,16 +102,16 @@ internal sealed class SlotMoves
                 _ = _idle.Remove(old);
             }
 
-            for (var database = 0; database < _ofDatabase.Length; database++)
+            foreach (var (database, kept) in _ofDatabase)
             {
-                if (Kept(database) is { } kept && now - kept.LastUsedMs >= TransferLimits.AsyncMoveIdleMilliseconds
-                    && Interlocked.CompareExchange(ref _ofDatabase[database], null, kept) == kept)
+                if (now - kept.LastUsedMs >= TransferLimits.AsyncMoveIdleMilliseconds
+                    && _ofDatabase.TryRemove(KeyValuePair.Create(database, kept)))
                 {
                     kept.Dispose();
                 }
             }
 
-            return _isClosing = _idle.Count > 0 || _ofDatabase.Any(static connection => connection is not null);
+            return _isClosing = _idle.Count > 0 || !_ofDatabase.IsEmpty;
         }
     }
 }

@@ -74,7 +74,7 @@ internal static class SlotPieceCommands
 
     private static void Select(ref LocalContext cx)
     {
-        if (DatabaseNumber.TryParse(cx.Args[1], cx.Node.IsClusterMode, out var database))
+        if (DatabaseNumber.TryParse(cx.Args[1], cx.Node.IsClusterMode, cx.Node.State.Databases, out var database))
         {
             cx.Client.SelectDatabase(database);
             Answer(cx.Reply, "0"u8, "OK"u8);

@@ -8,7 +8,7 @@ namespace KvNode.Transfer.Codis;
 /// <summary>The keys of the selected database of which a failed move may have left a copy at the other server.</summary>
 /// <remarks>
 /// <para>The proxy would find that copy if the key were deleted here. So its writes wait until the key has moved.</para>
-/// <para>PERSISTED from cluster level 4 on, in <see cref="KeyspaceView.SystemDatabase"/>: 'v', database 1, 'c' -> hash: key -> its revision 8, big-endian</para>
+/// <para>PERSISTED from cluster level 4 on, in <see cref="KeyspaceView.SystemDatabase"/>: 'v', DatabaseCode, 'c' -> hash: key -> its revision 8, big-endian</para>
 /// <para>The meter counts nothing here: the end of a batch must not fail for its notes.</para>
 /// </remarks>
 internal static class StrayCopies
@@ -61,5 +61,5 @@ internal static class StrayCopies
         return view.Hash(name).TryGet(key, out var revision) && BinaryPrimitives.ReadInt64BigEndian(revision) == info.Revision;
     }
 
-    private static byte[] NameOf(int database) => [(byte)'v', (byte)database, (byte)'c'];
+    private static byte[] NameOf(int database) => [(byte)'v', .. DatabaseCode.Of(database), (byte)'c'];
 }

@@ -97,7 +97,7 @@ internal static class SyncMoveCommands
     /// <returns>How many keys were moved; null after the error has been written.</returns>
     private static async ValueTask<long?> MoveAsync(AsyncContext cx, MoveTarget target, Func<ValueTask<(SlotBatch? Batch, byte[] Error)>> begin)
     {
-        var turn = cx.Node.State.Moves.Turns[cx.Client.Database];
+        var turn = cx.Node.State.Moves.TurnOf(cx.Client.Database);
         await turn.WaitAsync(cx.Gone);
         try
         {

@@ -87,12 +87,11 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         }
     }
 
-    private static string? Problem(RdbFile file) =>
+    private string? Problem(RdbFile file) =>
         file.IsLibrary ? null
         : file.UnknownType is { } type ? $"its key '{SourceCommands.NameOf(file.Key)}' has a type that KvNode lacks: {type}"
-        : file.Database >= StoreLimits.Databases ? $"it has keys in database {file.Database}, and here are {StoreLimits.Databases}"
         : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
-        : null;
+        : log.ProblemOf(file.Database);
 
     /// <summary>The nodes of level 1 read no newer stream than that of Redis 7.2, and store none newer than that of 7.0.</summary>
     private static byte[] Downgrade(RdbFile file)

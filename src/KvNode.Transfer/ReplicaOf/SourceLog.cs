@@ -35,6 +35,10 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
     public int WriteBytesMax => (int)Math.Clamp(
         host.WriteMemory.CommandBytes - TransferLimits.SourceEntryBytes - CommandLimits.KeyBytesMax - PositionBytesMax, TransferLimits.SourceEntryBytes, Array.MaxLength);
 
+    /// <returns>Null: the cluster has this database.</returns>
+    public string? ProblemOf(int database) =>
+        database < host.State.Databases ? null : $"it has keys in database {database}, and here are {host.State.Databases}: --databases gives more";
+
     public void Dispose() => _commands.Dispose();
 
     /// <summary>Forgets the commands that were added and not sent.</summary>

@@ -43,7 +43,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedS
             throw new SourceException("it has deleted the keys of whole slots, so all keys are copied anew");
         }
 
-        if (database < StoreLimits.Databases && NewerStreamChanges.IsOne(args))
+        if (database < host.State.Databases && NewerStreamChanges.IsOne(args))
         {
             if (NewerStreamChanges.CommandOf(args, host.Level) is { } command)
             {
@@ -84,11 +84,9 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedS
         _refusal.Reset();
         return spec is not (WriteCommand or ReadCommand) || spec.Level > host.Level || !spec.ArityFits(args.Count) || (spec.Cost.AppliesSlowly && !IsSource(spec))
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
-            : database >= StoreLimits.Databases
-                ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"
             : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max) || !ShortNames.Fit(spec, args, host.Level, _refusal)
                 ? $"it has written what KvNode refuses ({spec.Name}): {Encoding.Latin1.GetString(_refusal.Written).Trim()}"
-            : null;
+            : log.ProblemOf(database);
     }
 }
 

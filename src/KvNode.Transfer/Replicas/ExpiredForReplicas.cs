@@ -9,7 +9,7 @@ internal sealed class ExpiredForReplicas
     private readonly Lock _lock = new();
 
     // By the database in which replicas have them.
-    private readonly HashSet<byte[]>[] _keys = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static _ => new HashSet<byte[]>(KeyComparer.Instance))];
+    private readonly SortedList<int, HashSet<byte[]>> _keys = [];
     private volatile int _count;
 
     /// <summary>Further keys have to wait in the store.</summary>
@@ -21,7 +21,7 @@ internal sealed class ExpiredForReplicas
         {
             for (var i = 0; i < keys.Count; i++)
             {
-                _count += _keys[keys[i].Database].Add(keys[i].Key) ? 1 : 0;
+                _count += KeysOf(keys[i].Database).Add(keys[i].Key) ? 1 : 0;
             }
         }
     }
@@ -30,7 +30,7 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            _count -= _count > 0 && _keys[database].Remove(key.ToArray()) ? 1 : 0;
+            _count -= _count > 0 && KeysOf(database).Remove(key.ToArray()) ? 1 : 0;
         }
     }
 
@@ -39,7 +39,7 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            (_keys[first], _keys[second]) = (_keys[second], _keys[first]);
+            (_keys[first], _keys[second]) = (KeysOf(second), KeysOf(first));
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            Array.ForEach(_keys, static keys => keys.Clear());
+            _keys.Clear();
             _count = 0;
         }
     }
@@ -56,7 +56,9 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            return [.. _keys.SelectMany(static (keys, database) => keys.Select(key => new ExpiredKey(database, key))).Take(most)];
+            return [.. _keys.SelectMany(static pair => pair.Value.Select(key => new ExpiredKey(pair.Key, key))).Take(most)];
         }
     }
+
+    private HashSet<byte[]> KeysOf(int database) => _keys.TryGetValue(database, out var keys) ? keys : _keys[database] = new HashSet<byte[]>(KeyComparer.Instance);
 }

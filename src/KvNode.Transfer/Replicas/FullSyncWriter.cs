@@ -65,7 +65,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             Found |= names.Count > 0 ? CopyParts.Functions : CopyParts.None;
         }
 
-        for (var database = 0; database < StoreLimits.Databases && (parts & ~CopyParts.Functions) != CopyParts.None; database++)
+        foreach (var database in (parts & ~CopyParts.Functions) == CopyParts.None ? [] : view.ListDatabases())
         {
             view.Database = database;
             WriteDatabase(parts);
@@ -91,7 +91,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             Take(SlotNote.Of(SlotTable.In(view)).Encode());
         }
 
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             using var keys = view.Scan();

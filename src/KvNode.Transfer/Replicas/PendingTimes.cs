@@ -12,8 +12,8 @@ internal sealed class PendingTimes
     // In the order of the keys, which is the same on all nodes.
     private readonly SortedDictionary<byte[], Note> _keys = new(KeyComparer.Instance);
 
-    // After MOVE and SWAPDB a noted key may be in any of these. A bit for each database.
-    private int _databases;
+    // After MOVE and SWAPDB a noted key may be in any of these.
+    private readonly SortedSet<int> _databases = [];
 
     public bool IsEmpty => _keys.Count == 0;
 
@@ -31,17 +31,17 @@ internal sealed class PendingTimes
     }
 
     /// <summary>Keys may have gone from one of two databases to the other.</summary>
-    public void Mix(int first, int second) => _databases |= IsEmpty ? 0 : (1 << first) | (1 << second);
+    public void Mix(int first, int second) => _databases.UnionWith(IsEmpty ? [] : [first, second]);
 
     public void Write(KeyspaceView view, ChangeWriter changes)
     {
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        if (IsEmpty)
         {
-            if ((_databases & (1 << database)) == 0)
-            {
-                continue;
-            }
+            return;
+        }
 
+        foreach (var database in _databases)
+        {
             using var selected = new SelectedDatabase(view, database);
             foreach (var (key, note) in _keys)
             {
@@ -56,12 +56,12 @@ internal sealed class PendingTimes
     public void Clear()
     {
         _keys.Clear();
-        _databases = 0;
+        _databases.Clear();
     }
 
     private Note NoteOf(int database, ReadOnlySpan<byte> key)
     {
-        _databases |= 1 << database;
+        _ = _databases.Add(database);
         var name = key.ToArray();
         return _keys.TryGetValue(name, out var note) ? note : _keys[name] = new Note();
     }

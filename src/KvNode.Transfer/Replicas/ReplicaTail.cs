@@ -10,7 +10,7 @@ namespace KvNode.Transfer.Replicas;
 /// because the store finds each only once.
 /// <code>
 /// replicas.tail     history 4 | offset of the first byte 8 | the bytes | CRC-64 8 of all before it
-/// replicas.expired  { database 1 | length 4 | key } | CRC-64 8 of all before it
+/// replicas.expired  { DatabaseCode | length 4 | key } | CRC-64 8 of all before it
 /// </code></remarks>
 internal static class ReplicaTail
 {
@@ -63,8 +63,10 @@ internal static class ReplicaTail
         var expired = new List<ExpiredKey>();
         for (var rest = Take(Path.Combine(directory, ExpiredName)); rest.Length >= KeyHeaderBytes;)
         {
-            var end = KeyHeaderBytes + BinaryPrimitives.ReadInt32BigEndian(rest[1..]);
-            expired.Add(new ExpiredKey(rest[0], rest[KeyHeaderBytes..end].ToArray()));
+            var database = DatabaseCode.Read(rest);
+            rest = DatabaseCode.Skip(rest);
+            var end = sizeof(int) + BinaryPrimitives.ReadInt32BigEndian(rest);
+            expired.Add(new ExpiredKey(database, rest[sizeof(int)..end].ToArray()));
             rest = rest[end..];
         }
 
@@ -73,8 +75,8 @@ internal static class ReplicaTail
 
     private static byte[] Encode(ExpiredKey expired)
     {
-        byte[] bytes = [(byte)expired.Database, 0, 0, 0, 0, .. expired.Key];
-        BinaryPrimitives.WriteInt32BigEndian(bytes.AsSpan(1), expired.Key.Length);
+        byte[] bytes = [.. DatabaseCode.Of(expired.Database), 0, 0, 0, 0, .. expired.Key];
+        BinaryPrimitives.WriteInt32BigEndian(bytes.AsSpan(^(sizeof(int) + expired.Key.Length)), expired.Key.Length);
         return bytes;
     }
 

@@ -147,7 +147,6 @@ public sealed class RedisSettingsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("databases 32", "16 databases")]
     [InlineData("min-replicas-to-write 1", "majority")]
     [InlineData("loadmodule /usr/lib/redis/modules/redisbloom.so", "do not exist")]
     [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "built in")]

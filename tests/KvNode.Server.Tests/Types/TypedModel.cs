@@ -11,8 +11,11 @@ namespace KvNode.Server.Tests;
 /// <summary>What the databases hold, in plain dictionaries.</summary>
 internal sealed class TypedModel
 {
-    private readonly SortedDictionary<byte[], Value>[] _databases =
-        [.. Enumerable.Range(0, KeyspaceView.SystemDatabase + 1).Select(_ => new SortedDictionary<byte[], Value>(ByteOrder.Instance))];
+    // Further databases stand among the first three, which are used most.
+    public static readonly int[] OfClients = [0, 300, 1, .. Enumerable.Range(2, 16), 32, StoreLimits.DatabasesMax - 1];
+
+    private readonly Dictionary<int, SortedDictionary<byte[], Value>> _databases = OfClients.Concat(OfClients.Select(KeyspaceView.AsideOf))
+        .Append(KeyspaceView.SystemDatabase).ToDictionary(static database => database, static _ => new SortedDictionary<byte[], Value>(ByteOrder.Instance));
 
     public long ClockMs { get; set; }
 
@@ -38,7 +41,7 @@ internal sealed class TypedModel
 
     public void TakeAside()
     {
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in OfClients)
         {
             Swap(database, KeyspaceView.AsideOf(database));
             _databases[KeyspaceView.AsideOf(database)].Clear();
@@ -47,7 +50,7 @@ internal sealed class TypedModel
 
     public void CheckCounts(KeyspaceView view)
     {
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in OfClients)
         {
             view.Database = database;
             Assert.Equal(this[database].Count, view.Count);
@@ -58,7 +61,7 @@ internal sealed class TypedModel
 
     public void CheckAll(KeyspaceView view)
     {
-        for (var database = 0; database <= KeyspaceView.SystemDatabase; database++)
+        foreach (var database in _databases.Keys)
         {
             view.Database = database;
             using var cursor = view.Scan();
@@ -140,7 +143,12 @@ internal static class TypedCommands
         for (var commands = random.Next(1, 60); commands > 0; commands--)
         {
             view.BeginCommand();
-            view.Database = random.Next(4) switch { 0 => random.Next(StoreLimits.Databases), 1 => KeyspaceView.AsideOf(0), _ => 0 };
+            view.Database = random.Next(4) switch
+            {
+                0 => TypedModel.OfClients[random.Next(TypedModel.OfClients.Length)],
+                1 => KeyspaceView.AsideOf(TypedModel.OfClients[random.Next(2)]),
+                _ => 0,
+            };
             if (model is not null)
             {
                 model.ClockMs = view.ClockMs;
@@ -239,7 +247,7 @@ internal static class TypedCommands
                 MoveOrCopy(view, random, key, keys, model);
                 break;
             case < 196:
-                var (first, second) = (random.Next(3), random.Next(3));
+                var (first, second) = (TypedModel.OfClients[random.Next(3)], TypedModel.OfClients[random.Next(3)]);
                 view.SwapDatabases(first, second);
                 model?.Swap(first, second);
                 break;
@@ -287,7 +295,7 @@ internal static class TypedCommands
     private static void MoveOrCopy(
         WriteView view, Random random, byte[] key, SortedDictionary<byte[], TypedModel.Value>? keys, TypedModel? model)
     {
-        var database = random.Next(2) == 0 ? view.Database : random.Next(3);
+        var database = random.Next(2) == 0 ? view.Database : TypedModel.OfClients[random.Next(3)];
         var newKey = Key(random);
         var copies = random.Next(3) == 0 || (database == view.Database && newKey.AsSpan().SequenceEqual(key));
         var existed = copies ? view.Copy(key, database, newKey) : view.Move(key, database, newKey);
@@ -322,7 +330,7 @@ internal static class TypedCommands
         }
 
         view.ClearAll();
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in TypedModel.OfClients)
         {
             model?[database].Clear();
         }

@@ -276,7 +276,7 @@ public sealed class DiskKeyspaceTests
     [Theory]
     [InlineData("format", new byte[] { (byte)'K', (byte)'V', (byte)'N', (byte)'D', 0, 0, 0, 4 }, "format 4")]
     [InlineData("format", new byte[] { (byte)'K', (byte)'V', (byte)'N', (byte)'D', 0, 0, 0, 6 }, "format 6")]
-    [InlineData("level", new byte[] { 0, 0, 0, 3 }, "cluster level")]
+    [InlineData("level", new byte[] { 0, 0, 0, 5 }, "cluster level")]
     public void AnotherFormatAndANewerLevelAreRefusedInOneSentence(string name, byte[] record, string expected)
     {
         using var directory = new DiskTestDirectory();

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Collections.Concurrent;
 using System.Text;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Storage;
@@ -16,8 +17,8 @@ internal readonly record struct ChangedKey(int Database, byte[] Key, bool Existe
 /// <see cref="Miss"/>.</remarks>
 internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyWatcher
 {
-    private static readonly byte[][] KeyPrefixes = Prefixes("__keyspace@");
-    private static readonly byte[][] EventPrefixes = Prefixes("__keyevent@");
+    private static readonly Prefixes KeyPrefixes = new("__keyspace@");
+    private static readonly Prefixes EventPrefixes = new("__keyevent@");
 
     private readonly List<ChangedKey> _changed = [];
     private readonly List<ExpiredKey> _expired = [];
@@ -112,12 +113,12 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        if (database < StoreLimits.Databases)
+        if (database < StoreLimits.DatabasesMax)
         {
             tracking.Change(key);
         }
 
-        if (_view is not { } view || database >= StoreLimits.Databases
+        if (_view is not { } view || database >= StoreLimits.DatabasesMax
             || !(IsHeard || (view.HasPendingExpiry && Listeners.Hear(_kinds) != KeyEventKinds.None)) || Knows(database, key))
         {
             return;
@@ -230,6 +231,11 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         return false;
     }
 
-    private static byte[][] Prefixes(string start) =>
-        [.. Enumerable.Range(0, StoreLimits.Databases).Select(database => Encoding.ASCII.GetBytes($"{start}{database}__:"))];
+    /// <summary>The beginning of the channels of each database. Any thread.</summary>
+    private sealed class Prefixes(string start)
+    {
+        private readonly ConcurrentDictionary<int, byte[]> _made = [];
+
+        public byte[] this[int database] => _made.GetOrAdd(database, static (number, text) => Encoding.ASCII.GetBytes($"{text}{number}__:"), start);
+    }
 }

@@ -45,7 +45,7 @@ internal static class KeyWarmer
             return false;
         }
 
-        if (spec is LocalCommand { Name: "SELECT" } && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database))
+        if (spec is LocalCommand { Name: "SELECT" } && DatabaseNumber.TryParse(args[1], out var database))
         {
             view.Database = database;
         }

@@ -64,7 +64,7 @@ internal struct TransactionCost
             Invariant.Check(parsed, "a command that was accepted parses again");
             commands = commands[consumed..];
             _ = table.TryFindRow(args, out var spec);
-            if (spec is LocalCommand && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database))
+            if (spec is LocalCommand && DatabaseNumber.TryParse(args[1], out var database))
             {
                 view.Database = database;
             }

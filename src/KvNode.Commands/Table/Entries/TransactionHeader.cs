@@ -12,7 +12,7 @@ namespace KvNode.Commands.Table.Entries;
 /// transaction = EXEC count [watch key ...] command ...
 /// count       = u32 [u64]    commands that follow; a SELECT before a command is a part of it. From cluster level 4 on also the
 ///                            offset in the history of writes up to which the client's node has watched the keys
-/// watch       = u8 u64       the key's database, and its version when the client watched it: see KeyspaceView.VersionOf
+/// watch       = code u64     the key's DatabaseCode, and its version when the client watched it: see KeyspaceView.VersionOf
 /// </code>
 /// </summary>
 /// <remarks>PERSISTED, little-endian.</remarks>
@@ -20,7 +20,7 @@ internal static class TransactionHeader
 {
     private const int CountBytes = 4;
     private const int OffsetBytes = 8;
-    private const int WatchBytes = 9;
+    private const int VersionBytes = 8;
 
     /// <summary>No key has this version. It stands for a change that only the client's node knows of.</summary>
     public const long ChangedVersion = long.MinValue;
@@ -46,9 +46,9 @@ internal static class TransactionHeader
 
     public static void WriteWatch(RespWriter writer, int database, ReadOnlySpan<byte> key, long revision)
     {
-        Span<byte> watch = stackalloc byte[WatchBytes];
-        watch[0] = (byte)database;
-        BinaryPrimitives.WriteInt64LittleEndian(watch[1..], revision);
+        Span<byte> watch = stackalloc byte[DatabaseCode.BytesMax + VersionBytes];
+        watch = watch[..(DatabaseCode.Write(watch, database) + VersionBytes)];
+        BinaryPrimitives.WriteInt64LittleEndian(watch[^VersionBytes..], revision);
         writer.Bulk(watch);
         writer.Bulk(key);
     }
@@ -60,7 +60,7 @@ internal static class TransactionHeader
         var isWhole = header.Count >= 2 && header.Count % 2 == 0 && header[1].Length is CountBytes or CountBytes + OffsetBytes;
         for (var i = 2; isWhole && i < header.Count; i += 2)
         {
-            isWhole = header[i].Length == WatchBytes && header[i][0] <= KeyspaceView.SystemDatabase;
+            isWhole = DatabaseCode.Read(header[i]) >= 0 && DatabaseCode.Skip(header[i]).Length == VersionBytes;
         }
 
         return isWhole
@@ -77,9 +77,9 @@ internal static class TransactionHeader
     {
         for (var i = 2; i < header.Count; i += 2)
         {
-            if (BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]) == 0)
+            if (BinaryPrimitives.ReadInt64LittleEndian(header[i][^VersionBytes..]) == 0)
             {
-                hashes.Add(KeyJournal.HashOf(header[i][0], header[i + 1]));
+                hashes.Add(KeyJournal.HashOf(DatabaseCode.Read(header[i]), header[i + 1]));
             }
         }
     }
@@ -89,8 +89,8 @@ internal static class TransactionHeader
     {
         for (var i = 2; i < header.Count; i += 2)
         {
-            view.Database = header[i][0];
-            if ((view.Database == 0 && view.Hides(header[i + 1])) || view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
+            view.Database = DatabaseCode.Read(header[i]);
+            if ((view.Database == 0 && view.Hides(header[i + 1])) || view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][^VersionBytes..]))
             {
                 return false;
             }

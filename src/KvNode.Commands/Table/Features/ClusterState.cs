@@ -113,6 +113,9 @@ internal sealed class ClusterState
     /// <summary>The applied setting. The apply thread sets it; any thread reads.</summary>
     public CommandRenames? Renames { get; private set; }
 
+    /// <inheritdoc cref="Renames"/>
+    public int Databases { get; private set; } = StoreLimits.Databases;
+
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }
 
@@ -128,7 +131,9 @@ internal sealed class ClusterState
     public void Load(KeyspaceView view)
     {
         Budget = null;
-        Renames = ClusterSettings.In(view).Renames;
+        var settings = ClusterSettings.In(view);
+        Renames = settings.Renames;
+        Databases = settings.Databases;
         foreach (var feature in _features)
         {
             feature.Load(view);
@@ -140,6 +145,7 @@ internal sealed class ClusterState
     {
         Budget = null;
         Renames = settings.Renames;
+        Databases = settings.Databases;
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;

@@ -63,7 +63,7 @@ internal sealed class FieldExpiry : IFeature
         cx.State.Indexes.NoteOnlyExpiry();
         for (var i = 1; i + 1 < cx.Args.Count && budget > 0; i += 2)
         {
-            if (DatabaseNumber.TryParse(cx.Args[i], isClusterMode: false, out var database) && IsServed(cx.Db, cx.Args[i + 1]))
+            if (DatabaseNumber.TryParse(cx.Args[i], out var database) && IsServed(cx.Db, cx.Args[i + 1]))
             {
                 using var selected = new SelectedDatabase(cx.Db, database);
                 if (cx.Db.Hash(cx.Args[i + 1]).HasDueFields)

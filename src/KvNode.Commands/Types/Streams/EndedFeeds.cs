@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The last ids of the feeds that have ended last. They outlive the streams, so a reader that has missed the end does not wait for ever.</summary>
-/// <remarks>PERSISTED, from cluster level 4 on, in the system database: <c>'E' | database 1 | key -> id 16</c>. All keys are of the selected database.</remarks>
+/// <remarks>PERSISTED, from cluster level 4 on, in the system database: <c>'E' | DatabaseCode | key -> id 16</c>. All keys are of the selected database.</remarks>
 internal static class EndedFeeds
 {
     private const byte Letter = (byte)'E';
@@ -58,5 +58,5 @@ internal static class EndedFeeds
         return view.TryGetRecord(name, out var stored) ? StreamId.Read(stored) : default;
     }
 
-    private static byte[] NameOf(KeyspaceView view, ReadOnlySpan<byte> key) => [Letter, (byte)view.Database, .. key];
+    private static byte[] NameOf(KeyspaceView view, ReadOnlySpan<byte> key) => [Letter, .. DatabaseCode.Of(view.Database, key)];
 }

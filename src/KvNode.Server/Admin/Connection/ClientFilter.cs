@@ -112,7 +112,7 @@ internal sealed class ClientFilter
             "FLAGS" => HasFlags([.. text.Distinct()]),
             "CAPA" when text.AsSpan().ContainsAnyExcept('r') => RefuseLetters(cx.Reply, name, "capa", text),
             "CAPA" => client => text.Length == 0 || client.TakesRedirects,
-            "DB" => ReadDatabase(cx.Reply, name, value),
+            "DB" => ReadDatabase(cx.Reply, name, value, cx.Node.State.Databases),
             "MAXAGE" => ReadSeconds(cx.Reply, "maxage", value, static client => client.AgeSeconds),
             "IDLE" => ReadSeconds(cx.Reply, "idle", value, static client => client.IdleSeconds),
             _ => Ascii.EqualsIgnoreCase(value, "YES"u8) ? OthersThan(cx.Client.Info)
@@ -147,9 +147,9 @@ internal sealed class ClientFilter
         }
     }
 
-    private static Predicate<ClientInfo>? ReadDatabase(RespWriter reply, string name, ReadOnlySpan<byte> value) =>
+    private static Predicate<ClientInfo>? ReadDatabase(RespWriter reply, string name, ReadOnlySpan<byte> value, int databases) =>
         !CommandNumbers.TryParse(value, out var database) ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} is not an integer or out of range"))
-        : database is < 0 or >= StoreLimits.Databases ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} number should be between 0 and {StoreLimits.Databases - 1}"))
+        : database < 0 || database >= databases ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} number should be between 0 and {databases - 1}"))
         : client => client.Database == database;
 
     private static Predicate<ClientInfo>? ReadSeconds(RespWriter reply, string name, ReadOnlySpan<byte> value, Func<ClientInfo, long> secondsOf) =>

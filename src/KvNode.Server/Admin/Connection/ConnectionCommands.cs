@@ -144,7 +144,7 @@ internal static class ConnectionCommands
 
     private static void Select(ref LocalContext cx)
     {
-        if (DatabaseNumber.TryRead(cx.Args[1], cx.Node.IsClusterMode, cx.Reply, out var database))
+        if (DatabaseNumber.TryRead(cx.Args[1], cx.Node.IsClusterMode, cx.Node.State.Databases, cx.Reply, out var database))
         {
             cx.Client.SelectDatabase(database);
             cx.Reply.Ok();
@@ -154,7 +154,7 @@ internal static class ConnectionCommands
     /// <summary>For the rest of the script.</summary>
     private static void SelectInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
     {
-        if (DatabaseNumber.TryRead(args[1], isClusterMode: SlotTable.In(view) is not null, reply, out var database))
+        if (DatabaseNumber.TryRead(args[1], isClusterMode: SlotTable.In(view) is not null, DatabaseNumber.CountIn(view), reply, out var database))
         {
             view.Database = database;
             reply.Ok();

@@ -79,7 +79,7 @@ internal static class MemoryCommands
     {
         using var view = node.OpenPresentView();
         var keys = 0L;
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             keys += view.Count;

@@ -43,7 +43,7 @@ internal static class ConfigCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
-            Check = static (args, reply) => NamesNoHidden(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
+            Check = static (args, reply) => NamesNoImmutable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
@@ -145,11 +145,11 @@ internal static class ConfigCommands
     }
 
     /// <summary>Only the gate asks this, so a node can still give such a setting to the log.</summary>
-    private static bool NamesNoHidden(CommandArgs args, RespWriter reply)
+    private static bool NamesNoImmutable(CommandArgs args, RespWriter reply)
     {
         for (var i = 2; i < args.Count; i += 2)
         {
-            if (ClusterSettings.Find(args[i]) is { IsHidden: true } row)
+            if (ClusterSettings.Find(args[i]) is { IsImmutable: true } row)
             {
                 RespError.SettingRefused(reply, row.Name, ClusterSetting.Immutable);
                 return false;

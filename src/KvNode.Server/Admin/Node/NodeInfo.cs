@@ -338,7 +338,7 @@ internal static class NodeInfo
     public static void Keyspace(InfoFields to, INodeControl node)
     {
         using var view = node.OpenPresentView();
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             var counts = view.Counts;

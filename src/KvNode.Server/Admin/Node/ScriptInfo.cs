@@ -44,7 +44,7 @@ internal static class ScriptInfo
     private static void Keyspace(InfoFields to, KeyspaceView view)
     {
         using var selected = new SelectedDatabase(view, 0);
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             if (view.Counts is { Keys: > 0 } counts)

@@ -7,9 +7,9 @@ namespace KvNode.Server.Execution;
 /// <param name="name">The database's number and the key.</param>
 internal sealed class WatchedKey(byte[] name)
 {
-    public int Database => name[0];
+    public int Database => DatabaseCode.Read(name);
 
-    public ReadOnlySpan<byte> Key => name.AsSpan(1);
+    public ReadOnlySpan<byte> Key => DatabaseCode.Skip(name);
 
     public int Clients { get; set; }
 
@@ -49,7 +49,7 @@ internal sealed class WatchedKeys
     /// <param name="name">The database's number and the key.</param>
     public WatchedKey Add(byte[] name)
     {
-        var hash = KeyJournal.HashOf(name[0], name.AsSpan(1));
+        var hash = KeyJournal.HashOf(DatabaseCode.Read(name), DatabaseCode.Skip(name));
         using var locked = _lock.EnterScope();
         var key = CollectionsMarshal.GetValueRefOrAddDefault(_keys, hash, out _) ??= new WatchedKey(name);
         key.Clients++;

@@ -76,6 +76,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         return new HttpGate(new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules)
         {
             IsProtected = options.Security.IsProtected,
+            Database = options.HttpSettings.Database,
         };
     }
 

@@ -17,7 +17,6 @@ internal static class NodeSettings
             Durability.Medium => "everysec",
             _ => "no",
         }),
-        Setting("databases", StoreLimits.Databases),
         Setting("cluster-enabled", options.IsClusterMode ? "yes" : "no"),
         Setting("dir", Path.GetFullPath(options.DataDirectory)),
         Setting("dbfilename", NodeOptions.DumpFileName),

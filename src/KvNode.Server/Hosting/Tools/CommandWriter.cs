@@ -54,7 +54,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         {
             WriteSystem(key);
         }
-        else if (record.Database < StoreLimits.Databases)
+        else if (record.Database < StoreLimits.DatabasesMax)
         {
             // The other databases are aside: a copy of another server that was not complete. No client has seen them.
             WriteKey(key, plan);
@@ -186,11 +186,11 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         {
             WriteUser(key[1..]);
         }
-        else if (key is [FeedKeys.Letter, var database, .. var stream])
+        else if (FeedKeys.IsRecord(key))
         {
             // The system database comes last, so the feed's stream is there, and the keys give no entries.
-            Select(database);
-            FeedRecord.Rewrite(stream, Read(ValueLength), _written);
+            Select(FeedKeys.DatabaseOf(key));
+            FeedRecord.Rewrite(FeedKeys.KeyOf(key), Read(ValueLength), _written);
         }
         else if (ScriptStore.IsScript(key))
         {

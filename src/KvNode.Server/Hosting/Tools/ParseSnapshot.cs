@@ -125,6 +125,11 @@ internal static class ParseSnapshot
             error.WriteLine($"kvnode: the snapshot is of a shard with the epoch {table.Epoch}; the output has the slots: {(slots.IsEmpty ? "none" : slots)}");
         }
 
+        if (contents.LastDatabase >= StoreLimits.Databases)
+        {
+            error.WriteLine($"kvnode: the target needs --databases {contents.LastDatabase + 1}. With fewer, SELECT fails and keys go into a wrong database");
+        }
+
         input.Position = start;
         using (var records = Open(kind, input))
         {
@@ -181,9 +186,10 @@ internal static class ParseSnapshot
             count++;
             contents.Table = TableAt(records) ?? contents.Table;
             NoteIndex(records, contents.Indexes);
-            if (records is { Database: KeyspaceView.SystemDatabase, Key: [FeedKeys.Letter, var database, .. var stream] })
+            contents.LastDatabase = records.Database < StoreLimits.DatabasesMax ? records.Database : contents.LastDatabase;
+            if (records.Database == KeyspaceView.SystemDatabase && FeedKeys.IsRecord(key))
             {
-                contents.Feeds.Add((database, stream.ToArray()));
+                contents.Feeds.Add((FeedKeys.DatabaseOf(key), FeedKeys.KeyOf(key).ToArray()));
             }
 
             if (DataType.Of(records.Info.Kind).PlanRewrite(records) is { } found)
@@ -284,7 +290,7 @@ internal static class ParseSnapshot
 
     /// <summary>A feed goes with its stream. Other records of the system database have no slot.</summary>
     private static bool IsIn(SlotSet slots, int database, ReadOnlySpan<byte> key) =>
-        database == KeyspaceView.SystemDatabase ? key is not [FeedKeys.Letter, _, .. var stream] || slots.ContainsKey(stream) : slots.ContainsKey(key);
+        database == KeyspaceView.SystemDatabase ? !FeedKeys.IsRecord(key) || slots.ContainsKey(FeedKeys.KeyOf(key)) : slots.ContainsKey(key);
 
     /// <summary>An open file without a name: gone with the process, however that ends.</summary>
     public static FileStream Spool(Stream input)
@@ -336,6 +342,8 @@ internal static class ParseSnapshot
 
         /// <summary>The commands that make the search indexes.</summary>
         public List<byte[]> Indexes { get; } = [];
+
+        public int LastDatabase { get; set; }
 
         public List<(int Database, byte[] Key)> Feeds { get; } = [];
 

@@ -11,7 +11,7 @@ internal sealed class WaitedKey(int database, byte[] name)
     /// <summary>The database's number and the key.</summary>
     public byte[] Name { get; } = name;
 
-    public ReadOnlySpan<byte> Key => Name.AsSpan(1);
+    public ReadOnlySpan<byte> Key => DatabaseCode.Skip(Name);
 
     /// <summary>The queues of pops come first. There are two at most: for a list, and for a sorted set.</summary>
     public LinkedList<WaitQueue> Queues { get; } = [];

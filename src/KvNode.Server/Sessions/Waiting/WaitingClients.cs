@@ -128,10 +128,9 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             foreach (var at in new KeyPositions(command, args))
             {
                 var key = args[at];
-                name = key.Length < name.Length ? name : new byte[key.Length + 1];
-                name[0] = (byte)database;
-                key.CopyTo(name[1..]);
-                isConcerned |= _keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name[..(key.Length + 1)], out var waited) && _moves.Concerns(command, waited);
+                name = key.Length + DatabaseCode.BytesMax <= name.Length ? name : new byte[key.Length + DatabaseCode.BytesMax];
+                var whole = DatabaseCode.Write(name, database, key);
+                isConcerned |= _keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(whole, out var waited) && _moves.Concerns(command, waited);
             }
 
             return isConcerned && (!isCurrent || _moves.IsBusy);
@@ -237,16 +236,15 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     /// <inheritdoc/>
     public void Note(int database, ReadOnlySpan<byte> key)
     {
-        if (key.Length + 1 > _name.Length)
+        if (key.Length + DatabaseCode.BytesMax > _name.Length)
         {
-            _name = new byte[2 * (key.Length + 1)];
+            _name = new byte[2 * (key.Length + DatabaseCode.BytesMax)];
         }
 
-        _name[0] = (byte)database;
-        key.CopyTo(_name.AsSpan(1));
+        var name = DatabaseCode.Write(_name, database, key);
         lock (_lock)
         {
-            if (_keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(_name.AsSpan(0, key.Length + 1), out var waited))
+            if (_keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name, out var waited))
             {
                 if (!waited.IsWritten)
                 {
@@ -359,7 +357,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     // Under the lock.
     private WaitedKey Open(int database, byte[] key)
     {
-        byte[] name = [(byte)database, .. key];
+        var name = DatabaseCode.Of(database, key);
         return CollectionsMarshal.GetValueRefOrAddDefault(_keys, name, out _) ??= new WaitedKey(database, name);
     }
 

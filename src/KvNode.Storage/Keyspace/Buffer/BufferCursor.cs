@@ -84,7 +84,7 @@ internal sealed unsafe class SkipListCursor(BufferKey* list, ulong sequence) : B
 
 /// <summary>The user keys of one table.</summary>
 /// <remarks>A binary heap over the runs gives the next key; keys are in one run each, so there are no ties.</remarks>
-internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulong sequence, byte table) : BufferCursor
+internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulong sequence, int table) : BufferCursor
 {
     // Keys lie in memory in the order of their first writes: each would cost a cache miss.
     private const int FetchedAhead = 4;
@@ -92,7 +92,7 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
     private readonly BufferOrder.Run[] _runs = runs;
     private readonly nint[] _tail = tail;
     private readonly ulong _sequence = sequence;
-    private readonly byte _table = table;
+    private readonly int _table = table;
 
     // The runs that have keys left. The tail is the last run.
     private readonly Head[] _heap = new Head[runs.Length + 1];
@@ -103,7 +103,7 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
 
     public override bool SeekBefore(ReadOnlySpan<byte> key) => Seek(_table, key, backward: true);
 
-    public override bool SeekLast() => Seek((byte)(_table + 1), default, backward: true);
+    public override bool SeekLast() => Seek(_table + 1, default, backward: true);
 
     public override bool MoveNext() => Move(backward: false);
 
@@ -116,7 +116,7 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
         return TakeVisible();
     }
 
-    private bool Seek(byte table, ReadOnlySpan<byte> key, bool backward)
+    private bool Seek(int table, ReadOnlySpan<byte> key, bool backward)
     {
         _backward = backward;
         _heapCount = 0;
@@ -214,7 +214,7 @@ internal sealed unsafe class FlushCursor(nint[] keys)
 {
     private int _at = -1;
 
-    public byte Table => Record->Table;
+    public int Table => Record->Table;
 
     public ReadOnlySpan<byte> Key => BufferKey.Bytes(Record);
 

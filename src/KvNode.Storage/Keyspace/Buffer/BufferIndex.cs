@@ -35,11 +35,11 @@ internal sealed unsafe class BufferIndex(SpillingMemory memory, int expectedCoun
     public long Bytes => Volatile.Read(ref _bytes);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public BufferKey* Find(byte table, ReadOnlySpan<byte> key, ulong hash) => _table.Find(table, key, hash, out _);
+    public BufferKey* Find(int table, ReadOnlySpan<byte> key, ulong hash) => _table.Find(table, key, hash, out _);
 
     /// <param name="empty">For <see cref="Insert"/>, if the key is not here. The next insert may outdate it.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public BufferKey* Find(byte table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty) => _table.Find(table, key, hash, out empty);
+    public BufferKey* Find(int table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty) => _table.Find(table, key, hash, out empty);
 
     /// <summary>Begins to fetch the slot of a key from memory. Called for many keys, each step then finds in the cache what
     /// the one before it has fetched: slot, key, newest version.</summary>

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
@@ -24,25 +25,31 @@ internal unsafe struct BufferKey
     [FieldOffset(12)]
     public byte Lists;
 
-    /// <summary>The newest version is a value that does not expire. The writer's: a write that leaves it so cannot change the
+    /// <summary>Of a user key: the newest version is a value that does not expire. The writer's: a write that leaves it so cannot change the
     /// number of keys.</summary>
     [FieldOffset(13)]
     public bool IsLasting;
 
     /// <summary>Of an item. The writer's.</summary>
-    [FieldOffset(14)]
+    [FieldOffset(13)]
     public ItemPlace Place;
 
-    /// <summary>The table, directly in front of the key's bytes: both together are what sorts.</summary>
-    [FieldOffset(15)]
-    public byte Table;
+    /// <summary>The table, big-endian and directly in front of the key's bytes: both together are what sorts.</summary>
+    [FieldOffset(14)]
+    public ushort SortedTable;
+
+    public int Table
+    {
+        readonly get => BinaryPrimitives.ReverseEndianness(SortedTable);
+        set => SortedTable = BinaryPrimitives.ReverseEndianness((ushort)value);
+    }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ReadOnlySpan<byte> Bytes(BufferKey* key) => new((byte*)key + sizeof(BufferKey), key->Length);
 
     /// <summary>Table and key.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static ReadOnlySpan<byte> Sorted(BufferKey* key) => new(&key->Table, key->Length + 1);
+    public static ReadOnlySpan<byte> Sorted(BufferKey* key) => new(&key->SortedTable, key->Length + sizeof(ushort));
 
     /// <summary>Begins to fetch the record and the bytes of a short key.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -50,7 +57,7 @@ internal unsafe struct BufferKey
     {
         const int ShortKeyBytes = 24;
         CacheLine.Prefetch(key);
-        CacheLine.Prefetch(&key->Table + ShortKeyBytes);
+        CacheLine.Prefetch((byte*)(key + 1) + ShortKeyBytes - 1);
     }
 
     /// <summary>For each step of a walk over sorted keys, which lie anywhere in memory. It fetches keys and their newest versions in groups,
@@ -77,7 +84,7 @@ internal unsafe struct BufferKey
     }
 
     /// <summary>Order of a key against one that stands elsewhere.</summary>
-    public static int Compare(BufferKey* left, byte table, ReadOnlySpan<byte> key) =>
+    public static int Compare(BufferKey* left, int table, ReadOnlySpan<byte> key) =>
         left->Table != table ? left->Table - table : Bytes(left).SequenceCompareTo(key);
 
     /// <summary>The version a reader at <paramref name="sequence"/> sees; null when the key came later.</summary>

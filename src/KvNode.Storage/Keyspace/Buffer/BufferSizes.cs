@@ -13,17 +13,16 @@ internal sealed class BufferSizes
     // Changes that end with the expiry of their keys.
     private readonly Dictionary<(long UntilMs, int Slot), long> _timed = [];
     private readonly PriorityQueue<int, long> _times = new();
-    private TableBytes _tables;
 
     /// <summary>Under the lock of the store's count, as are the methods.</summary>
-    public ref TableBytes Tables => ref _tables;
+    public ByTable<ByteCounts> Tables { get; } = new();
 
     /// <summary>The same for the items of each collection, up to the last write of its head. The writer's.</summary>
     public Dictionary<ulong, long> Items { get; } = [];
 
     public void Add(in SizeChange change)
     {
-        _tables[change.Slot] += change.Bytes;
+        Tables[change.Slot] += change.Bytes;
         if (change.UntilMs != 0)
         {
             CollectionsMarshal.GetValueRefOrAddDefault(_timed, (change.UntilMs, change.Slot), out var isKnown) += change.Bytes.All;
@@ -41,7 +40,7 @@ internal sealed class BufferSizes
         {
             _ = _times.Dequeue();
             _ = _timed.Remove((untilMs, slot), out var bytes);
-            _tables[slot] -= new ByteCounts(bytes, bytes);
+            Tables[slot] -= new ByteCounts(bytes, bytes);
         }
     }
 }

@@ -30,7 +30,7 @@ internal sealed unsafe class BufferTable(SpillingMemory memory, int capacity)
 
     /// <summary>The key, or null and the empty slot where it belongs.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public BufferKey* Find(byte table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty)
+    public BufferKey* Find(int table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty)
     {
         for (var i = (uint)hash >> _shift; ; i = (i + 1) & _mask)
         {

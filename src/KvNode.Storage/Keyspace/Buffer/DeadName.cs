@@ -1,10 +1,13 @@
 using System.Buffers;
+using System.Buffers.Binary;
 
 namespace KvNode.Storage;
 
 /// <summary>A copy of a record's name with its table in front, from which a bound of a dead stretch is made. Its owner clears it.</summary>
 internal struct DeadName
 {
+    public const int TableBytes = sizeof(ushort);
+
     // Each key fits. A buffer holds so few longer members that a walk passes them faster than it would compare them for a jump.
     private const int WholeBytesMax = 128 * 1024;
 
@@ -17,19 +20,21 @@ internal struct DeadName
 
     private readonly ReadOnlySpan<byte> Bytes => _bytes.AsSpan(0, _length);
 
-    public void Set(byte table, ReadOnlySpan<byte> name)
+    public static int TableOf(byte[] bound) => BinaryPrimitives.ReadUInt16BigEndian(bound);
+
+    public void Set(int table, ReadOnlySpan<byte> name)
     {
         _isCut = name.Length > WholeBytesMax;
         name = _isCut ? name[..CutBytes] : name;
-        if (_bytes is null || _bytes.Length <= name.Length)
+        if (_bytes is null || _bytes.Length < TableBytes + name.Length)
         {
             Clear();
-            _bytes = ArrayPool<byte>.Shared.Rent(1 + name.Length);
+            _bytes = ArrayPool<byte>.Shared.Rent(TableBytes + name.Length);
         }
 
-        _bytes[0] = table;
-        name.CopyTo(_bytes.AsSpan(1));
-        _length = 1 + name.Length;
+        BinaryPrimitives.WriteUInt16BigEndian(_bytes, (ushort)table);
+        name.CopyTo(_bytes.AsSpan(TableBytes));
+        _length = TableBytes + name.Length;
     }
 
     public void Clear()
@@ -52,10 +57,10 @@ internal struct DeadName
             return [.. Bytes, 0];
         }
 
-        // The number of the table stands in front, and is never 255.
+        // The number of the table stands in front, and is never 65,535.
         var above = Bytes.TrimEnd(byte.MaxValue).ToArray();
         above[^1]++;
-        return above;
+        return above.Length < TableBytes ? [.. above, 0] : above;
     }
 
     /// <summary>The name itself, or its beginning if it is cut.</summary>

@@ -30,7 +30,7 @@ internal sealed unsafe class DeadStretches(KeyLog log)
     private long _steps;
 
     /// <summary>Finds the stretch that a deleted record is in.</summary>
-    public bool TryFind(byte table, ReadOnlySpan<byte> name, in WalkMoment moment, out Stretch found)
+    public bool TryFind(int table, ReadOnlySpan<byte> name, in WalkMoment moment, out Stretch found)
     {
         found = default;
         if (!_hasAny)
@@ -80,8 +80,8 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         }
     }
 
-    private static int Compare(byte[] bound, byte table, ReadOnlySpan<byte> name) =>
-        bound[0] != table ? bound[0] - table : bound.AsSpan(1).SequenceCompareTo(name);
+    private static int Compare(byte[] bound, int table, ReadOnlySpan<byte> name) =>
+        DeadName.TableOf(bound) != table ? DeadName.TableOf(bound) - table : bound.AsSpan(DeadName.TableBytes).SequenceCompareTo(name);
 
     /// <returns>True when the log is checked up to the view's position.</returns>
     private bool TryCheckLog(in WalkMoment moment)
@@ -129,7 +129,7 @@ internal sealed unsafe class DeadStretches(KeyLog log)
     /// <summary>One stretch takes the place of all that it meets.</summary>
     private void Merge(Stretch learned)
     {
-        var from = CountEndingUpTo(learned.Start[0], learned.Start.AsSpan(1));
+        var from = CountEndingUpTo(DeadName.TableOf(learned.Start), learned.Start.AsSpan(DeadName.TableBytes));
         var to = from;
         for (; to < _stretches.Count && _stretches[to] is var old && old.Start.AsSpan().SequenceCompareTo(learned.End) <= 0; to++)
         {
@@ -143,13 +143,13 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         Insert(from, learned);
     }
 
-    private int IndexOf(byte table, ReadOnlySpan<byte> name)
+    private int IndexOf(int table, ReadOnlySpan<byte> name)
     {
         var index = CountEndingUpTo(table, name);
         return index < _stretches.Count && Compare(_stretches[index].Start, table, name) <= 0 ? index : -1;
     }
 
-    private int CountEndingUpTo(byte table, ReadOnlySpan<byte> name)
+    private int CountEndingUpTo(int table, ReadOnlySpan<byte> name)
     {
         var (low, high) = (0, _stretches.Count);
         while (low < high)

@@ -26,7 +26,7 @@ internal sealed unsafe class ExpiryLog(Arena arena)
     }
 
     /// <summary>The keys of a table that got a time after one and up to another, each once. They live as long as the buffer.</summary>
-    public HashSet<nint> Find(byte table, long afterMs, long upToMs)
+    public HashSet<nint> Find(int table, long afterMs, long upToMs)
     {
         var keys = new HashSet<nint>();
         var count = EarliestMs <= upToMs ? Volatile.Read(ref _count) : 0;

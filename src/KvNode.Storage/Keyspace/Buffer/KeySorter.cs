@@ -73,7 +73,7 @@ internal static unsafe class KeySorter
     }
 
     /// <summary>The position of the first key that is not before this one.</summary>
-    public static int LowerBound(ReadOnlySpan<nint> keys, byte table, ReadOnlySpan<byte> key)
+    public static int LowerBound(ReadOnlySpan<nint> keys, int table, ReadOnlySpan<byte> key)
     {
         if (keys.IsEmpty || BufferKey.Compare((BufferKey*)keys[0], table, key) >= 0)
         {
@@ -144,7 +144,7 @@ internal static unsafe class KeySorter
         {
             var key = (BufferKey*)keys[at + FetchedAhead];
             CacheLine.Prefetch(&key->Length);
-            CacheLine.Prefetch(&key->Table + offset + sizeof(ulong) - 1);
+            CacheLine.Prefetch((byte*)&key->SortedTable + offset + sizeof(ulong) - 1);
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed unsafe class LiveKeys(KeyLog changes, bool isOfExpiring)
     }
 
     /// <returns>False when the key does not belong in the list any more.</returns>
-    public bool TryGet(int position, ulong sequence, long clockMs, out byte table, out ReadOnlySpan<byte> name, out ReadOnlySpan<byte> stored)
+    public bool TryGet(int position, ulong sequence, long clockMs, out int table, out ReadOnlySpan<byte> name, out ReadOnlySpan<byte> stored)
     {
         if (position + (2 * FetchedAhead) < _keys.Count)
         {

@@ -1,13 +1,13 @@
 namespace KvNode.Storage;
 
 /// <summary>Deletes many records of a table: those of the layers below its buffer, and the earlier writes of that buffer. Immutable.</summary>
-internal abstract class RangeTombstone(byte table, in KeyRange range)
+internal abstract class RangeTombstone(int table, in KeyRange range)
 {
     private readonly byte[] _start = range.Start.ToArray();
     private readonly byte[] _end = range.End.ToArray();
     private readonly bool _hasEnd = range.HasEnd;
 
-    public byte Table => table;
+    public int Table => table;
 
     public required ulong Sequence { get; init; }
 
@@ -20,7 +20,7 @@ internal abstract class RangeTombstone(byte table, in KeyRange range)
     public abstract bool IsSolidAt(ReadOnlySpan<byte> key);
 
     /// <summary>False: it deletes no value of this key.</summary>
-    public abstract bool Matches(byte keyTable, ReadOnlySpan<byte> key);
+    public abstract bool Matches(int keyTable, ReadOnlySpan<byte> key);
 
     /// <summary>Whether it deletes an earlier value of a key that matches.</summary>
     public abstract bool Deletes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored);
@@ -29,11 +29,11 @@ internal abstract class RangeTombstone(byte table, in KeyRange range)
 /// <summary>Deletes the user keys that match a pattern. Its range holds them all.</summary>
 /// <remarks>It leaves keys alone that had expired before it, because <c>DueKeys</c> may still have to find them.</remarks>
 /// <param name="clockMs">The state's clock when it was written. No view that sees it has an earlier one.</param>
-internal sealed class PatternTombstone(byte table, KeyMatcher matcher, in KeyRange range, long clockMs) : RangeTombstone(table, range)
+internal sealed class PatternTombstone(int table, KeyMatcher matcher, in KeyRange range, long clockMs) : RangeTombstone(table, range)
 {
     public override bool IsSolidAt(ReadOnlySpan<byte> key) => matcher.IsPrefix;
 
-    public override bool Matches(byte keyTable, ReadOnlySpan<byte> key) => keyTable == Table && matcher.Matches(key);
+    public override bool Matches(int keyTable, ReadOnlySpan<byte> key) => keyTable == Table && matcher.Matches(key);
 
     public override bool Deletes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) => !ValueHead.IsDue(stored, clockMs);
 }
@@ -53,7 +53,7 @@ internal sealed class ItemTombstone(in KeyRange range, ItemTwins twins, byte[]? 
 
     public override bool IsSolidAt(ReadOnlySpan<byte> key) => key[KindAt] != twins.Kind && onlyValue is null;
 
-    public override bool Matches(byte keyTable, ReadOnlySpan<byte> key) =>
+    public override bool Matches(int keyTable, ReadOnlySpan<byte> key) =>
         keyTable == Tables.Items && Layout.ReadId(key) == CollectionId
         && (key[KindAt] == twins.Kind || (key.SequenceCompareTo(Range.Start) >= 0 && key.SequenceCompareTo(Range.End) < 0));
 

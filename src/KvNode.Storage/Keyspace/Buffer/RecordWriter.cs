@@ -20,7 +20,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     /// <summary>A key without a version. Its first one will lie behind it, so one cache miss finds both.</summary>
     /// <param name="height">Of its links in a <see cref="SkipList"/>.</param>
     /// <param name="bytesBehind">Zeros for the caller's own use.</param>
-    public BufferKey* NewKey(byte table, ReadOnlySpan<byte> key, int height = 0, int bytesBehind = 0)
+    public BufferKey* NewKey(int table, ReadOnlySpan<byte> key, int height = 0, int bytesBehind = 0)
     {
         var linkBytes = SkipList.LinkBytes(height);
         var made = (BufferKey*)(arena.Allocate((long)linkBytes + sizeof(BufferKey) + key.Length + bytesBehind) + linkBytes);
@@ -52,7 +52,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     }
 
     /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the length, the tag and the expiry of the new one.</summary>
-    public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
+    public bool TryOverwrite(ulong published, int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
         var found = index.Find(table, key, hash);
         if (!TryGetOwn(published, found, out var own) || own.Length != value.Length || own[0] != value[0]
@@ -68,7 +68,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
 
     /// <summary>The key's newest value, to change it in place, if it is of this batch and after every mark. Nobody may hold a span of it.</summary>
     /// <param name="published">Later writes are of this batch.</param>
-    public bool TryGetOwn(ulong published, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value) =>
+    public bool TryGetOwn(ulong published, int table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value) =>
         TryGetOwn(published, index.Find(table, key, hash), out value);
 
     private bool TryGetOwn(ulong published, BufferKey* found, out Span<byte> value)
@@ -106,8 +106,15 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
             if (version != key->Newest)
             {
                 Volatile.Write(ref key->Newest, version);
-                key->IsLasting = false;
-                (key->Table == Tables.Items ? items : keys).Add(key);
+                if (key->Table == Tables.Items)
+                {
+                    items.Add(key);
+                }
+                else
+                {
+                    key->IsLasting = false;
+                    keys.Add(key);
+                }
             }
         }
     }

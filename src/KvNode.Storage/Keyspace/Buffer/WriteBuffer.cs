@@ -44,7 +44,7 @@ internal sealed unsafe class WriteBuffer
     private readonly RangeList _ranges;
     private long _stepsLost;
 
-    // A bit for each table of which it has user keys. The system's table shares its bit with another one.
+    // A bit for each table of which it has user keys. The system's table and further ones share their bits with others.
     private ulong _keyTables;
 
     /// <param name="firstCollectionId">Collections with this id or a later one are born in this buffer.</param>
@@ -144,7 +144,7 @@ internal sealed unsafe class WriteBuffer
     public void NoteLostKeySteps(long steps) => _order.NoteLostSteps(steps);
 
     /// <summary>Stores the value of a user key, given in two pieces. Writer only; sequence numbers never go back.</summary>
-    public void Put(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> head,
+    public void Put(ulong sequence, int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> head,
         ReadOnlySpan<byte> tail = default)
     {
         var found = Index.Find(table, key, hash, out var slot);
@@ -156,14 +156,14 @@ internal sealed unsafe class WriteBuffer
             AddKey(slot, hash, record);
         }
 
-        if (table < Tables.KeyTables)
+        if (Tables.HasUserKeys(table))
         {
             NoteChange(record, ValueHead.ExpireAt(head), ValueHead.HasItemTimes(head));
         }
     }
 
     /// <summary>Notes that a user key is gone. Writer only.</summary>
-    public void Delete(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash)
+    public void Delete(ulong sequence, int table, ReadOnlySpan<byte> key, ulong hash)
     {
         var found = Index.Find(table, key, hash, out var slot);
         var record = found == null ? Writer.NewKey(table, key) : found;
@@ -173,7 +173,7 @@ internal sealed unsafe class WriteBuffer
             AddKey(slot, hash, record);
         }
 
-        if (table < Tables.KeyTables)
+        if (Tables.HasUserKeys(table))
         {
             record->IsLasting = false;
             _changes.Add(record);
@@ -191,12 +191,17 @@ internal sealed unsafe class WriteBuffer
         Writer.UndoTo(sequence, _changes, Items.Added);
     }
 
-    /// <summary>The noted keys of a table from a position on, in key order. They live as long as the pin.</summary>
-    public nint[] CopyChanges(int from, byte table)
+    /// <summary>The noted keys of a table from a position on, and maybe others of that table, in key order. They live as long as the pin.</summary>
+    public nint[] CopyChanges(int from, int table)
     {
         if (!HasKeysOf(table))
         {
             return [];
+        }
+
+        if (Tables.IsFurther(table) && CopyKeys(table, most: _changes.Count - from) is { } all)
+        {
+            return all;
         }
 
         var keys = new nint[_changes.Count - from];
@@ -219,7 +224,7 @@ internal sealed unsafe class WriteBuffer
     public static ReadOnlySpan<byte> KeyAt(nint key) => BufferKey.Bytes((BufferKey*)key);
 
     /// <summary>The user key at a position below <see cref="Keys"/>; false if it is of another table. Any thread.</summary>
-    public bool TryGetKeyAt(int position, byte table, out ReadOnlySpan<byte> key)
+    public bool TryGetKeyAt(int position, int table, out ReadOnlySpan<byte> key)
     {
         var found = _order.At(position);
         key = BufferKey.Bytes(found);
@@ -227,11 +232,11 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>Whether any write of the buffer was of this key.</summary>
-    public bool Knows(byte table, ReadOnlySpan<byte> key) =>
+    public bool Knows(int table, ReadOnlySpan<byte> key) =>
         Index.Find(table, key, KeyHash.Of(table, key)) != null;
 
     /// <summary>Looks a key up as of <paramref name="sequence"/>. The value lives as long as the pin.</summary>
-    public BufferLookup TryGet(ulong sequence, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> value)
+    public BufferLookup TryGet(ulong sequence, int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> value)
     {
         value = default;
         var found = Index.Find(table, key, hash);
@@ -259,7 +264,7 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>The sequence number of the key's last write up to <paramref name="sequence"/>; 0 when there is none.</summary>
-    public ulong LastWrite(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash)
+    public ulong LastWrite(ulong sequence, int table, ReadOnlySpan<byte> key, ulong hash)
     {
         var found = Index.Find(table, key, hash);
         var version = found == null ? null : BufferKey.VisibleAt(found, sequence);
@@ -268,13 +273,35 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>A cursor over one table of user keys as of <paramref name="sequence"/>. The caller keeps a pin.</summary>
     /// <remarks>It sorts the new keys of all tables, unless this one has none. Features walk the system's table several times a second.</remarks>
-    public BufferCursor OpenCursor(ulong sequence, byte table) =>
+    public BufferCursor OpenCursor(ulong sequence, int table) =>
         HasKeysOf(table) ? new RunCursor(_order.Snapshot(out var tail), tail, sequence, table) : new RunCursor([], [], sequence, table);
 
     /// <summary>Walks every user key with its newest version, in order. Only when nothing is written any more.</summary>
     public FlushCursor OpenFlush() => new(_order.SortAll());
 
-    private bool HasKeysOf(byte table) => (Volatile.Read(ref _keyTables) & (1UL << table)) != 0;
+    /// <summary>All keys of a table, in order. A count of thousands of tables must not read the whole log of changes for each.</summary>
+    /// <returns>Null: there are too many.</returns>
+    private nint[]? CopyKeys(int table, int most)
+    {
+        nint[] keys = [];
+        var runs = _order.Snapshot(out var tail);
+        for (var i = 0; i <= runs.Length; i++)
+        {
+            ReadOnlySpan<nint> run = i < runs.Length ? runs[i].Span : tail;
+            run = run[KeySorter.LowerBound(run, table, default)..KeySorter.LowerBound(run, table + 1, default)];
+            if (keys.Length + run.Length > most)
+            {
+                return null;
+            }
+
+            keys = [.. keys, .. run];
+        }
+
+        KeySorter.Sort(keys);
+        return keys;
+    }
+
+    private bool HasKeysOf(int table) => (Volatile.Read(ref _keyTables) & (1UL << table)) != 0;
 
     private void AddKey(ulong* slot, ulong hash, BufferKey* key)
     {

@@ -20,12 +20,12 @@ internal sealed class ContentCheck(
     /// <returns>Keys met.</returns>
     public long Run()
     {
-        reader.ReadDatabases(out _, out var counts);
+        var counts = reader.Counts;
         var total = 0L;
-        for (var table = 0; table < Tables.KeyTables; table++)
+        for (var table = 0; table < counts.End; table = Tables.After(table))
         {
             var expiring = _expiring;
-            var keys = CheckKeys((byte)table);
+            var keys = CheckKeys(table);
             total += keys;
             if (keys != counts[table].Keys)
             {
@@ -48,7 +48,7 @@ internal sealed class ContentCheck(
         return total;
     }
 
-    private long CheckKeys(byte table)
+    private long CheckKeys(int table)
     {
         using var cursor = reader.OpenCursor(table);
         var keys = 0L;
@@ -56,7 +56,7 @@ internal sealed class ContentCheck(
         {
             cancellation.ThrowIfCancellationRequested();
             keys++;
-            if (ValueHead.Verify(cursor.Key, cursor.Value, layouts) is { } finding)
+            if (ValueHead.Verify(cursor.Name, cursor.Value, layouts) is { } finding)
             {
                 findings.Add($"key {KeyText.Show(cursor.Key)} {finding}");
                 continue;
@@ -67,7 +67,7 @@ internal sealed class ContentCheck(
             if (ValueHead.ExpireAt(stored) is var expireAt && expireAt != 0)
             {
                 _expiring++;
-                var indexKey = ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + cursor.Key.Length], expireAt, table, cursor.Key);
+                var indexKey = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, cursor.Key)], expireAt, table, cursor.Key);
                 if (!reader.TryGet(Tables.Expiry, indexKey, out _))
                 {
                     findings.Add($"key {KeyText.Show(cursor.Key)} expires, but is not in the index of expiry");
@@ -113,6 +113,16 @@ internal sealed class ContentCheck(
         }
     }
 
+    /// <summary>The key of a further table was verified with that table, if the counts know of it.</summary>
+    private void CheckCounted(ReadOnlySpan<byte> item)
+    {
+        var table = FurtherKeys.TableOf(item);
+        if (table < Tables.FirstFurther || table >= reader.Counts.End)
+        {
+            findings.Add($"key {KeyText.Show(item[FurtherKeys.PrefixBytes..])} is in table {table}, which the record of the databases lacks");
+        }
+    }
+
     private void CheckItems()
     {
         using var cursor = reader.OpenCursor(Tables.Items);
@@ -122,6 +132,12 @@ internal sealed class ContentCheck(
             if (cursor.Key.Length < Collection.PrefixBytes)
             {
                 findings.Add($"c holds the key {KeyText.Show(cursor.Key)}, too short for an item");
+                continue;
+            }
+
+            if (FurtherKeys.IsOne(cursor.Key))
+            {
+                CheckCounted(cursor.Key);
                 continue;
             }
 

@@ -11,10 +11,10 @@ internal static class SizeCheck
             return;
         }
 
-        reader.ReadDatabases(out var databases, out _);
-        for (var slot = 0; slot < TableBytes.Slots; slot++)
+        var databases = reader.ReadDatabases();
+        for (var slot = 0; slot < Math.Max(reader.Counts.End, sizes.Tables.End); slot = SizeSlots.After(slot))
         {
-            var (table, bytes) = (TableBytes.TableAt(slot), default(ByteCounts));
+            var (table, bytes) = (SizeSlots.TableAt(slot), default(ByteCounts));
             using var keys = reader.OpenCursor(table);
             var more = (table == Tables.Replicated || databases.Contains(table)) && keys.SeekFirst();
             for (; more && sizes.HasCounted(table, keys.Key); more = keys.MoveNext())

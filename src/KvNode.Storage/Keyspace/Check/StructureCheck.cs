@@ -77,7 +77,7 @@ internal sealed class StructureCheck(
             findings.Add("the state record is absent or damaged");
         }
 
-        if (!databases.TryReadSystem(transaction, Layout.DatabasesKey, out var record) || !DatabasesRecord.TryRead(record, out _, out _))
+        if (!databases.TryReadSystem(transaction, Layout.DatabasesKey, out var record) || DatabasesRecord.ReadTables(record) is null)
         {
             findings.Add("the record of the databases is absent or damaged");
             return false;

@@ -3,14 +3,14 @@ namespace KvNode.Storage;
 /// <summary>Compares <see cref="TimedIndex"/> with the keys, for <see cref="ContentCheck"/>.</summary>
 internal sealed class TimedIndexCheck(DiskReader reader, Action<string> report)
 {
-    private TableCounts _counts;
+    private readonly ByTable<KeyCounts> _counts = new();
 
     // Entries that the keys need, less those that the index has.
     private long _entries;
 
-    public void AddKey(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
+    public void AddKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
-        if (table >= Tables.KeyTables || !ValueHead.HasItemTimes(stored))
+        if (!Tables.HasUserKeys(table) || !ValueHead.HasItemTimes(stored))
         {
             return;
         }
@@ -36,9 +36,9 @@ internal sealed class TimedIndexCheck(DiskReader reader, Action<string> report)
             report($"the index of fields that expire has {-_entries} records more than the keys need");
         }
 
-        for (var table = 0; table < Tables.KeyTables; table++)
+        for (var table = 0; table < reader.Counts.End; table = Tables.After(table))
         {
-            var isThere = reader.TryGet(Tables.Items, TimedIndex.NameCounts((byte)table), out var record) && record.Length >= 2 * sizeof(long);
+            var isThere = reader.TryGet(Tables.Items, TimedIndex.NameCounts(table), out var record) && record.Length >= 2 * sizeof(long);
             if ((isThere ? TimedIndex.Parse(record) : default) != _counts[table])
             {
                 report($"the index of fields that expire has wrong counts for table {table}");

@@ -51,7 +51,7 @@ internal sealed class ChangeBacklog(string folder, long fullBytes) : IDiskWatche
         }
     }
 
-    public void Change(byte table, ReadOnlySpan<byte> key, int valueBytes)
+    public void Change(int table, ReadOnlySpan<byte> key, int valueBytes)
     {
         if (_open is not { } open)
         {

@@ -40,7 +40,7 @@ internal sealed class ChangedKeys(string directory) : IDisposable
     public required long Flush { get; init; }
 
     /// <summary>Takes the first key off a block.</summary>
-    public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out byte table)
+    public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out int table)
     {
         table = block[0];
         var key = block.Slice(HeadBytes, BinaryPrimitives.ReadInt32LittleEndian(block[1..]));
@@ -49,7 +49,7 @@ internal sealed class ChangedKeys(string directory) : IDisposable
     }
 
     /// <summary>An error of the file must not fail the flush, so <see cref="ReadBlocks"/> throws it.</summary>
-    public void Add(byte table, ReadOnlySpan<byte> key, int valueBytes)
+    public void Add(int table, ReadOnlySpan<byte> key, int valueBytes)
     {
         if (_length > 0 && (_length + HeadBytes + key.Length > BlockBytes || _writtenBytes >= WrittenBytesOfBlock))
         {
@@ -62,7 +62,7 @@ internal sealed class ChangedKeys(string directory) : IDisposable
             _block = new byte[blockBytes];
         }
 
-        _block[_length] = table;
+        _block[_length] = checked((byte)table);
         BinaryPrimitives.WriteInt32LittleEndian(_block.AsSpan(_length + 1), key.Length);
         key.CopyTo(_block.AsSpan(_length + HeadBytes));
         _length += HeadBytes + key.Length;

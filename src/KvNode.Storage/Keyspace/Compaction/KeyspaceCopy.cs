@@ -19,7 +19,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     private readonly ColdPages _cold = new();
 
     // The watermark.
-    private byte _table;
+    private int _table;
     private byte[] _key = [];
 
     /// <inheritdoc cref="DiskWriter.Urgency"/>
@@ -87,8 +87,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         Invariant.Check(IsComplete, "only a complete copy gets a log position");
         Transact(static (reader, writer) =>
         {
-            reader.ReadDatabases(out var databases, out var counts);
-            writer.WriteDatabases(databases, counts);
+            writer.WriteDatabases(reader.ReadDatabases(), reader.Counts);
             writer.SetState(reader.State, reader.EngineState);
         });
 
@@ -127,7 +126,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         try
         {
             var tables = new LmdbStatistics[Tables.Count];
-            for (byte table = 0; table < tables.Length; table++)
+            for (int table = 0; table < tables.Length; table++)
             {
                 tables[table] = reader.StatisticsOf(table);
             }
@@ -141,7 +140,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     }
 
     /// <summary>The record keeps its checksum, so later damage on the way shows too.</summary>
-    private static void CopyRecord(DiskReader reader, DiskWriter writer, byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    private static void CopyRecord(DiskReader reader, DiskWriter writer, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         if (table != Tables.Expiry)
         {
@@ -151,7 +150,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         writer.Put(table, key, record);
     }
 
-    private static void CopyAgain(DiskReader reader, DiskWriter writer, byte table, ReadOnlySpan<byte> key)
+    private static void CopyAgain(DiskReader reader, DiskWriter writer, int table, ReadOnlySpan<byte> key)
     {
         if (table == Tables.SystemRecords)
         {
@@ -209,7 +208,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     }
 
     /// <returns>The first key that the budget did not cover; null at the table's end.</returns>
-    private byte[]? CopyTable(DiskReader reader, DiskWriter writer, byte table, byte[] from, ref long budget)
+    private byte[]? CopyTable(DiskReader reader, DiskWriter writer, int table, byte[] from, ref long budget)
     {
         using var cursor = reader.OpenCursor(table);
         for (var more = cursor.SeekAtOrAfter(from); more; more = cursor.MoveNext())

@@ -14,14 +14,19 @@ internal static class DamagedRecord
     private static readonly TimeSpan SearchMax = TimeSpan.FromSeconds(2);
 
     /// <summary>For a record that a reader found.</summary>
-    public static DiskFormatException Found(DiskReader reader, byte table, ReadOnlySpan<byte> key)
+    public static DiskFormatException Found(DiskReader reader, int table, ReadOnlySpan<byte> key)
     {
-        reader.ReadDatabases(out var databases, out _);
+        var databases = reader.ReadDatabases();
+        if (table == Tables.Items && FurtherKeys.IsOne(key))
+        {
+            return Of(databases, FurtherKeys.TableOf(key), key[FurtherKeys.PrefixBytes..], Mismatch);
+        }
+
         return Of(databases, table, table == Tables.Items ? default : key, table == Tables.Items ? NameItem(reader, key) : null, Mismatch);
     }
 
     /// <summary>For a user key's value, or a replicated record.</summary>
-    public static DiskFormatException Of(in DatabaseTables databases, byte table, ReadOnlySpan<byte> key, string finding) =>
+    public static DiskFormatException Of(DatabaseTables databases, int table, ReadOnlySpan<byte> key, string finding) =>
         Of(databases, table, key, name: null, finding);
 
     /// <summary>An item and the key of its collection, as far as they are known.</summary>
@@ -37,9 +42,9 @@ internal static class DamagedRecord
     }
 
     private static DiskFormatException Of(
-        in DatabaseTables databases, byte table, ReadOnlySpan<byte> key, string? name, string finding)
+        DatabaseTables databases, int table, ReadOnlySpan<byte> key, string? name, string finding)
     {
-        var database = ((ReadOnlySpan<byte>)databases).IndexOf(table);
+        var database = databases.OwnerOf(table) % DatabaseCode.FirstAside;
         name ??= (table == Tables.Replicated ? "record " : "key ") + KeyText.Show(key) + (database > 0 ? $" of database {database}" : "");
         return new DiskFormatException($"the store is damaged: {name} {finding}. {Remedy}");
     }
@@ -47,14 +52,14 @@ internal static class DamagedRecord
     private static string? FindKeyOf(DiskReader reader, ulong id)
     {
         var began = Stopwatch.GetTimestamp();
-        for (var table = 0; table < Tables.KeyTables; table++)
+        for (var table = 0; table < reader.Counts.End; table = Tables.After(table))
         {
-            using var cursor = reader.OpenCursor((byte)table);
+            using var cursor = reader.OpenCursor(table);
             for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
             {
                 var record = cursor.Value;
                 if (record.Length <= ReadVerifier.ShortBytesMax && record.Length >= ValueHead.CollectionBytesMin + RecordChecksum.Bytes &&
-                    RecordChecksum.Matches(cursor.Key, record) && ValueHead.CollectionId(record) == id)
+                    RecordChecksum.Matches(cursor.Name, record) && ValueHead.CollectionId(record) == id)
                 {
                     return KeyText.Show(cursor.Key);
                 }

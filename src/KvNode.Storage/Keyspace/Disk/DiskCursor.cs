@@ -13,7 +13,7 @@ namespace KvNode.Storage;
 /// the link when the walk is inside a bucket; one serves all buckets and finds its way back up by the link's key, which
 /// is rebuilt from the assembled user key.</para>
 /// </remarks>
-internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
+internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 {
     private enum Place
     {
@@ -40,7 +40,11 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private const int PromptLinksMax = 4096;
 
     private readonly DiskReader _reader = reader;
-    private readonly TreeCursor _keys = reader.OpenTableCursor(table);
+    private readonly TreeCursor _keys = reader.OpenTableCursor(FurtherKeys.TreeOf(table));
+
+    // A further table is the part of its tree that has this prefix.
+    private readonly byte[] _prefix = Tables.IsFurther(table) ? FurtherKeys.PrefixOf(table) : [];
+    private readonly FurtherKeys _further = new();
     private TreeCursor? _buckets;
 
     // Inside buckets: the ids from the outermost to the current one, and the user key assembled so far.
@@ -54,7 +58,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private Verified _verified;
     private bool _disposed;
 
-    public byte Table { get; } = table;
+    public int Table { get; } = table;
 
     /// <summary>Moves and seeks read only the beginning of a long key. The caller calls <see cref="Complete"/> before it uses the record or moves on.</summary>
     public bool IsLazy { get; set; }
@@ -65,7 +69,13 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private int LandingBytes => IsLazy ? Layout.LinkBytes : int.MaxValue;
 
     /// <summary>The whole key.</summary>
-    public ReadOnlySpan<byte> Key => _place switch
+    public ReadOnlySpan<byte> Key => Name[_prefix.Length..];
+
+    /// <summary>Keys that share so many bytes are behind one link.</summary>
+    public int LinkedBytes => Layout.LinkBytes - _prefix.Length;
+
+    /// <summary>The key as its tree has it, and as its checksum covers it.</summary>
+    public ReadOnlySpan<byte> Name => _place switch
     {
         Place.Record => _depth == 0 ? _keys.Key : _key.AsSpan(0, _keyLength),
         Place.EmptyKey => default,
@@ -81,7 +91,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             if (_verified != Verified.All)
             {
                 Level().ReadsWholeValues = true;
-                _reader.Verify(Table, Key, Value);
+                _reader.Verify(FurtherKeys.TreeOf(Table), Name, Value);
                 _verified = Verified.All;
             }
 
@@ -156,6 +166,11 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     public bool SeekLast()
     {
         _depth = 0;
+        if (_prefix.Length > 0 && _keys.SeekAtOrAfter(_further.NameOf(Table + 1, default)))
+        {
+            return StepBackward();
+        }
+
         return _keys.SeekLast() ? LandBackward(LandingBytes) : TurnToEmptyKey();
     }
 
@@ -167,7 +182,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             return SeekFirst();
         }
 
-        if (TrySeekRecord(key))
+        if (TrySeekRecord(_further.NameOf(Table, key)))
         {
             return LandForward(LandingBytes);
         }
@@ -189,7 +204,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             return Lose();
         }
 
-        if (TrySeekRecord(key))
+        if (TrySeekRecord(_further.NameOf(Table, key)))
         {
             return StepBackward();
         }
@@ -203,12 +218,13 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         return LandBackward(LandingBytes);
     }
 
-    /// <summary>Goes to a random record of the table; from a link, to the least key behind it. It never finds the empty key.</summary>
+    /// <summary>Goes to a random record of the table; from a link, to the least key behind it. Only a further table has a record for the empty key.</summary>
     /// <inheritdoc cref="TreeCursor.SeekRandom"/>
     public bool SeekRandom(Random random, out double odds)
     {
         _depth = 0;
-        return _keys.SeekRandom(random, out odds) ? LandForward(LandingBytes) : Lose();
+        var end = _prefix.Length == 0 ? default : _further.NameOf(Table + 1, default);
+        return _keys.SeekRandom(random, _prefix, end, out odds) ? LandForward(LandingBytes) : Lose();
     }
 
     public bool MoveNext() => _place switch
@@ -259,7 +275,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             return;
         }
 
-        _reader.Verify(Table, Key, record);
+        _reader.Verify(FurtherKeys.TreeOf(Table), Name, record);
         _verified = Verified.All;
     }
 
@@ -275,14 +291,15 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private bool FirstRecord()
     {
         _depth = 0;
-        return _keys.SeekFirst() ? LandForward(LandingBytes) : Lose();
+        var isFound = _prefix.Length == 0 ? _keys.SeekFirst() : _keys.SeekAtOrAfter(_prefix);
+        return isFound ? LandForward(LandingBytes) : Lose();
     }
 
     private ReadOnlySpan<byte> ReadUntilDifferent(scoped ReadOnlySpan<byte> other)
     {
         while (IsPartial)
         {
-            var known = _key.AsSpan(0, PrefixBytes(_depth));
+            var known = _key.AsSpan(_prefix.Length..PrefixBytes(_depth));
             if (!other.StartsWith(known))
             {
                 return known;
@@ -328,6 +345,11 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     /// <param name="bytes">It stops at a link when it has so much of the key.</param>
     private bool LandForward(int bytes)
     {
+        if (HasLeftTable(1))
+        {
+            return Lose();
+        }
+
         Span<byte> id = stackalloc byte[Layout.BucketIdBytes];
         while (Layout.IsLink(Level().Key))
         {
@@ -358,6 +380,11 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     /// <summary>The same to the greatest key.</summary>
     private bool LandBackward(int bytes)
     {
+        if (HasLeftTable(-1))
+        {
+            return Lose();
+        }
+
         Span<byte> next = stackalloc byte[Layout.BucketIdBytes];
         while (Layout.IsLink(Level().Key))
         {
@@ -414,7 +441,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
                     return Lose();
                 }
 
-                return Layout.IsLink(_keys.Key) ? LandForward(LandingBytes) : Arrive();
+                return Layout.IsLink(_keys.Key) || _prefix.Length > 0 ? LandForward(LandingBytes) : Arrive();
             }
 
             if (_buckets!.MoveNext() && InBucket())
@@ -489,6 +516,17 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             throw Damaged($"the link out of bucket {_path[_depth - 1]} is gone");
         }
+    }
+
+    private bool HasLeftTable(int direction)
+    {
+        if (_prefix.Length == 0 || _keys.Key.StartsWith(_prefix))
+        {
+            return false;
+        }
+
+        _keys.VerifyEnd(direction);
+        return true;
     }
 
     private bool InBucket() =>

@@ -113,15 +113,14 @@ internal readonly struct DiskDatabases
             _ = transaction.TryOpenDatabase(Tables.Name(table), create: true, out _);
         }
 
-        Span<byte> record = stackalloc byte[DatabasesRecord.Bytes];
+        Span<byte> record = stackalloc byte[Layout.StateBytes];
         Layout.WriteFormat(record, Layout.FormatVersion);
         Put(transaction, system, Layout.FormatKey, record[..Layout.FormatBytes]);
         BinaryPrimitives.WriteUInt32BigEndian(record, Layout.FirstLevel);
         Put(transaction, system, Layout.LevelKey, record[..sizeof(uint)]);
         Layout.WriteState(record, new DiskState { NextCollectionId = Layout.FirstId }, Layout.FirstId);
         PutSealed(transaction, system, Layout.StateKey, record[..Layout.StateBytes]);
-        DatabasesRecord.Write(record, DatabaseTables.First, default);
-        PutSealed(transaction, system, Layout.DatabasesKey, record);
+        PutSealed(transaction, system, Layout.DatabasesKey, DatabasesRecord.Of(DatabaseTables.First, new ByTable<KeyCounts>()));
         LmdbException.ThrowIfError(transaction.Commit(), "creation of the databases");
     }
 

@@ -24,6 +24,8 @@ internal sealed class DiskReader(
     private readonly DiskDatabases _databases = databases;
     private readonly ReadVerifier _verifier = verifier;
     private readonly List<DiskCursor> _idleCursors = [];
+    private readonly FurtherKeys _further = new();
+    private ByTable<KeyCounts>? _counts;
     private bool _open = true;
     private int _cursorsOut;
 
@@ -91,33 +93,35 @@ internal sealed class DiskReader(
 
     public bool HoldsExpiring => _transaction.Statistics(_databases[Tables.Expiry]).Entries > 0;
 
-    /// <summary>Reads the table of each database, and the number of records of each table, as of this picture.</summary>
-    public void ReadDatabases(out DatabaseTables tables, out TableCounts counts)
-    {
-        if (!DatabasesRecord.TryRead(DatabasesBytes(), out tables, out counts))
-        {
-            throw DatabasesDamaged();
-        }
-    }
+    /// <summary>The number of records of each table in this picture. The caller does not change it.</summary>
+    public ByTable<KeyCounts> Counts => _counts ??= DatabasesRecord.ReadCounts(DatabasesBytes()) ?? throw DatabasesDamaged();
+
+    /// <summary>Reads the table of each database in this picture.</summary>
+    public DatabaseTables ReadDatabases() => DatabasesRecord.ReadTables(DatabasesBytes()) ?? throw DatabasesDamaged();
 
     /// <summary>Reads a record of <c>sys</c> without its checksum.</summary>
     /// <returns>False when it is absent or damaged.</returns>
     public bool TryGetSealed(scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> record) => _databases.TryReadSystem(_transaction, name, out record) && !record.IsEmpty;
 
     /// <summary>Records of one table of user keys, those that are due and not yet removed included.</summary>
-    public KeyCounts CountKeys(byte table) => DatabasesRecord.ReadCount(DatabasesBytes(), table);
+    public KeyCounts CountKeys(int table) => Counts[table];
 
     /// <summary>Reads a value or an item, verifies it, and leaves its checksum out.</summary>
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
-    /// <param name="hash">As from <see cref="KeyHash.Of(byte, ReadOnlySpan{byte})"/>.</param>
+    /// <param name="hash">As from <see cref="KeyHash.Of(int, ReadOnlySpan{byte})"/>.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGetStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored) =>
+    public bool TryGetStored(int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored) =>
         IsFound(FindStored(table, key, hash, out stored));
 
     /// <summary>The same, but a cold page is an answer and no exception.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public Lookup FindStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored)
+    public Lookup FindStored(int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored)
     {
+        if (Tables.IsFurther(table))
+        {
+            return FindFurther(table, key, out stored);
+        }
+
         if (Leaves is not { } leaves || !leaves.TryGet(table, key, hash, out stored))
         {
             if (Find(table, key, out stored) is var lookup and not Lookup.Found)
@@ -136,7 +140,7 @@ internal sealed class DiskReader(
     /// <summary>Verifies a value or an item of this picture.</summary>
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Verify(byte table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    public void Verify(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
         {
@@ -147,16 +151,16 @@ internal sealed class DiskReader(
     }
 
     /// <summary>Reads a key of any length. The value is as on disk, checksum included.</summary>
-    public bool TryGet(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value) => IsFound(Find(table, key, out value));
+    public bool TryGet(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value) => IsFound(Find(table, key, out value));
 
     /// <summary>The same, but a cold page is an answer and no exception.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public Lookup Find(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    public Lookup Find(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         EnsureOpen();
 
         // One comparison for both ends: 0 wraps round to the largest number.
-        return (uint)(key.Length - 1) < Layout.ShortKeyBytesMax ? _trees.Find(table, key, out value) : FindSpecial(table, key, out value);
+        return (uint)(key.Length - 1) < Layout.ShortKeyBytesMax && !Tables.IsFurther(table) ? _trees.Find(table, key, out value) : FindSpecial(table, key, out value);
     }
 
     /// <summary>Looks at some pages of each table, so that <see cref="HasColdPages"/> is true before a command meets one.</summary>
@@ -173,7 +177,7 @@ internal sealed class DiskReader(
     }
 
     /// <summary>A cursor over all keys of a table, not yet on any. Dispose it before the reader is returned.</summary>
-    public DiskCursor OpenCursor(byte table)
+    public DiskCursor OpenCursor(int table)
     {
         EnsureOpen();
         _cursorsOut++;
@@ -195,7 +199,7 @@ internal sealed class DiskReader(
     public LmdbCursor OpenSystemCursor() => _transaction.OpenCursor(_databases.System);
 
     /// <summary>LMDB's records and pages of one table.</summary>
-    public LmdbStatistics StatisticsOf(byte table) => _transaction.Statistics(_databases[table]);
+    public LmdbStatistics StatisticsOf(int table) => _transaction.Statistics(_databases[table]);
 
     /// <summary>The links of long keys that cursors have followed. Only tests of cost read it.</summary>
     internal long LinksPassed { get; set; }
@@ -216,15 +220,17 @@ internal sealed class DiskReader(
     /// <summary>From now on the neighbors of each missing key are verified.</summary>
     internal void VerifyGaps() => _trees.Gaps = new GapVerifier(_trees, VerifyNeighbor);
 
-    internal TreeCursor OpenTableCursor(byte table) => new(_trees, table);
+    internal TreeCursor OpenTableCursor(int table) => new(_trees, table);
 
     internal void TakeBack(DiskCursor cursor)
     {
         _cursorsOut--;
-        if (_idleCursors.Count < IdleCursorsMax)
+        if (_idleCursors.Count == IdleCursorsMax)
         {
-            _idleCursors.Add(cursor);
+            _idleCursors.RemoveAt(0);
         }
+
+        _idleCursors.Add(cursor);
     }
 
     /// <summary>Takes the newest snapshot, unless it still has that one. Pool only.</summary>
@@ -235,6 +241,7 @@ internal sealed class DiskReader(
         {
             DropSnapshot();
             _transaction.Renew();
+            _counts = null;
             (_state, Commits) = (_transaction.Number, commits);
         }
 
@@ -282,7 +289,7 @@ internal sealed class DiskReader(
         var hasChecksums = table is < Tables.KeyTables or Tables.Items or Tables.Replicated;
         if (hasChecksums && !(Layout.IsLink(key) && record.Length == Layout.BucketIdBytes))
         {
-            _verifier.Verify(this, (byte)table, key, record);
+            _verifier.Verify(this, table, key, record);
         }
     }
 
@@ -301,7 +308,7 @@ internal sealed class DiskReader(
     private ReadOnlySpan<byte> DatabasesBytes()
     {
         EnsureOpen();
-        return _databases.TryReadSystem(_transaction, Layout.DatabasesKey, out var record) && record.Length == DatabasesRecord.Bytes
+        return _databases.TryReadSystem(_transaction, Layout.DatabasesKey, out var record)
             ? record
             : throw DatabasesDamaged();
     }
@@ -319,8 +326,20 @@ internal sealed class DiskReader(
         return lookup == Lookup.Found;
     }
 
-    private Lookup FindSpecial(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private Lookup FindFurther(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
+        var name = _further.NameOf(table, key);
+        return FindStored(Tables.Items, name, KeyHash.Of(Tables.Items, name), out stored);
+    }
+
+    private Lookup FindSpecial(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        if (Tables.IsFurther(table))
+        {
+            return Find(Tables.Items, _further.NameOf(table, key), out value);
+        }
+
         if (key.IsEmpty)
         {
             return _trees.Find(Tables.SystemRecords, Tables.EmptyKeyNames[table], out value);

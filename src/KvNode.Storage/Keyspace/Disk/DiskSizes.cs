@@ -10,6 +10,7 @@ namespace KvNode.Storage;
 /// sizes        applied index 8 | tables 1 | for each: slot 1, bytes 8, of keys that expire 8 | next slot 1, next key | checksum 4
 /// sized id 8   bytes of the collection's items 8 | checksum 4
 /// </code>
+/// The number of tables and the slots are <see cref="ShortNumber"/>s.
 /// A program that does not know them moves the applied index without them, and so makes them void.
 /// </remarks>
 internal sealed class DiskSizes
@@ -17,40 +18,40 @@ internal sealed class DiskSizes
     /// <summary>A collection with more items has a record <c>sized</c>. A smaller one is walked.</summary>
     public const int WalkedItemsMax = 64;
 
-    private const int EntryBytes = 1 + (2 * sizeof(long));
-
-    private TableBytes _tables;
+    /// <summary>The <see cref="NextSlot"/> when all keys are counted. No table has it.</summary>
+    public const int NoSlot = SizeSlots.OfSystem + 1;
 
     public static ReadOnlySpan<byte> Key => "sizes"u8;
 
     public static ReadOnlySpan<byte> ItemsPrefix => "sized"u8;
 
-    public ref TableBytes Tables => ref _tables;
+    public ByTable<ByteCounts> Tables { get; } = new();
 
     /// <summary>Only the keys before this slot and <see cref="NextKey"/> are counted.</summary>
     public int NextSlot { get; set; }
 
     public byte[] NextKey { get; set; } = [];
 
-    public bool IsComplete => NextSlot == TableBytes.Slots;
+    public bool IsComplete => NextSlot == NoSlot;
 
     /// <returns>Null: the store has data, and no sizes of it.</returns>
     public static DiskSizes? Read(DiskReader reader)
     {
         if (!reader.TryGetSealed(Key, out var record) || BinaryPrimitives.ReadUInt64BigEndian(record) != reader.State.AppliedIndex)
         {
-            reader.ReadDatabases(out _, out var counts);
-            return counts.Mask == 0 && reader.Records == 0 ? new DiskSizes { NextSlot = TableBytes.Slots } : null;
+            return !reader.Counts.AsSpan().ContainsAnyExcept(default(KeyCounts)) && reader.Records == 0 ? new DiskSizes { NextSlot = NoSlot } : null;
         }
 
         var sizes = new DiskSizes();
-        var rest = record[(sizeof(ulong) + 1)..];
-        for (var left = record[sizeof(ulong)]; left > 0; left--, rest = rest[EntryBytes..])
+        var rest = record[sizeof(ulong)..];
+        for (var left = ShortNumber.Take(ref rest); left > 0; left--, rest = rest[(2 * sizeof(long))..])
         {
-            sizes.Tables[rest[0]] = new ByteCounts(ItemTimes.ReadNumber(rest[1..]), ItemTimes.ReadNumber(rest[(1 + sizeof(long))..]));
+            var slot = ShortNumber.Take(ref rest);
+            sizes.Tables[slot] = new ByteCounts(ItemTimes.ReadNumber(rest), ItemTimes.ReadNumber(rest[sizeof(long)..]));
         }
 
-        (sizes.NextSlot, sizes.NextKey) = (rest[0], rest[1..].ToArray());
+        sizes.NextSlot = ShortNumber.Take(ref rest);
+        sizes.NextKey = rest.ToArray();
         return sizes;
     }
 
@@ -85,26 +86,26 @@ internal sealed class DiskSizes
 
     public static bool IsRecord(ReadOnlySpan<byte> name) => name.SequenceEqual(Key) || name.StartsWith(ItemsPrefix);
 
-    public bool HasCounted(byte table, ReadOnlySpan<byte> key) =>
-        TableBytes.SlotOf(table) is var slot && (slot < NextSlot || (slot == NextSlot && key.SequenceCompareTo(NextKey) < 0));
+    public bool HasCounted(int table, ReadOnlySpan<byte> key) =>
+        SizeSlots.SlotOf(table) is var slot && (IsComplete || slot < NextSlot || (slot == NextSlot && key.SequenceCompareTo(NextKey) < 0));
 
     public void Write(DiskWriter writer, ulong appliedIndex)
     {
         var record = new ArrayBufferWriter<byte>();
         Span<byte> number = stackalloc byte[sizeof(long)];
         record.Write(ItemTimes.WriteNumber(number, (long)appliedIndex));
-        record.Write([(byte)(TableBytes.Slots - ((ReadOnlySpan<ByteCounts>)_tables).Count(default(ByteCounts)))]);
-        for (var slot = 0; slot < TableBytes.Slots; slot++)
+        record.Write(ShortNumber.Write(number, Tables.End - Tables.AsSpan().Count(default(ByteCounts))));
+        for (var slot = 0; slot < Tables.End; slot++)
         {
-            if (_tables[slot] != default)
+            if (Tables[slot] != default)
             {
-                record.Write([(byte)slot]);
-                record.Write(ItemTimes.WriteNumber(number, _tables[slot].All));
-                record.Write(ItemTimes.WriteNumber(number, _tables[slot].Expiring));
+                record.Write(ShortNumber.Write(number, slot));
+                record.Write(ItemTimes.WriteNumber(number, Tables[slot].All));
+                record.Write(ItemTimes.WriteNumber(number, Tables[slot].Expiring));
             }
         }
 
-        record.Write([(byte)NextSlot]);
+        record.Write(ShortNumber.Write(number, NextSlot));
         record.Write(NextKey);
         writer.PutSealed(Key, record.WrittenSpan);
     }

@@ -13,8 +13,15 @@ internal sealed partial class DiskWriter
 
     /// <summary>The least key of a table that begins so.</summary>
     /// <param name="key">Copied out; valid until the next call.</param>
-    public bool TryGetFirst(byte table, ReadOnlySpan<byte> prefix, out ReadOnlySpan<byte> key)
+    public bool TryGetFirst(int table, ReadOnlySpan<byte> prefix, out ReadOnlySpan<byte> key)
     {
+        if (Tables.IsFurther(table))
+        {
+            var isFound = TryGetFirst(Tables.Items, NameOf(table, prefix), out key);
+            key = isFound ? key[FurtherKeys.PrefixBytes..] : default;
+            return isFound;
+        }
+
         key = default;
         if (prefix.IsEmpty && table < Tables.KeyTables && TryGet(table, default, out _))
         {

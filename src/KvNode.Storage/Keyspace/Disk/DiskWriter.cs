@@ -17,6 +17,7 @@ internal sealed partial class DiskWriter : IDisposable
 {
     private readonly DiskKeyspace _owner;
     private readonly TableCursor?[] _cursors = new TableCursor?[Tables.Count];
+    private readonly FurtherKeys _further = new();
     private readonly WriteBack _writeBack;
     private LmdbTransaction? _transaction;
     private DiskReader? _before;
@@ -45,9 +46,14 @@ internal sealed partial class DiskWriter : IDisposable
 
     private LmdbCursor Buckets => Cursor(Tables.Buckets).Records;
 
+    /// <inheritdoc cref="FurtherKeys.NameOf"/>
+    public ReadOnlySpan<byte> NameOf(int table, ReadOnlySpan<byte> key) => _further.NameOf(table, key);
+
     /// <summary>Reads a key as the transaction has it. The span dies with the next change.</summary>
-    public bool TryGet(byte table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    public bool TryGet(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
+        key = NameOf(table, key);
+        table = FurtherKeys.TreeOf(table);
         value = default;
         if (key.IsEmpty)
         {
@@ -70,15 +76,17 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <summary>Stores a value or an item with its checksum, replacing what the key held.</summary>
-    public void PutStored(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
+    public void PutStored(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
+        key = NameOf(table, key);
+        table = FurtherKeys.TreeOf(table);
         Span<byte> checksum = stackalloc byte[RecordChecksum.Bytes];
         RecordChecksum.Write(checksum, key, stored);
         Put(table, key, stored, checksum);
     }
 
     /// <summary>Stores a record of the index of expiry, or of <c>TimedIndex</c>. Only an item has a checksum.</summary>
-    public void PutIndexed(byte table, ReadOnlySpan<byte> key)
+    public void PutIndexed(int table, ReadOnlySpan<byte> key)
     {
         if (table == Tables.Items)
         {
@@ -90,11 +98,11 @@ internal sealed partial class DiskWriter : IDisposable
         }
     }
 
-    /// <summary>Stores a record, replacing what the key held.</summary>
+    /// <summary>Stores a record in a table that has its own tree, replacing what the key held.</summary>
     /// <param name="key">0 (tables of user keys) or 1 to <see cref="Layout.KeyBytesMaxOf"/> bytes.</param>
     /// <param name="value">Copied.</param>
     /// <param name="tail">Stands behind the value; may be empty.</param>
-    public void Put(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail = default)
+    public void Put(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail = default)
     {
         Invariant.Check(key.Length <= Layout.KeyBytesMaxOf(table), "a key is within its limit");
         var transaction = Active();
@@ -119,8 +127,10 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <returns>True when the key existed.</returns>
-    public bool Delete(byte table, ReadOnlySpan<byte> key)
+    public bool Delete(int table, ReadOnlySpan<byte> key)
     {
+        key = NameOf(table, key);
+        table = FurtherKeys.TreeOf(table);
         _watcher?.Change(table, key, 0);
         if (key.IsEmpty)
         {
@@ -220,21 +230,18 @@ internal sealed partial class DiskWriter : IDisposable
         return found;
     }
 
-    /// <summary>Reads the table of each database, and the number of records of each table.</summary>
-    public void ReadDatabases(out DatabaseTables tables, out TableCounts counts)
-    {
-        if (!_databases.TryReadSystem(Active(), Layout.DatabasesKey, out var record) ||
-            !DatabasesRecord.TryRead(record, out tables, out counts))
-        {
-            throw new DiskFormatException("the record of the databases is absent or damaged");
-        }
-    }
+    /// <summary>Reads the number of records of each table.</summary>
+    public ByTable<KeyCounts> ReadCounts() => TryGetSealed(Layout.DatabasesKey, out var record) && DatabasesRecord.ReadCounts(record) is { } counts
+        ? counts
+        : throw new DiskFormatException("the record of the databases is absent or damaged");
 
-    public void WriteDatabases(in DatabaseTables tables, in TableCounts counts)
+    public void WriteDatabases(DatabaseTables tables, ByTable<KeyCounts> counts)
     {
-        Span<byte> record = stackalloc byte[DatabasesRecord.Bytes];
-        DatabasesRecord.Write(record, tables, counts);
-        PutSealed(Layout.DatabasesKey, record);
+        PutSealed(Layout.DatabasesKey, DatabasesRecord.Of(tables, counts));
+        if (!tables.Further.IsEmpty)
+        {
+            RaiseLevel(Layout.FourthLevel);
+        }
     }
 
     /// <summary>Sets the log position of the content, and the engine's own bytes as of it; the commit writes both.
@@ -305,23 +312,34 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <summary>A program of the first level must refuse the store from the transaction on that stores a record which it cannot read.</summary>
-    private void RaiseLevelFor(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void RaiseLevelFor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var isOfSecondLevel = table == Tables.Items
             ? key.Length > Layout.FirstLevelItemBytesMax || Layout.HasSecondLevelKind(key)
             : table is < Tables.KeyTables or Tables.Replicated && !value.IsEmpty && ValueHead.IsOfSecondLevel(value);
         if (isOfSecondLevel && !_hasRaisedLevel)
         {
-            Span<byte> level = stackalloc byte[sizeof(uint)];
-            BinaryPrimitives.WriteUInt32BigEndian(level, Layout.SecondLevel);
-            PutSystem(Layout.LevelKey, level);
+            RaiseLevel(Layout.SecondLevel);
             _hasRaisedLevel = true;
         }
 
-        if (isOfSecondLevel && table < Tables.KeyTables && ValueHead.IsInChunks(value) && StringChunks.LengthOf(value) >= StoreLimits.LongValueBytes)
+        var mayBeInChunks = table == Tables.Items ? FurtherKeys.IsOne(key) : isOfSecondLevel && table < Tables.KeyTables;
+        if (mayBeInChunks && ValueHead.IsInChunks(value) && StringChunks.LengthOf(value) >= StoreLimits.LongValueBytes)
         {
             PutSystem(Layout.LongStringKey, default);
         }
+    }
+
+    private void RaiseLevel(uint level)
+    {
+        if (Active().TryGet(_databases.System, Layout.LevelKey, out var stored) && BinaryPrimitives.ReadUInt32BigEndian(stored) >= level)
+        {
+            return;
+        }
+
+        Span<byte> record = stackalloc byte[sizeof(uint)];
+        BinaryPrimitives.WriteUInt32BigEndian(record, level);
+        PutSystem(Layout.LevelKey, record);
     }
 
     /// <summary>Writes the changed pages to the file and the disk, when they are enough for a step. So the transaction needs little memory,
@@ -355,7 +373,7 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
-    private TableCursor Cursor(byte table) => _cursors[table] ??= new TableCursor(Active().OpenCursor(_databases[table]));
+    private TableCursor Cursor(int table) => _cursors[table] ??= new TableCursor(Active().OpenCursor(_databases[table]));
 
     private LmdbTransaction Active() =>
         _transaction ?? throw new InvalidOperationException("the disk writer has no transaction");

@@ -9,7 +9,7 @@ internal interface IDiskWatcher
     /// <summary>The transaction is about to store or delete this record.</summary>
     /// <param name="table">One of <see cref="Tables"/>, or <see cref="Tables.SystemRecords"/>.</param>
     /// <param name="key">The whole key, however long.</param>
-    void Change(byte table, ReadOnlySpan<byte> key, int valueBytes);
+    void Change(int table, ReadOnlySpan<byte> key, int valueBytes);
 
     /// <summary>Readers that are rented from now on see the changes.</summary>
     void Committed();

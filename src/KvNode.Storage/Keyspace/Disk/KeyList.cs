@@ -14,15 +14,15 @@ internal sealed class KeyList
     /// <summary>The owner should work through the list and clear it now, so that its memory stays bounded.</summary>
     public bool IsFull => _bytes.Count + (_keys.Count * 2 * sizeof(int)) >= 4 << 20;
 
-    public byte TableAt(int index) => _bytes[_keys[index].Start];
+    public int TableAt(int index) => ShortNumber.Read(BytesOf(_keys[index]));
 
     /// <summary>Valid until the next <see cref="Add"/>.</summary>
-    public ReadOnlySpan<byte> KeyAt(int index) => BytesOf(_keys[index])[1..];
+    public ReadOnlySpan<byte> KeyAt(int index) => BytesOf(_keys[index])[ShortNumber.BytesOf(TableAt(index))..];
 
-    public void Add(byte table, ReadOnlySpan<byte> key)
+    public void Add(int table, ReadOnlySpan<byte> key)
     {
-        _keys.Add((_bytes.Count, 1 + key.Length));
-        _bytes.Add(table);
+        _keys.Add((_bytes.Count, ShortNumber.BytesOf(table) + key.Length));
+        _bytes.AddRange(ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], table));
         _bytes.AddRange(key);
     }
 

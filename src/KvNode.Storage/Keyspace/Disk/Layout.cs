@@ -35,8 +35,11 @@ internal static class Layout
     /// <see cref="HasSecondLevelKind"/> or <see cref="ValueHead.IsOfSecondLevel"/> holds.</summary>
     public const uint SecondLevel = 2;
 
+    /// <summary>PERSISTED in sys "level" once a database from 16 on has had a table.</summary>
+    public const uint FourthLevel = 4;
+
     /// <summary>The highest cluster level whose records this program knows.</summary>
-    public const uint Level = SecondLevel;
+    public const uint Level = FourthLevel;
 
     /// <summary>LMDB's limit, compiled into it. A physical key of this length is a link to a bucket.</summary>
     public const int LinkBytes = 511;

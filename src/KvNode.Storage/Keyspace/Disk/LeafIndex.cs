@@ -57,7 +57,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
 
     /// <summary>Finds a record as <see cref="Add"/> has met it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGet(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> record)
+    public bool TryGet(int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> record)
     {
         if (Volatile.Read(ref _slots) is { } slots)
         {
@@ -79,7 +79,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
 
     /// <summary>Notes a record that LMDB has found. While half of the slots are free, it notes the other records of the leaf too: one way down the
     /// tree then serves dozens of keys.</summary>
-    public void Add(byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> record)
+    public void Add(int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> record)
     {
         if (!Takes(key.Length, record.Length))
         {
@@ -117,7 +117,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     }
 
     /// <summary>Begins to fetch the record itself.</summary>
-    public void PrefetchRecord(byte table, ulong hash)
+    public void PrefetchRecord(int table, ulong hash)
     {
         if (Volatile.Read(ref _slots) is { } slots)
         {
@@ -137,7 +137,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     // Behind an empty or a long key, LMDB has the record under another name.
     private static bool Takes(int keyBytes, int recordBytes) => keyBytes is > 0 and <= Layout.ShortKeyBytesMax && (uint)(keyBytes + recordBytes) <= BytesMax;
 
-    private void AddLeaf(ulong[] slots, byte table, Page leaf)
+    private void AddLeaf(ulong[] slots, int table, Page leaf)
     {
         // Each slot is a cache miss, so all are fetched before the first is written.
         Span<ulong> hashes = stackalloc ulong[LeafRecordsMax];
@@ -160,7 +160,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         _noted += hashes.Length;
     }
 
-    private void Put(ulong[] slots, byte table, ulong hash, byte* node)
+    private void Put(ulong[] slots, int table, ulong hash, byte* node)
     {
         ref var first = ref FirstOf(slots, hash);
         var slot = TagOf(table, hash) | (ulong)node;
@@ -178,8 +178,8 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     private ref ulong FirstOf(ulong[] slots, ulong hash) => ref Unsafe.Add(ref MemoryMarshal.GetArrayDataReference(slots), (uint)hash & _mask);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static ulong TagOf(byte table, ulong hash) =>
-        (hash >> (AddressBits + TableBits) << (AddressBits + TableBits)) | ((table + 1UL) << AddressBits);
+    private static ulong TagOf(int table, ulong hash) =>
+        (hash >> (AddressBits + TableBits) << (AddressBits + TableBits)) | (((ulong)table + 1) << AddressBits);
 
     /// <summary>Another thread makes the slots: whoever reads would wait some milliseconds for that much memory.</summary>
     private void CountMissed()

@@ -19,7 +19,7 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     private readonly ulong[] _verified = new ulong[SlotsMax];
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Verify(DiskReader reader, byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         if (record.Length > ShortBytesMax ? !IsLongSound(key, record) : !RecordChecksum.Matches(key, record))
         {
@@ -67,5 +67,5 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     }
 
     [DoesNotReturn]
-    private void Throw(DiskReader reader, byte table, ReadOnlySpan<byte> key) => throw Report(DamagedRecord.Found(reader, table, key));
+    private void Throw(DiskReader reader, int table, ReadOnlySpan<byte> key) => throw Report(DamagedRecord.Found(reader, table, key));
 }

@@ -4,7 +4,7 @@ namespace KvNode.Storage;
 /// new one.</summary>
 /// <remarks>A field of one <see cref="MergedCursor"/>; never copy it.</remarks>
 /// <param name="stretches">Null: the walk does not jump.</param>
-internal struct DeadRun(DeadStretches? stretches, byte table, WalkMoment moment, bool isDescending)
+internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, bool isDescending)
 {
     /// <summary>A walk that has passed so many records one by one notes them.</summary>
     public const int StepsMin = 32;
@@ -53,7 +53,7 @@ internal struct DeadRun(DeadStretches? stretches, byte table, WalkMoment moment,
 
         _jumps++;
         _expiredAtMs = Math.Max(_expiredAtMs, stretch.ClockMs);
-        target = (isDescending ? stretch.Start : stretch.End).AsSpan(1);
+        target = (isDescending ? stretch.Start : stretch.End).AsSpan(DeadName.TableBytes);
         return true;
     }
 

@@ -32,7 +32,7 @@ internal readonly struct DeletedRanges
     public RangeTombstone this[int index] => index < _flushing.Count ? _flushing[index] : _top[index - _flushing.Count];
 
     /// <summary>The index of the first one that matches a key; <see cref="Count"/> if none does.</summary>
-    public int IndexOf(byte table, ReadOnlySpan<byte> key)
+    public int IndexOf(int table, ReadOnlySpan<byte> key)
     {
         var index = 0;
         while (index < Count && !this[index].Matches(table, key))
@@ -43,7 +43,7 @@ internal readonly struct DeletedRanges
         return index;
     }
 
-    public bool Matches(byte table, ReadOnlySpan<byte> key) => IndexOf(table, key) < Count;
+    public bool Matches(int table, ReadOnlySpan<byte> key) => IndexOf(table, key) < Count;
 
     /// <summary>One of them is of this collection's items.</summary>
     public bool HasItemsOf(ulong collectionId)
@@ -61,7 +61,7 @@ internal readonly struct DeletedRanges
 
     /// <summary>The first one that deletes a value; null if none does.</summary>
     /// <param name="written">The value's sequence number; 0 for one on disk.</param>
-    public RangeTombstone? FindDeleting(byte table, ReadOnlySpan<byte> key, ulong written, ReadOnlySpan<byte> stored)
+    public RangeTombstone? FindDeleting(int table, ReadOnlySpan<byte> key, ulong written, ReadOnlySpan<byte> stored)
     {
         for (var i = 0; i < Count; i++)
         {

@@ -7,12 +7,12 @@ namespace KvNode.Storage;
 internal sealed class KeyCounter(bool isOfTimed)
 {
     private readonly Lock _gate = new();
-    private readonly Known[] _known = new Known[Tables.KeyTables];
+    private readonly ByTable<Known> _known = new();
 
     // The writer's, of a moment within its batch: a script may ask again and again.
-    private readonly Known[] _ofWriter = new Known[Tables.KeyTables];
+    private readonly ByTable<Known> _ofWriter = new();
 
-    public KeyCounts Count(LayerStack layers, byte table, long clockMs)
+    public KeyCounts Count(LayerStack layers, int table, long clockMs)
     {
         Known known;
         lock (_gate)
@@ -68,10 +68,10 @@ internal sealed class KeyCounter(bool isOfTimed)
     /// <summary>Forgets the buffers of before.</summary>
     public void Clear()
     {
-        Array.Clear(_ofWriter);
+        _ofWriter.AsSpan().Clear();
         lock (_gate)
         {
-            Array.Clear(_known);
+            _known.AsSpan().Clear();
         }
     }
 
@@ -86,17 +86,17 @@ internal sealed class KeyCounter(bool isOfTimed)
         return isShown && (known.ClockMs == clockMs || layers.Disk.State.ClockMs <= Math.Min(known.ClockMs, clockMs));
     }
 
-    private static bool HasWritten(WriteBuffer? buffer, byte table, ReadOnlySpan<byte> key, ulong sequence) =>
+    private static bool HasWritten(WriteBuffer? buffer, int table, ReadOnlySpan<byte> key, ulong sequence) =>
         buffer is not null && sequence > buffer.FirstSequence && buffer.LastWrite(sequence, table, key, KeyHash.Of(table, key)) != 0;
 
     /// <summary>The count of the same writes at another time.</summary>
-    private KeyCounts MoveClock(in Known known, LayerStack layers, WriteBuffer? flushing, byte table, long clockMs) =>
+    private KeyCounts MoveClock(in Known known, LayerStack layers, WriteBuffer? flushing, int table, long clockMs) =>
         clockMs < known.ClockMs ? known.Count + CountExpired(layers, flushing, table, known.Sequence, clockMs, known.ClockMs)
         : clockMs == known.ClockMs || (isOfTimed ? known.Count.Keys : known.Count.Expiring) == 0 ? known.Count
         : known.Count - CountExpired(layers, flushing, table, known.Sequence, known.ClockMs, clockMs);
 
     /// <summary>The keys of a sequence number that expire after one time and up to another. Each counts in the newest layer that has it.</summary>
-    private KeyCounts CountExpired(LayerStack layers, WriteBuffer? flushing, byte table, ulong sequence, long afterMs, long upToMs)
+    private KeyCounts CountExpired(LayerStack layers, WriteBuffer? flushing, int table, ulong sequence, long afterMs, long upToMs)
     {
         var count = CountInBuffer(layers.Top, newer: null) + CountInBuffer(flushing, newer: layers.Top);
         var ranges = layers.RangesBetween((flushing ?? layers.Top).FirstSequence, sequence);
@@ -137,7 +137,7 @@ internal sealed class KeyCounter(bool isOfTimed)
     }
 
     /// <summary>By how much the keys that a buffer noted from a position on have changed the count.</summary>
-    private KeyCounts CountChanges(LayerStack layers, WriteBuffer buffer, int from, ulong since, byte table, long clockMs)
+    private KeyCounts CountChanges(LayerStack layers, WriteBuffer buffer, int from, ulong since, int table, long clockMs)
     {
         var keys = buffer.CopyChanges(from, table);
         var ranges = layers.RangesBetween(since, layers.Sequence);
@@ -186,7 +186,7 @@ internal sealed class KeyCounter(bool isOfTimed)
     }
 
     /// <summary>The keys of an earlier moment that later range tombstones match. If one of them exists now, a buffer has noted it.</summary>
-    private KeyCounts CountInRanges(LayerStack layers, ulong since, byte table, long clockMs)
+    private KeyCounts CountInRanges(LayerStack layers, ulong since, int table, long clockMs)
     {
         var ranges = layers.RangesBetween(since, layers.Sequence);
         var count = default(KeyCounts);
@@ -207,7 +207,7 @@ internal sealed class KeyCounter(bool isOfTimed)
         return count;
     }
 
-    private static void Warm(DiskReader disk, byte table, ReadOnlySpan<nint> keys)
+    private static void Warm(DiskReader disk, int table, ReadOnlySpan<nint> keys)
     {
         var next = new KeyList();
         foreach (var key in keys)
@@ -222,7 +222,7 @@ internal sealed class KeyCounter(bool isOfTimed)
 
     /// <summary>Counts a key if it exists at one time, and no longer at another.</summary>
     /// <param name="goneByMs">Null: it may never expire.</param>
-    private KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs, long? goneByMs = null)
+    private KeyCounts CountOne(LayerStack layers, int table, ReadOnlySpan<byte> key, ulong sequence, long clockMs, long? goneByMs = null)
     {
         layers.Steps++;
         return layers.TryGetKey(table, key, sequence, out var stored) && !ValueHead.IsDue(stored, clockMs) && (goneByMs is not { } endMs || ValueHead.IsDue(stored, endMs))

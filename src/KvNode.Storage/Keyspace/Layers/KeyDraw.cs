@@ -24,16 +24,16 @@ internal sealed class KeyDraw
     /// <summary>The part of a skew that outlasts a draw: the tree changes.</summary>
     private const double SkewKept = 1 - (1.0 / 65_536);
 
-    // For each table the longest odds that were met, divided by the number of its keys.
+    // For each table the longest odds that were met, divided by the number of its keys. Further tables share the slots.
     private readonly double[] _skews = new double[Tables.Count];
 
     /// <returns>Null when there is no key, or none that is quickly found among deleted ones.</returns>
-    public byte[]? Draw(LayerStack layers, byte table, long clockMs, Random random)
+    public byte[]? Draw(LayerStack layers, int table, long clockMs, Random random)
     {
         var (inTop, inFlushing, onDisk) = (layers.Top.Keys, layers.Flushing?.Keys ?? 0, layers.Disk.CountKeys(table).Keys);
-        var skew = _skews[table] = Math.Max(SkewMin, _skews[table] * SkewKept);
+        var skew = _skews[table % Tables.Count] = Math.Max(SkewMin, _skews[table % Tables.Count] * SkewKept);
 
-        // The empty key is in no tree, and has a lot of its own.
+        // The empty key has a lot of its own.
         var emptyLot = (long)inTop + inFlushing;
         var tried = ReadOnlySpan<byte>.Empty;
         using var disk = layers.Disk.OpenCursor(table);
@@ -45,7 +45,7 @@ internal sealed class KeyDraw
             {
                 var odds = DrawRecord(disk, random, ref attempts, out key);
                 skew = Math.Max(skew, Math.Min(SkewMax, odds / onDisk));
-                _skews[table] = Math.Max(_skews[table], skew);
+                _skews[table % Tables.Count] = Math.Max(_skews[table % Tables.Count], skew);
                 if (lot - emptyLot > odds)
                 {
                     continue;
@@ -73,19 +73,19 @@ internal sealed class KeyDraw
     private static double DrawRecord(DiskCursor disk, Random random, scoped ref int attempts, out ReadOnlySpan<byte> key)
     {
         key = default;
-        if (!disk.SeekRandom(random, out var odds))
+        if (!disk.SeekRandom(random, out var odds) || disk.Key.IsEmpty)
         {
             return 0;
         }
 
         key = disk.Key;
-        if (key.Length < Layout.LinkBytes)
+        if (key.Length < disk.LinkedBytes)
         {
             return odds;
         }
 
         key = key.ToArray();
-        var link = key[..Layout.LinkBytes];
+        var link = key[..disk.LinkedBytes];
         var keys = 1;
         while (keys < KeysOfLinkMax && disk.MoveNext() && disk.Key.StartsWith(link))
         {
@@ -97,7 +97,7 @@ internal sealed class KeyDraw
     }
 
     /// <summary>For a table whose keys have few of all lots. The walk goes from a key to the end, and on from the beginning.</summary>
-    private static byte[]? DrawByWalk(LayerStack layers, byte table, ReadOnlySpan<byte> start, long clockMs, Random random)
+    private static byte[]? DrawByWalk(LayerStack layers, int table, ReadOnlySpan<byte> start, long clockMs, Random random)
     {
         byte[]? key = null;
         var (passed, found) = (0, 0);

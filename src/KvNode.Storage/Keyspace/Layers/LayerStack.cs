@@ -110,11 +110,11 @@ internal sealed class LayerStack
     }
 
     /// <summary>A user key's value as stored, without the disk's checksum. The span lives until the stack is closed.</summary>
-    public bool TryGetKey(byte table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored) =>
+    public bool TryGetKey(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored) =>
         TryGetKey(table, key, Sequence, out stored);
 
     /// <summary>The same as of an earlier moment, which these layers still show.</summary>
-    public bool TryGetKey(byte table, ReadOnlySpan<byte> key, ulong sequence, out ReadOnlySpan<byte> stored)
+    public bool TryGetKey(int table, ReadOnlySpan<byte> key, ulong sequence, out ReadOnlySpan<byte> stored)
     {
         var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, sequence, out stored);
@@ -122,8 +122,8 @@ internal sealed class LayerStack
             && !(_hasRanges && IsInDeletedRange(RangesBetween(0, sequence), table, key, hash, sequence, stored));
     }
 
-    /// <summary>As <see cref="TryGetKey(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
-    public bool TryWarmKey(byte table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    /// <summary>As <see cref="TryGetKey(int, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
+    public bool TryWarmKey(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
         var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
@@ -132,7 +132,7 @@ internal sealed class LayerStack
     }
 
     /// <summary>The buffer that decides about a key; null: the disk does.</summary>
-    public WriteBuffer? NewestBuffer(byte table, ReadOnlySpan<byte> key)
+    public WriteBuffer? NewestBuffer(int table, ReadOnlySpan<byte> key)
     {
         var hash = KeyHash.Of(table, key);
         return Top.TryGet(Sequence, table, key, hash, out _) != BufferLookup.Missing ? Top
@@ -160,15 +160,15 @@ internal sealed class LayerStack
 
     /// <summary>Walks the user keys of a table.</summary>
     /// <param name="clockMs">Keys that expire by this time are not live.</param>
-    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs)
+    public MergedCursor ScanKeys(int table, in KeyRange range, long clockMs)
     {
         // The buffer logs the changes of the databases only.
         var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
-        return ScanKeys(table, range, Sequence, new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending));
+        return ScanKeys(table, range, Sequence, new DeadRun(Tables.HasUserKeys(table) ? Top.DeadKeys : null, table, moment, range.Descending));
     }
 
     /// <summary>The same as of an earlier moment, which these layers still show.</summary>
-    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs, ulong sequence) =>
+    public MergedCursor ScanKeys(int table, in KeyRange range, long clockMs, ulong sequence) =>
         ScanKeys(table, range, sequence, new DeadRun(stretches: null, table, new WalkMoment(sequence, Logged: 0, clockMs), range.Descending));
 
     /// <summary>Walks items of a collection.</summary>
@@ -207,14 +207,14 @@ internal sealed class LayerStack
         return Disk.TryGetStored(Tables.Items, name, hash, out value);
     }
 
-    private MergedCursor ScanKeys(byte table, in KeyRange range, ulong sequence, in DeadRun dead) =>
+    private MergedCursor ScanKeys(int table, in KeyRange range, ulong sequence, in DeadRun dead) =>
         new(this, Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
         {
             Ranges = _hasRanges ? new MergedCursor.RangeView(table, RangesBetween(0, sequence), Top.FirstSequence) : null,
         };
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private bool IsInDeletedRange(in DeletedRanges ranges, byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, ReadOnlySpan<byte> stored)
+    private bool IsInDeletedRange(in DeletedRanges ranges, int table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, ReadOnlySpan<byte> stored)
     {
         if (!ranges.Matches(table, key))
         {
@@ -226,7 +226,7 @@ internal sealed class LayerStack
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private BufferLookup FindInBuffers(byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, out ReadOnlySpan<byte> stored)
+    private BufferLookup FindInBuffers(int table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, out ReadOnlySpan<byte> stored)
     {
         stored = default;
         if (Top.Keys == 0 && _layers.Sealed is null)

@@ -321,5 +321,5 @@ internal sealed class MergedCursor(
     private bool StepDisk() => _descending ? _disk!.MovePrevious() : _disk!.MoveNext();
 
     /// <param name="TopAfter">Later sequence numbers are of the top buffer.</param>
-    internal sealed record RangeView(byte Table, DeletedRanges Tombstones, ulong TopAfter);
+    internal sealed record RangeView(int Table, DeletedRanges Tombstones, ulong TopAfter);
 }

@@ -8,7 +8,7 @@ internal sealed class SortedLookups : IDisposable
     private const int WalkedKeysMin = 1024;
 
     private readonly DiskReader _disk;
-    private readonly byte _table;
+    private readonly int _table;
 
     // Null: each key is searched.
     private readonly DiskCursor? _walk;
@@ -16,7 +16,7 @@ internal sealed class SortedLookups : IDisposable
     private bool _isOnKey;
 
     /// <param name="keys">About so many will be looked up.</param>
-    public SortedLookups(DiskReader disk, byte table, int keys)
+    public SortedLookups(DiskReader disk, int table, int keys)
     {
         (_disk, _table) = (disk, table);
         _walk = keys >= WalkedKeysMin && disk.CountKeys(table).Keys <= (long)keys * StepsOfSearch ? disk.OpenCursor(table) : null;

@@ -23,9 +23,9 @@ internal static class TimedIndex
 
     public static KeyCounts CountOf(in KeyInfo info) => info.Kind != ItemTimes.Tag ? default : new(1, info is { ExpireAtMs: 0, EndMs: not 0 } ? 1 : 0);
 
-    public static byte[] NameEntry(long timeMs, byte table, ReadOnlySpan<byte> key)
+    public static byte[] NameEntry(long timeMs, int table, ReadOnlySpan<byte> key)
     {
-        var name = Name(Entries, ExpiryKey.PrefixBytes + key.Length);
+        var name = Name(Entries, ExpiryKey.BytesOf(table, key));
         _ = ExpiryKey.Write(name.AsSpan(Layout.ItemPrefixBytes), timeMs, table, key);
         return name;
     }
@@ -35,24 +35,24 @@ internal static class TimedIndex
     public static MergedCursor Scan(LayerStack layers, byte[]? from = null) =>
         layers.ScanItems(Id, new KeyRange { Start = from ?? Name(Entries, 0), End = Name(Entries + 1, 0), HasEnd = true });
 
-    public static KeyCounts ReadCounts(DiskReader disk, byte table)
+    public static KeyCounts ReadCounts(DiskReader disk, int table)
     {
         var name = NameCounts(table);
         return disk.TryGetStored(Tables.Items, name, KeyHash.Of(Tables.Items, name), out var record) ? Parse(record) : default;
     }
 
     /// <summary>Adds to the counts of the tables. A table without such keys has no record.</summary>
-    public static void AddCounts(DiskWriter writer, in TableCounts changes)
+    public static void AddCounts(DiskWriter writer, ByTable<KeyCounts> changes)
     {
         Span<byte> record = stackalloc byte[2 * sizeof(long)];
-        for (var table = 0; table < Tables.KeyTables; table++)
+        for (var table = 0; table < changes.End; table++)
         {
             if (changes[table] == default)
             {
                 continue;
             }
 
-            var name = NameCounts((byte)table);
+            var name = NameCounts(table);
             var counts = changes[table] + (writer.TryGet(Tables.Items, name, out var old) ? Parse(old) : default);
             _ = ItemTimes.WriteNumber(record, counts.Keys);
             _ = ItemTimes.WriteNumber(record[sizeof(long)..], counts.Expiring);
@@ -71,10 +71,10 @@ internal static class TimedIndex
     public static bool IsUsed(DiskReader disk)
     {
         using var items = disk.OpenCursor(Tables.Items);
-        return items.SeekFirst() && items.Key.Length >= sizeof(ulong) && Layout.ReadId(items.Key) == Id;
+        return items.SeekFirst() && items.Key.Length >= sizeof(ulong) && Layout.ReadId(items.Key) == Id && !FurtherKeys.IsOne(items.Key);
     }
 
-    public static byte[] NameCounts(byte table) => [.. Name(Counts, 0), table];
+    public static byte[] NameCounts(int table) => [.. Name(Counts, 0), .. ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], table)];
 
     public static KeyCounts Parse(ReadOnlySpan<byte> record) => new(ItemTimes.ReadNumber(record), ItemTimes.ReadNumber(record[sizeof(long)..]));
 

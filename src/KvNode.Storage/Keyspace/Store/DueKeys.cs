@@ -64,11 +64,11 @@ internal sealed class DueKeys
         }
     }
 
-    public void Add(WriteBuffer buffer, long expireAtMs, byte table, ReadOnlySpan<byte> key)
+    public void Add(WriteBuffer buffer, long expireAtMs, int table, ReadOnlySpan<byte> key)
     {
-        if (buffer.Expiring is not null && table < Tables.KeyTables)
+        if (buffer.Expiring is not null && Tables.HasUserKeys(table))
         {
-            var place = ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], expireAtMs, table, key).ToArray();
+            var place = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, key)], expireAtMs, table, key).ToArray();
             buffer.Expiring.Add(place);
             if (_hasBegun && expireAtMs <= _fromMs && KeyComparer.Instance.Compare(place, _from) < 0)
             {
@@ -132,7 +132,7 @@ internal sealed class DueKeys
             return false;
         }
 
-        var place = ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], ValueHead.ExpireAt(stored), view.Table, key);
+        var place = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(view.Table, key)], ValueHead.ExpireAt(stored), view.Table, key);
         return place.SequenceCompareTo(_from) >= 0;
     }
 

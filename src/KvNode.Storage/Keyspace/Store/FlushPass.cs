@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Numerics;
 
 namespace KvNode.Storage;
 
@@ -27,8 +28,8 @@ internal sealed class FlushPass
     private readonly ValueLayouts _layouts;
     private readonly long _clockMs;
     private readonly DatabaseTables _databases;
-    private TableCounts _counts;
-    private TableCounts _timedChanges;
+    private readonly ByTable<KeyCounts> _counts;
+    private readonly ByTable<KeyCounts> _timedChanges = new();
 
     // Collections whose heads the buffer holds, and collections that lost a head on disk.
     private readonly List<ulong> _written = [];
@@ -42,22 +43,22 @@ internal sealed class FlushPass
     private readonly FlushSizes _sizes;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
-    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, in DatabaseTables databases)
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases)
     {
         _writer = writer;
         _layouts = layouts;
         _warmer = new FlushWarmer(disk, writer);
         _clockMs = clockMs;
         _databases = databases;
-        writer.ReadDatabases(out _, out _counts);
+        _counts = writer.ReadCounts();
         _sizes = new FlushSizes(writer, databases);
     }
 
     /// <summary>As of the work so far. The caller writes them.</summary>
     public DiskSizes Sizes => _sizes.Sizes;
 
-    /// <summary>A bit for each table that has records.</summary>
-    public ulong TablesInUse => _counts.Mask;
+    /// <inheritdoc cref="DatabaseTables.InUse"/>
+    public BigInteger TablesInUse => _databases.InUse(_counts);
 
     /// <summary>Keys that it removed because they had expired.</summary>
     public long Expired { get; private set; }
@@ -86,11 +87,11 @@ internal sealed class FlushPass
     {
         var isMore = RemoveDueKeys();
         var budget = RemovalsMax;
-        for (var table = 0; table < Tables.KeyTables && budget > 0; table++)
+        for (var table = 0; table < _counts.End && budget > 0; table++)
         {
-            if (_counts[table].Keys > 0 && !_databases.Contains((byte)table))
+            if (_counts[table].Keys > 0 && !_databases.Contains(table))
             {
-                EmptyTable((byte)table, ref budget);
+                EmptyTable(table, ref budget);
             }
         }
 
@@ -111,7 +112,7 @@ internal sealed class FlushPass
         }
 
         TimedIndex.AddCounts(_writer, _timedChanges);
-        _timedChanges = default;
+        _timedChanges.AsSpan().Clear();
         _writer.WriteDatabases(_databases, _counts);
         return isMore || budget <= 0 || !Sizes.IsComplete;
     }
@@ -135,7 +136,7 @@ internal sealed class FlushPass
 
     private void WriteKeys(WriteBuffer buffer, RangeFlush ranges, Action<long> progress)
     {
-        var (keys, used) = (buffer.OpenFlush(), _databases.Mask);
+        var keys = buffer.OpenFlush();
         for (var done = 0; keys.MoveNext(); done++)
         {
             if (done % FlushWarmer.Keys == 0)
@@ -144,7 +145,7 @@ internal sealed class FlushPass
             }
 
             ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
-            var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || (used & (1UL << keys.Table)) != 0) && !ranges.Deletes(keys);
+            var isThere = !keys.IsTombstone && (keys.Table == Tables.Replicated || _databases.Contains(keys.Table)) && !ranges.Deletes(keys);
             if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
             {
                 isThere = false;
@@ -186,7 +187,7 @@ internal sealed class FlushPass
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
     /// <param name="stored">Empty: the key is gone.</param>
     /// <param name="isIndexed">False: the caller has taken the old value out of the index of expiry.</param>
-    private void Replace(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isIndexed = true)
+    private void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isIndexed = true)
     {
         if (_oldExpiries.IsFull || _newExpiries.IsFull)
         {
@@ -198,7 +199,7 @@ internal sealed class FlushPass
         var existed = _writer.TryGet(table, key, out var record);
         if (existed)
         {
-            if (ValueHead.Verify(key, record, _layouts) is { } finding)
+            if (ValueHead.Verify(_writer.NameOf(table, key), record, _layouts) is { } finding)
             {
                 throw DamagedRecord.Of(_databases, table, key, finding);
             }
@@ -245,7 +246,7 @@ internal sealed class FlushPass
     }
 
     /// <param name="old">Empty: there was no key.</param>
-    private void IndexItemTimes(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    private void IndexItemTimes(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
         var (before, after) = (TimedIndex.CountOf(old), TimedIndex.CountOf(stored));
         if (before.Keys + after.Keys == 0)
@@ -266,9 +267,9 @@ internal sealed class FlushPass
         }
     }
 
-    private void Count(byte table, KeyCounts change)
+    private void Count(int table, KeyCounts change)
     {
-        if (table < Tables.KeyTables)
+        if (Tables.HasUserKeys(table))
         {
             _counts[table] += change;
         }
@@ -282,7 +283,7 @@ internal sealed class FlushPass
     }
 
     /// <summary>Goes through the keys in order, and clears the list.</summary>
-    private void Visit(KeyList keys, Action<byte, ReadOnlySpan<byte>> change)
+    private void Visit(KeyList keys, Action<int, ReadOnlySpan<byte>> change)
     {
         keys.Sort();
         for (var i = 0; i < keys.Count; i++)
@@ -392,7 +393,7 @@ internal sealed class FlushPass
         return isMore;
     }
 
-    private void EmptyTable(byte table, ref int budget)
+    private void EmptyTable(int table, ref int budget)
     {
         _warmer.WarmRange(table, default, budget);
         while (budget > 0 && _writer.TryGetFirst(table, default, out var key))
@@ -402,11 +403,11 @@ internal sealed class FlushPass
         }
     }
 
-    private ReadOnlySpan<byte> ExpiryKeyOf(long expireAtMs, byte table, ReadOnlySpan<byte> key)
+    private ReadOnlySpan<byte> ExpiryKeyOf(long expireAtMs, int table, ReadOnlySpan<byte> key)
     {
-        if (_expiryKey.Length < ExpiryKey.PrefixBytes + key.Length)
+        if (_expiryKey.Length < ExpiryKey.BytesOf(table, key))
         {
-            _expiryKey = new byte[2 * (ExpiryKey.PrefixBytes + key.Length)];
+            _expiryKey = new byte[2 * ExpiryKey.BytesOf(table, key)];
         }
 
         return ExpiryKey.Write(_expiryKey, expireAtMs, table, key);

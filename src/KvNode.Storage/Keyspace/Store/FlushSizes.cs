@@ -11,19 +11,19 @@ internal sealed class FlushSizes
     public const int CountedMax = 200_000;
 
     private readonly DiskWriter _writer;
-    private readonly ulong _databases;
+    private readonly DatabaseTables _databases;
     private readonly ulong _firstNewId;
 
     // The collections whose heads the transaction has written.
     private readonly Dictionary<ulong, Owner> _owners = [];
 
-    public FlushSizes(DiskWriter writer, in DatabaseTables databases)
+    public FlushSizes(DiskWriter writer, DatabaseTables databases)
     {
-        (_writer, _databases, _firstNewId) = (writer, databases.Mask, writer.Before.State.NextCollectionId);
+        (_writer, _databases, _firstNewId) = (writer, databases, writer.Before.State.NextCollectionId);
         Sizes = DiskSizes.Read(writer.Before) ?? BeginAnew(writer);
-        for (var table = 0; table < Tables.KeyTables; table++)
+        for (var table = 0; table < Sizes.Tables.End; table = Tables.After(table))
         {
-            Sizes.Tables[table] = IsUsed((byte)table) ? Sizes.Tables[table] : default;
+            Sizes.Tables[table] = IsUsed(table) ? Sizes.Tables[table] : default;
         }
 
         CountMore();
@@ -33,19 +33,19 @@ internal sealed class FlushSizes
 
     /// <param name="old">Empty: there was no key.</param>
     /// <param name="stored">Empty: the key is gone.</param>
-    public void Replace(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    public void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
         var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
         var isCounted = IsUsed(table) && Sizes.HasCounted(table, key);
         if (after.Id != 0)
         {
-            _owners[after.Id] = new Owner(isCounted ? TableBytes.SlotOf(table) : -1, after.ExpireAtMs, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
         }
 
         if (isCounted)
         {
             var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after.Id)), after.ExpireAtMs)
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after.Id)), after.ExpireAtMs)
                 - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before.Id)), before.ExpireAtMs);
         }
     }
@@ -96,7 +96,9 @@ internal sealed class FlushSizes
         return new DiskSizes();
     }
 
-    private bool IsUsed(byte table) => table >= Tables.KeyTables || (_databases & (1UL << table)) != 0;
+    private bool IsUsed(int table) => table == Tables.Replicated || _databases.Contains(table);
+
+    private int SlotAfter(int slot) => SizeSlots.After(slot) < _writer.Before.Counts.End ? SizeSlots.After(slot) : DiskSizes.NoSlot;
 
     private long OfItems(ulong id) => id == 0 ? 0 : FindItems(id) ?? Walk(id);
 
@@ -107,9 +109,9 @@ internal sealed class FlushSizes
     /// <summary>It comes before all changes, so it counts the state that the transaction began with.</summary>
     private void CountMore()
     {
-        for (var budget = (long)CountedMax; !Sizes.IsComplete; (Sizes.NextSlot, Sizes.NextKey) = (Sizes.NextSlot + 1, []))
+        for (var budget = (long)CountedMax; !Sizes.IsComplete; (Sizes.NextSlot, Sizes.NextKey) = (SlotAfter(Sizes.NextSlot), []))
         {
-            var table = TableBytes.TableAt(Sizes.NextSlot);
+            var table = SizeSlots.TableAt(Sizes.NextSlot);
             using var keys = _writer.Before.OpenCursor(table);
             for (var more = IsUsed(table) && keys.SeekAtOrAfter(Sizes.NextKey); more; more = keys.MoveNext(), budget--)
             {

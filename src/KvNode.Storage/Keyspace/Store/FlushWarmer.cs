@@ -50,7 +50,7 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
     }
 
     /// <summary>Warms the first records of a table that begin so, before they are removed.</summary>
-    public void WarmRange(byte table, ReadOnlySpan<byte> prefix, int recordsMax)
+    public void WarmRange(int table, ReadOnlySpan<byte> prefix, int recordsMax)
     {
         if (!disk.HasColdPages)
         {

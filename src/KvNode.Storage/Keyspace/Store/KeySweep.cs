@@ -24,9 +24,8 @@ public readonly record struct SweepPlace(int Stage, byte[] Name);
 /// <param name="isByExpiry">It meets the keys on disk in the order of their expiry.</param>
 public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
 {
-    private const int FlushingStage = StoreLimits.Databases;
+    private const int FlushingStage = StoreLimits.DatabasesMax;
     private const int TopStage = FlushingStage + 1;
-    private const int Stages = TopStage + 1;
 
     /// <summary>After so many records without a taken key the hand jumps to the next target.</summary>
     private const int PassedMax = 256;
@@ -34,6 +33,9 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     /// <summary>The index of expiry costs a lookup for each key. That pays when at most one in so many keys expires.</summary>
     private const int ExpiringShare = 8;
     private const int PlaceBytesMax = 512;
+
+    private DatabaseTables? _stagesOf;
+    private int[] _stages = [];
 
     // The hand. On disk it stands behind a record, or before the first one.
     private int _stage;
@@ -62,18 +64,16 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     public void Sample(StoreReadView view, int count, Random random, Sampler sampler)
     {
         ChooseIndex(view);
-        var (sizes, total) = (new long[Stages], 0L);
-        for (var stage = 0; stage < Stages; stage++)
+        var (stages, total) = (StagesOf(view), 0L);
+        foreach (var stage in stages)
         {
-            total += sizes[stage] = stage >= FlushingStage ? ListOf(view, stage)?.Count ?? 0
-                : !_usesIndex ? view.Layers.Disk.CountKeys(view.DatabaseTables[stage]).Keys
-                : stage == 0 ? (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries : 0;
+            total += SizeOf(view, stage);
         }
 
         var share = Math.Min(1, (double)count / Math.Max(1, total));
-        for (var stage = 0; stage < Stages; stage++)
+        foreach (var stage in stages)
         {
-            var draws = (int)Math.Ceiling(share * sizes[stage]);
+            var draws = (int)Math.Ceiling(share * SizeOf(view, stage));
             if (draws > 0 && stage < FlushingStage)
             {
                 SampleDisk(view, stage, draws, random, sampler);
@@ -89,25 +89,45 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     /// <returns>False: the hand has gone round once, and through its first stage a second time.</returns>
     public bool Walk(StoreReadView view, Visitor visitor)
     {
-        for (var stages = 0; stages <= Stages; stages++)
+        var stages = StagesOf(view);
+        for (var passed = 0; passed <= stages.Length; passed++)
         {
             if (_stage >= FlushingStage ? WalkBuffer(view, visitor) : (!_usesIndex || _stage == 0) && WalkDisk(view, visitor))
             {
                 return true;
             }
 
-            Enter((_stage + 1) % Stages);
+            Enter(stages[(Array.IndexOf(stages, _stage) + 1) % stages.Length]);
         }
 
         return false;
     }
+
+    private int[] StagesOf(StoreReadView view)
+    {
+        if (_stagesOf != view.DatabaseTables)
+        {
+            _stagesOf = view.DatabaseTables;
+            _stages = [.. _stagesOf.List(), FlushingStage, TopStage];
+        }
+
+        return _stages;
+    }
+
+    private long SizeOf(StoreReadView view, int stage) => stage switch
+    {
+        >= FlushingStage => ListOf(view, stage)?.Count ?? 0,
+        _ when !_usesIndex => view.Layers.Disk.CountKeys(view.DatabaseTables[stage]).Keys,
+        0 => (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries,
+        _ => 0,
+    };
 
     private void Enter(int stage) => (_stage, _behind, _position, _passed) = (stage, null, 0, 0);
 
     private void ChooseIndex(StoreReadView view)
     {
         var (keys, expiring) = (0L, 0L);
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.DatabaseTables.List())
         {
             var counts = view.Layers.Disk.CountKeys(view.DatabaseTables[database]);
             (keys, expiring) = (keys + counts.Keys, expiring + counts.Expiring);
@@ -240,7 +260,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     }
 
     /// <returns>False when the key is gone, or a newer buffer decides about it.</returns>
-    private static bool TryRead(StoreReadView view, int stage, LiveKeys list, int position, out byte table, out ReadOnlySpan<byte> key, out KeyInfo info)
+    private static bool TryRead(StoreReadView view, int stage, LiveKeys list, int position, out int table, out ReadOnlySpan<byte> key, out KeyInfo info)
     {
         var layers = view.Layers;
         var exists = list.TryGet(position, layers.Sequence, view.ClockMs, out table, out key, out var stored)

@@ -15,7 +15,7 @@ public sealed class LiveSize
     private readonly Lock _expiring = new();
 
     // Without the keys that expire by _diskUntilMs.
-    private TableBytes _disk;
+    private ByTable<ByteCounts> _disk = new();
     private long _diskUntilMs;
     private long _diskChanges;
     private volatile bool _isCounted;
@@ -24,7 +24,11 @@ public sealed class LiveSize
     private Counted _active;
     private Counted _sealed;
     private long _buffersUntilMs;
-    private DatabaseTables _databases;
+    private DatabaseTables _databases = DatabaseTables.First;
+
+    // The sums of the clients' databases, and of the others.
+    private ByteCounts _keys;
+    private ByteCounts _others;
 
     private volatile bool _countsWrites;
     private volatile bool _isExact;
@@ -95,7 +99,7 @@ public sealed class LiveSize
     }
 
     /// <summary>The store has been opened, or a snapshot has replaced its state.</summary>
-    internal void Reset(DiskSizes? disk, in DatabaseTables databases)
+    internal void Reset(DiskSizes? disk, DatabaseTables databases)
     {
         lock (_gate)
         {
@@ -116,12 +120,13 @@ public sealed class LiveSize
     }
 
     /// <summary>Before the batch is published.</summary>
-    internal void Add(WriteBuffer active, ulong sequence, in DatabaseTables databases, ReadOnlySpan<SizeChange> changes)
+    internal void Add(WriteBuffer active, ulong sequence, DatabaseTables databases, ReadOnlySpan<SizeChange> changes)
     {
         lock (_gate)
         {
             var counted = new Counted(active.Sizes, IsMissing: active.Sizes is null && sequence != active.FirstSequence);
-            if (changes.IsEmpty && counted == _active && ((ReadOnlySpan<byte>)_databases).SequenceEqual(databases))
+            var isSummed = counted == _active && _databases == databases;
+            if (changes.IsEmpty && isSummed)
             {
                 return;
             }
@@ -132,10 +137,18 @@ public sealed class LiveSize
                 if (change.Id == 0 && (change.UntilMs == 0 || change.UntilMs > _buffersUntilMs))
                 {
                     active.Sizes!.Add(change);
+                    AddToSums(change.Slot, change.Bytes);
                 }
             }
 
-            Sum();
+            if (isSummed)
+            {
+                PublishSums();
+            }
+            else
+            {
+                Sum();
+            }
         }
     }
 
@@ -180,8 +193,8 @@ public sealed class LiveSize
                 (fromMs, changes, timeMs) = (_diskUntilMs + 1, _diskChanges, Math.Max(timeMs, _buffersUntilMs));
             }
 
-            var due = default(TableBytes);
-            var untilMs = _store.HoldsExpiring && _isCounted ? CountDue(fromMs, timeMs, ref due) : timeMs;
+            var due = new ByTable<ByteCounts>();
+            var untilMs = _store.HoldsExpiring && _isCounted ? CountDue(fromMs, timeMs, due) : timeMs;
             lock (_gate)
             {
                 if (changes != _diskChanges)
@@ -189,7 +202,7 @@ public sealed class LiveSize
                     return false;
                 }
 
-                for (var slot = 0; slot < TableBytes.Slots; slot++)
+                for (var slot = 0; slot < due.End; slot++)
                 {
                     _disk[slot] -= due[slot];
                 }
@@ -213,7 +226,7 @@ public sealed class LiveSize
 
     private void SetDisk(DiskSizes? disk)
     {
-        _disk = disk is null ? default : disk.Tables;
+        _disk = disk?.Tables.Copy() ?? new ByTable<ByteCounts>();
         _diskUntilMs = 0;
         _diskChanges++;
         _isCounted = disk is { IsComplete: true };
@@ -229,23 +242,41 @@ public sealed class LiveSize
 
     private void Sum()
     {
-        var (keys, others) = (default(ByteCounts), At(Tables.KeyTables));
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        (_keys, _others) = (default, default);
+        foreach (var tables in (ReadOnlySpan<ByTable<ByteCounts>?>)[_disk, _active.Sizes?.Tables, _sealed.Sizes?.Tables])
         {
-            keys += At(_databases[database]);
-            others += At(_databases[KeyspaceView.AsideOf(database)]);
+            for (var slot = 0; slot < tables?.End; slot++)
+            {
+                AddToSums(slot, tables[slot]);
+            }
         }
 
-        Volatile.Write(ref _keyBytes, keys.All);
-        Volatile.Write(ref _expiringBytes, keys.Expiring);
-        Volatile.Write(ref _bytes, Math.Max(0, keys.All + others.All));
+        PublishSums();
+    }
+
+    private void AddToSums(int slot, ByteCounts bytes)
+    {
+        var database = bytes == default ? -1 : _databases.OwnerOf(slot);
+        if (slot == SizeSlots.OfSystem || database >= StoreLimits.DatabasesMax)
+        {
+            _others += bytes;
+        }
+        else if (database >= 0)
+        {
+            _keys += bytes;
+        }
+    }
+
+    private void PublishSums()
+    {
+        Volatile.Write(ref _keyBytes, _keys.All);
+        Volatile.Write(ref _expiringBytes, _keys.Expiring);
+        Volatile.Write(ref _bytes, Math.Max(0, _keys.All + _others.All));
         _isExact = _isCounted && !_active.IsMissing && !_sealed.IsMissing;
     }
 
-    private ByteCounts At(int slot) => _disk[slot] + (_active.Sizes?.Tables[slot] ?? default) + (_sealed.Sizes?.Tables[slot] ?? default);
-
     /// <returns>The time up to which it has counted.</returns>
-    private long CountDue(long fromMs, long timeMs, ref TableBytes due)
+    private long CountDue(long fromMs, long timeMs, ByTable<ByteCounts> due)
     {
         using var view = _store.OpenView();
         var disk = view.Layers.Disk;
@@ -263,7 +294,7 @@ public sealed class LiveSize
             var table = ExpiryKey.Table(index.Key);
             var key = ExpiryKey.UserKey(index.Key);
             var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
-            due[TableBytes.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id)), expireAtMs);
+            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id)), expireAtMs);
         }
 
         return timeMs;

@@ -12,7 +12,7 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
     /// <summary>The walk finds at most so many keys.</summary>
     public long KeysMax => _ranges.Keys;
 
-    public byte Table => _keys!.Table;
+    public int Table => _keys!.Table;
 
     /// <summary>Valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _keys!.Key;

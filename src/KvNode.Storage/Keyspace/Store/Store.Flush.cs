@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Numerics;
 using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
@@ -39,11 +40,8 @@ public sealed partial class Store
     // True when the last transaction left more to remove or to count in LMDB. After a start the first flush finds out. The flush thread's.
     private bool _hasRemovals;
 
-    // A bit for each table of user keys that a database has or had. The batch in progress takes more, the flush thread gives
-    // those back that were taken when the buffer was sealed, and that no database has and LMDB has no records of.
-    private ulong _tablesTaken;
-    private ulong _tablesAtSeal;
-    private ulong _tablesInUse;
+    private readonly TablePool _tables = new();
+    private BigInteger _tablesInUse;
     private long _flushes;
     private long _expiredKeys;
     private long _flushMicroseconds;
@@ -333,7 +331,7 @@ public sealed partial class Store
         {
             Notes = _layers.Active.Notes,
         };
-        _tablesAtSeal = _tablesTaken;
+        _tables.Seal();
         Size.Seal();
 
         // Readers see both or neither: what is published now counts the changes of the fresh buffer.
@@ -403,8 +401,7 @@ public sealed partial class Store
 
             // A batch that finds these tables free begins with the layers of now, in which nothing is left of them. A swap that waits
             // for this flush brings tables of its own afterwards.
-            _ = Interlocked.And(ref _tablesTaken, ~(_tablesAtSeal & ~_tablesInUse));
-            _tablesAtSeal &= _tablesInUse;
+            _tables.Flushed(_tablesInUse);
             Monitor.PulseAll(_gate);
         }
 
@@ -484,7 +481,7 @@ public sealed partial class Store
 
             _hasRemovals = pass.Clean();
             pass.Sizes.Write(writer, state.Index);
-            _tablesInUse = pass.TablesInUse | state.Databases.Mask;
+            _tablesInUse = pass.TablesInUse;
             writer.SetState(
                 new DiskState
                 {

@@ -147,7 +147,7 @@ public sealed partial class Store
                 _notes.HoldsItemTimes |= found.HoldsItemTimes;
                 SwapLayers(state, disk);
                 _notes.HoldsLongValues = found.HoldsLongValues;
-                _tablesTaken = _tablesAtSeal = tablesTaken;
+                _tables.Reset(tablesTaken);
                 _hasRemovals = false;
                 Size.Reset(sizes, state.State.Databases);
             }

@@ -1,3 +1,4 @@
+using System.Numerics;
 using KvNode.Native;
 
 namespace KvNode.Storage;
@@ -98,11 +99,11 @@ public sealed partial class Store : IDisposable
         _spares = new SpareMemory(2 * _pace.BytesMax);
         _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory, _spares);
         _lock = directoryLock;
-        _durable = _sealedState = ReadDurable(disk, out _tablesTaken, out var sizes, _notes);
+        _durable = _sealedState = ReadDurable(disk, out var tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
         Size.Reset(sizes, _durable.State.Databases);
         _hasRemovals = !Size.IsCounted;
-        _tablesAtSeal = _tablesTaken;
+        _tables.Reset(tablesTaken);
         _published = _durable.State;
         _pinned = _published.Pinned;
         _publishedEngine.Set(_durable.EngineState.Span);
@@ -197,7 +198,7 @@ public sealed partial class Store : IDisposable
         WaitForRoom();
         _batchLock.Enter();
         _isBatchOpen = true;
-        var tablesTaken = Volatile.Read(ref _tablesTaken);
+        var tablesTaken = _tables.Taken;
         var layers = PinLayers(out var pin);
         Size.Begin(layers.Active, _published.Sequence);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
@@ -227,7 +228,7 @@ public sealed partial class Store : IDisposable
             Databases = _writer.DatabaseTables,
             Pinned = _writer.Pinned,
         };
-        _ = Interlocked.Or(ref _tablesTaken, _writer.TablesTaken);
+        _tables.Take(_writer.TablesTaken);
         Size.Add(_layers.Active, state.Sequence, state.Databases, _writer.Sizes is { } sizes ? sizes.Changes : default);
         _writer.End();
         SetPublished(state);
@@ -313,7 +314,7 @@ public sealed partial class Store : IDisposable
     {
         using var view = OpenView();
         var keys = 0L;
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             keys += view.Count;
@@ -326,7 +327,7 @@ public sealed partial class Store : IDisposable
     public bool HasKeys()
     {
         using var view = OpenView();
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases())
         {
             view.Database = database;
             using var keys = view.Scan();
@@ -422,14 +423,14 @@ public sealed partial class Store : IDisposable
         }
     }
 
-    private static DurableState ReadDurable(DiskKeyspace disk, out ulong tablesTaken, out DiskSizes? sizes, StoreNotes notes)
+    private static DurableState ReadDurable(DiskKeyspace disk, out BigInteger tablesTaken, out DiskSizes? sizes, StoreNotes notes)
     {
         var reader = disk.RentReader();
         try
         {
             var state = reader.State;
-            reader.ReadDatabases(out var databases, out var counts);
-            tablesTaken = databases.Mask | counts.Mask;
+            var databases = reader.ReadDatabases();
+            tablesTaken = databases.InUse(reader.Counts);
             sizes = DiskSizes.Read(reader);
             notes.HoldsLongValues = reader.MayHoldLongValues;
             notes.HoldsExpiring = reader.HoldsExpiring;

@@ -28,7 +28,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         get
         {
             var keys = (long)Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0);
-            for (var database = 0; database < StoreLimits.Databases; database++)
+            foreach (var database in DatabaseTables.List())
             {
                 keys += Layers.Disk.CountKeys(DatabaseTables[database]).Keys;
             }

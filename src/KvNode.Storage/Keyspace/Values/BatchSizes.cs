@@ -33,12 +33,12 @@ internal sealed class BatchSizes(WriteView view)
     }
 
     /// <summary>Before a key is written. One that has expired leaves the count by its time.</summary>
-    public HeadSize Find(byte table, ReadOnlySpan<byte> key) =>
+    public HeadSize Find(int table, ReadOnlySpan<byte> key) =>
         Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored) : default;
 
-    public void Replace(byte table, in HeadSize before, in HeadSize after)
+    public void Replace(int table, in HeadSize before, in HeadSize after)
     {
-        var slot = TableBytes.SlotOf(table);
+        var slot = SizeSlots.SlotOf(table);
         if (before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0) && UntilMs(before) == UntilMs(after))
         {
             Add(slot, after, after.Bytes - before.Bytes + TakePending(after.Id));

@@ -418,7 +418,7 @@ public ref struct Collection
 
     private readonly void TellMember(WriteView writer, byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
     {
-        if (writer.KeyWatcher is { } watcher && _hasExisted && kind == Member && Database < StoreLimits.Databases)
+        if (writer.KeyWatcher is { } watcher && _hasExisted && kind == Member && Database < StoreLimits.DatabasesMax)
         {
             watcher.ChangingMember(new MemberChange { View = _view, Key = _key, Kind = Tag, Member = member, Value = value });
         }

@@ -52,7 +52,7 @@ public sealed class KeyJournal
 
     internal void Note(int database, ReadOnlySpan<byte> key)
     {
-        if (IsOn && database < StoreLimits.Databases)
+        if (IsOn && database < StoreLimits.DatabasesMax)
         {
             Add(database, key);
         }

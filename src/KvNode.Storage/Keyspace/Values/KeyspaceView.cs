@@ -73,11 +73,11 @@ public abstract class KeyspaceView
 
     /// <summary>The number of a database that no client can select. It holds what all nodes share and that is no user key: scripts.
     /// Its keys are not counted.</summary>
-    public const int SystemDatabase = 2 * StoreLimits.Databases;
+    public const int SystemDatabase = DatabaseCode.System;
 
     /// <summary>The number of the database in which another state of this one can be made. No client sees it. See
     /// <see cref="WriteView.TakeAside"/>.</summary>
-    public static int AsideOf(int database) => database + StoreLimits.Databases;
+    public static int AsideOf(int database) => database + DatabaseCode.FirstAside;
 
     private const int CachedKeysMax = 4096;
 
@@ -111,7 +111,7 @@ public abstract class KeyspaceView
     /// <summary>Null: the state has none.</summary>
     public PinnedRecord? Pinned { get; private protected set; }
 
-    /// <summary>The database that calls speak of: 0 to 15, one aside, or <see cref="SystemDatabase"/>; at first 0.</summary>
+    /// <summary>The database that calls speak of: a client's, one aside, or <see cref="SystemDatabase"/>; at first 0.</summary>
     public int Database
     {
         get => _database;
@@ -181,9 +181,9 @@ public abstract class KeyspaceView
     public bool ReadsReplacedKeys => Layers.Top.Sizes is not null || Notes.IsWatcherReading;
 
     /// <summary>The table of the selected database.</summary>
-    internal byte Table { get; private set; }
+    internal int Table { get; private set; }
 
-    internal DatabaseTables DatabaseTables { get; private set; }
+    internal DatabaseTables DatabaseTables { get; private set; } = DatabaseTables.First;
 
     /// <summary>The store has so many keys that lookups miss the processor's caches: <see cref="Expect"/> is worth some work.</summary>
     public bool IsBeyondCaches => Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0) > CachedKeysMax || Layers.Disk.Leaves is { IsLarge: true };
@@ -361,7 +361,20 @@ public abstract class KeyspaceView
         return drawn is not null && Exists(key);
     }
 
-    private protected byte TableOf(int database) => database == SystemDatabase ? Tables.Replicated : DatabaseTables[database];
+    /// <summary>The first 16 databases, and the further ones that have keys, in order. It is the same on all nodes, and the meter does not count it.</summary>
+    /// <param name="isAside">The keys of the databases aside of them decide.</param>
+    public List<int> ListDatabases(bool isAside = false) =>
+        DatabaseTables.List(isAside).FindAll(database => database < StoreLimits.Databases || HasKeys(isAside ? AsideOf(database) : database));
+
+    private protected int TableOf(int database) => DatabaseTables[database] is not Tables.Empty and var table ? table : TableOfUnused(database);
+
+    private protected virtual int TableOfUnused(int database) => Tables.Empty;
+
+    private bool HasKeys(int database)
+    {
+        using var keys = Layers.ScanKeys(DatabaseTables[database], default, ClockMs);
+        return keys.MoveNext();
+    }
 
     /// <summary>No key or member that is still there, in any database, expires earlier. A write buffer knows only its earliest time of expiry: once that is
     /// past, this is the next millisecond.</summary>
@@ -387,21 +400,10 @@ public abstract class KeyspaceView
     }
 
     /// <summary>Null for a table that waits for a database: nobody sees its keys.</summary>
-    internal int? DatabaseOf(byte table)
-    {
-        for (var database = 0; database < StoreLimits.Databases; database++)
-        {
-            if (DatabaseTables[database] == table)
-            {
-                return database;
-            }
-        }
-
-        return null;
-    }
+    internal int? DatabaseOf(int table) => DatabaseTables.OwnerOf(table) is >= 0 and < StoreLimits.DatabasesMax and var database ? database : null;
 
     /// <summary>Gives the databases their tables, and selects one.</summary>
-    private protected void SetTables(in DatabaseTables tables, int database)
+    private protected void SetTables(DatabaseTables tables, int database)
     {
         DatabaseTables = tables;
         Database = database;

@@ -13,9 +13,9 @@ public sealed partial class WriteView
     public long KeyChanges { get; set; }
 
     /// <summary>The <see cref="ValueWatcher"/>; null also for a database that is no client's.</summary>
-    internal IValueWatcher? Watcher => Database < StoreLimits.Databases ? ValueWatcher : null;
+    internal IValueWatcher? Watcher => Database < StoreLimits.DatabasesMax ? ValueWatcher : null;
 
-    private void CountChange(int database) => KeyChanges += database < StoreLimits.Databases ? 1 : 0;
+    private void CountChange(int database) => KeyChanges += database < StoreLimits.DatabasesMax ? 1 : 0;
 
     private void TellMove(ReadOnlySpan<byte> key, int database, ReadOnlySpan<byte> newKey, ValueKind kind)
     {
@@ -37,7 +37,7 @@ public sealed partial class WriteView
 
     private void TellCopy(int database, ReadOnlySpan<byte> key)
     {
-        if (ValueWatcher is { } watcher && database < StoreLimits.Databases)
+        if (ValueWatcher is { } watcher && database < StoreLimits.DatabasesMax)
         {
             using var paused = Meter.Pause();
             var selected = Database;

@@ -17,6 +17,8 @@ public readonly struct WriteMark
 
     internal DatabaseTables Databases { get; init; }
 
+    internal BigInteger TablesTaken { get; init; }
+
     internal PinnedRecord? Pinned { get; init; }
 }
 
@@ -30,6 +32,9 @@ public sealed partial class WriteView : KeyspaceView
 
     // A database with fewer keys is emptied key by key: that costs less than a table, of which there are 64.
     private const int KeysRemovedSinglyMax = 1000;
+
+    // The tables from here on are kept for databases that have none yet.
+    private const int SpareTablesEnd = Tables.End - (2 * StoreLimits.DatabasesMax);
 
     private readonly StoreNotes _notes;
     private readonly BatchSizes _sizes;
@@ -83,7 +88,7 @@ public sealed partial class WriteView : KeyspaceView
     private bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
 
     /// <summary>A bit for each table that may not be taken.</summary>
-    internal ulong TablesTaken { get; private set; }
+    internal BigInteger TablesTaken { get; private set; }
 
     /// <summary>Moves the state's clock, which never goes back. Later writes of this view happen at that time.</summary>
     public void AdvanceClock(long clockMs)
@@ -319,13 +324,8 @@ public sealed partial class WriteView : KeyspaceView
         for (var passed = 0; keys.Records.Step(); passed++)
         {
             // Without a free table, after dozens of such calls within a moment, all keys are removed one by one.
-            if (passed >= KeysRemovedSinglyMax && ~TablesTaken != 0)
+            if (passed == KeysRemovedSinglyMax && TryReplaceTable())
             {
-                var table = BitOperations.TrailingZeroCount(~TablesTaken);
-                TablesTaken |= 1UL << table;
-                var tables = DatabaseTables;
-                tables[Database] = (byte)table;
-                SetTables(tables, Database);
                 return;
             }
 
@@ -343,7 +343,7 @@ public sealed partial class WriteView : KeyspaceView
         var watcher = ValueWatcher;
         watcher?.ClearAll();
         ValueWatcher = null;
-        ClearFrom(0);
+        ClearEach(isAside: false);
         ValueWatcher = watcher;
     }
 
@@ -353,26 +353,28 @@ public sealed partial class WriteView : KeyspaceView
         // Nobody knows of these keys.
         var watcher = KeyWatcher;
         KeyWatcher = null;
-        ClearFrom(StoreLimits.Databases);
+        ClearEach(isAside: true);
         KeyWatcher = watcher;
     }
 
     /// <summary>Gives each database the keys of the one aside, all at once.</summary>
     public void TakeAside()
     {
-        var tables = DatabaseTables;
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        var databases = new SortedSet<int>([.. ListDatabases(), .. ListDatabases(isAside: true)]);
+        foreach (var database in databases)
         {
             CountChange(database);
             KeyWatcher?.Replacing(database);
-            var aside = AsideOf(database);
-            Journal.NoteSwap(this, database, aside);
-            (tables[database], tables[aside]) = (tables[aside], tables[database]);
+            Journal.NoteSwap(this, database, AsideOf(database));
         }
 
         ValueWatcher?.Replace();
         WrittenKeys?.NoteAll();
-        SetTables(tables, Database);
+        foreach (var database in databases)
+        {
+            SwapTables(database, AsideOf(database));
+        }
+
         ClearAside();
     }
 
@@ -383,10 +385,8 @@ public sealed partial class WriteView : KeyspaceView
         KeyWatcher?.Swapping(first, second);
         ValueWatcher?.Swap(first, second);
         Journal.NoteSwap(this, first, second);
-        var tables = DatabaseTables;
-        (tables[first], tables[second]) = (tables[second], tables[first]);
         WrittenKeys?.NoteAll();
-        SetTables(tables, Database);
+        SwapTables(first, second);
     }
 
     /// <summary>Gives the value of a key, and its time of expiry, to another key. Items of a collection stay where they are.</summary>
@@ -455,6 +455,7 @@ public sealed partial class WriteView : KeyspaceView
         {
             Sequence = Sequence,
             Databases = DatabaseTables,
+            TablesTaken = TablesTaken,
             Pinned = Pinned,
             Watched = ValueWatcher?.Mark() ?? 0,
             Sized = Sizes?.Mark() ?? 0,
@@ -474,18 +475,48 @@ public sealed partial class WriteView : KeyspaceView
         Sizes?.UndoTo(mark.Sized);
         Journal.Count = mark.Journaled;
         Journal.HasSwapped = mark.HasSwapped;
+        TablesTaken = mark.TablesTaken;
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
         ValueWatcher?.UndoTo(mark.Watched);
     }
 
-    private void ClearFrom(int first)
+    private protected override int TableOfUnused(int database)
+    {
+        Invariant.Check(TryTakeTable(database, Tables.FirstFurther, Tables.End), "there is a table for each database");
+        return DatabaseTables[database];
+    }
+
+    /// <summary>The selected database gets an empty table of the same kind.</summary>
+    private bool TryReplaceTable() => Tables.IsFurther(Table) ? TryTakeTable(Database, Tables.FirstFurther, SpareTablesEnd) : TryTakeTable(Database, 0, Tables.KeyTables);
+
+    private bool TryTakeTable(int database, int first, int end)
+    {
+        var table = first + (int)BigInteger.TrailingZeroCount((TablesTaken >> first) + 1);
+        if (table < end)
+        {
+            TablesTaken |= BigInteger.One << table;
+            SetTables(DatabaseTables.With(database, table), Database);
+        }
+
+        return table < end;
+    }
+
+    private void SwapTables(int first, int second)
+    {
+        if (TableOf(first) != TableOf(second))
+        {
+            SetTables(DatabaseTables.Swap(first, second), Database);
+        }
+    }
+
+    private void ClearEach(bool isAside)
     {
         using var paused = Meter.Pause();
         var selected = Database;
-        for (var database = first; database < first + StoreLimits.Databases; database++)
+        foreach (var database in ListDatabases(isAside))
         {
-            Database = database;
+            Database = isAside ? AsideOf(database) : database;
             Clear();
         }
 
@@ -567,7 +598,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="expireAtMs">The key's own.</param>
     /// <param name="indexedMs">The time under which the index has the key; 0: none, or not known.</param>
     /// <returns>The same from now on.</returns>
-    internal long NoteItemTimes(byte table, ReadOnlySpan<byte> key, long expireAtMs, in ItemTimes times, long indexedMs)
+    internal long NoteItemTimes(int table, ReadOnlySpan<byte> key, long expireAtMs, in ItemTimes times, long indexedMs)
     {
         _notes.HoldsItemTimes = true;
         NoteExpiry(table, key, new KeyInfo(ItemTimes.Tag, Revision, expireAtMs) { EndMs = times.EndMs }.AbsentAtMs);
@@ -585,7 +616,7 @@ public sealed partial class WriteView : KeyspaceView
         return timeMs;
     }
 
-    private void NoteExpiry(byte table, ReadOnlySpan<byte> key, long expireAtMs)
+    private void NoteExpiry(int table, ReadOnlySpan<byte> key, long expireAtMs)
     {
         Invariant.Check((ulong)expireAtMs <= StoreLimits.ExpireAtMsMax, "a time of expiry is within its limit");
         if (expireAtMs != 0)
@@ -610,7 +641,7 @@ public sealed partial class WriteView : KeyspaceView
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }
 
-    private void PutKey(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    private void PutKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
     {
         var before = Sizes?.Find(table, key) ?? default;
         Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail);
@@ -618,7 +649,7 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <inheritdoc cref="RecordWriter.TryOverwrite"/>
-    private bool TryOverwrite(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
+    private bool TryOverwrite(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
     {
         var before = Sizes?.Find(table, key) ?? default;
         if (!Layers.Top.Writer.TryOverwrite(_published, table, key, KeyHash.Of(table, key), head))
@@ -693,7 +724,7 @@ public sealed partial class WriteView : KeyspaceView
         WrittenKeys?.Note(Database, key);
     }
 
-    internal void Begin(Layers layers, Pin pin, DiskReader reader, in PublishedState state, ulong tablesTaken)
+    internal void Begin(Layers layers, Pin pin, DiskReader reader, in PublishedState state, BigInteger tablesTaken)
     {
         Layers.Open(layers, pin, reader, state, isWriter: true);
         Layers.Top.Notes.Ranked.BeginBatch();

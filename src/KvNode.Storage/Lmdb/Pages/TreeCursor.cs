@@ -71,26 +71,35 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     /// <summary>A walk in this direction ends because of the present key, which damage may have put out of its range.</summary>
     public void VerifyEnd(int direction) => reader.Gaps?.VerifyNeighbor(tree, _leaf, _index, direction);
 
-    /// <summary>Goes down at random.</summary>
+    /// <summary>Goes down at random, to a record from one key to before another.</summary>
+    /// <param name="end">Empty: any record of the tree.</param>
     /// <param name="odds">The record had a chance of one in so many.</param>
-    public bool SeekRandom(Random random, out double odds)
+    public bool SeekRandom(Random random, scoped ReadOnlySpan<byte> start, scoped ReadOnlySpan<byte> end, out double odds)
     {
+        // The two leaves at the ends of the range may have none of its records.
+        const int AttemptsMax = 32;
+        for (var attempt = 0; attempt < AttemptsMax && TryBegin(1, out var page); attempt++)
+        {
+            odds = 1;
+            for (; page.IsBranch; page = Read(_path.Child))
+            {
+                var (firstChild, endChild) = end.IsEmpty ? (0, page.Count) : (page.FindChild(start), page.FindChild(end) + 1);
+                odds *= endChild - firstChild;
+                _path.Push(page, random.Next(firstChild, endChild));
+            }
+
+            var (firstRecord, endRecord) = end.IsEmpty ? (0, page.Count) : (page.FindRecord(start, out _), page.FindRecord(end, out _));
+            if (firstRecord < endRecord)
+            {
+                Enter(page, 1);
+                odds *= endRecord - firstRecord;
+                _index = random.Next(firstRecord, endRecord) - 1;
+                return MoveNext();
+            }
+        }
+
         odds = 1;
-        if (!TryBegin(1, out var page))
-        {
-            return false;
-        }
-
-        for (; page.IsBranch; page = Read(_path.Child))
-        {
-            odds *= page.Count;
-            _path.Push(page, random.Next(page.Count));
-        }
-
-        Enter(page, 1);
-        odds *= page.Count;
-        _index = random.Next(page.Count) - 1;
-        return MoveNext();
+        return false;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -44,7 +44,7 @@ internal static class Obstacles
             return "it has a search index: FT.DROPINDEX removes that";
         }
 
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        foreach (var database in view.ListDatabases().Union(CodisDatabases.In(view)))
         {
             using var selected = new SelectedDatabase(view, database);
             if (database > 0 && view.Count > 0)

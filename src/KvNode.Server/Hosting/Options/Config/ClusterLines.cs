@@ -1,7 +1,9 @@
+using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
@@ -37,6 +39,7 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         var value = name switch
         {
             CommandRenames.Name => Rename(line),
+            ClusterSettings.DatabasesName => DatabasesOf(line),
             ClassLimits.Name or "latency-tracking-info-percentiles" => string.Join(' ', line.Parts()),
             _ => line.Value(),
         };
@@ -79,6 +82,23 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             && address is { Host: "", Port: > 0 } => new WantedSource(host, address.Port),
         _ => throw line.Error($"{line.Name} needs a host and a port, with a blank between them"),
     };
+
+    /// <summary>Redis allows fewer and more.</summary>
+    private string DatabasesOf(ConfigLine line)
+    {
+        if (!long.TryParse(line.Value(), NumberStyles.None, CultureInfo.InvariantCulture, out var wanted))
+        {
+            return line.Value();
+        }
+
+        var held = Math.Clamp(wanted, StoreLimits.Databases, StoreLimits.DatabasesMax);
+        if (held != wanted)
+        {
+            warnings.Add($"{line.Source}: databases {wanted} is beyond the limits of a cluster, so there are {held} databases");
+        }
+
+        return $"{held}";
+    }
 
     /// <summary>As in Redis, a line sees the names that the lines before it have left.</summary>
     /// <returns>The text of the setting.</returns>

@@ -21,7 +21,7 @@ internal static class RedisNames
         cluster-require-full-coverage cluster-slave-no-failover cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes
         cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout
         cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled
-        crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
+        crash-log-enabled crash-memcheck-enabled daemonize dbfilename
         debug-context disable-thp dual-channel-replication-enabled enable-debug-assert enable-module-command enable-protected-configs
         events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode
         io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms

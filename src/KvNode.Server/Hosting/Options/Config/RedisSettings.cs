@@ -209,7 +209,6 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     {
         "loadmodule" when value.Contains("rejson.so", StringComparison.Ordinal) => "the commands of JSON are built in",
         "loadmodule" => "the module's commands do not exist",
-        "databases" when value != $"{StoreLimits.Databases}" => $"there are {StoreLimits.Databases} databases",
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
         "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground",
         "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error",
