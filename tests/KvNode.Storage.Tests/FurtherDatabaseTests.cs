@@ -154,5 +154,5 @@ public sealed class FurtherDatabaseTests : IDisposable
         return found;
     }
 
-    private Store Open() => Store.Open(_directory.Path, new StoreOptions { Layouts = TestLayouts.All, FlushInterval = TimeSpan.FromDays(1) });
+    private Store Open() => Store.Open(_directory.Path, new StoreOptions { Layouts = TestLayouts.All, FlushInterval = TimeSpan.FromDays(1), Fatal = static e => throw e });
 }

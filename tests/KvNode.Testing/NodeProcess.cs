@@ -174,8 +174,13 @@ public sealed class NodeProcess : IDisposable
         try
         {
             using var client = Connect(TimeSpan.FromSeconds(5));
-            var process = client.Call("INFO", "server").Text.Split("\r\n")
-                .Single(static line => line.StartsWith("process_id:", StringComparison.Ordinal));
+            var lines = client.Call("INFO", "server").Text.Split("\r\n");
+            if (lines.Contains("loading:1"))
+            {
+                return false;
+            }
+
+            var process = lines.Single(static line => line.StartsWith("process_id:", StringComparison.Ordinal));
             return process == $"process_id:{Process.Pid}" ? true : throw new NodeStartException(
                 0, $"port {Port} is in use: another node, {process}, answers there");
         }

@@ -126,7 +126,7 @@ internal static class DumpCommands
             return;
         }
 
-        if (!RdbPayload.TryOpen(cx.Args[3], out var value, takesNewest: cx.Level >= ClusterLevel.Second))
+        if (!RdbPayload.TryOpen(cx.Args[3], out var value, new RdbRules(cx.Level).NewestVersion))
         {
             cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
             return;

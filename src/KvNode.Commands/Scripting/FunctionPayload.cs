@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
@@ -50,7 +51,7 @@ internal static class FunctionPayload
         {
             cx.Reply.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."u8);
         }
-        else if (!RdbPayload.TryOpen(cx.Args[2], out var bytes, takesNewest: cx.Level >= ClusterLevel.Second))
+        else if (!RdbPayload.TryOpen(cx.Args[2], out var bytes, new RdbRules(cx.Level).NewestVersion))
         {
             cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
         }

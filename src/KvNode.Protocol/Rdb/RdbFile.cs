@@ -99,7 +99,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
 
         _isValkey = head.StartsWith("VALKEY"u8);
-        if (_version < 1 || !RdbPayload.Knows(_version, takesNewest: true))
+        if (_version < 1 || !RdbPayload.Knows(_version, RdbVersion.Newest))
         {
             throw new RdbFormatException($"the keys are in version {_version} of {(_isValkey ? "Valkey" : "Redis")}'s format, which is not known");
         }
@@ -172,6 +172,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                     break;
                 case 0xF6:
                     throw new RdbFormatException("they hold a function in the form of a release candidate of Redis 7.0");
+                case 0xF2 when !_isValkey:
+                    throw new RdbFormatException("they hold hash templates of Redis 8.10 (opcode 242), which are not known");
                 case 0xF3:
                     throw _isValkey ? RdbFormatException.OfImport() : new RdbFormatException("they hold data that a module has attached to a key (opcode 243)");
                 default:
@@ -229,6 +231,11 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 
     private void ReadValue()
     {
+        if (_type is >= 29 and <= 32 && _version == (int)RdbVersion.Newest)
+        {
+            throw new RdbFormatException($"they hold a hash with a template of Redis 8.10 (type {_type}), which is not known");
+        }
+
         if (_type == 23 || (_type == 22 && !_isValkey))
         {
             throw new RdbFormatException($"they hold a hash in the form of a release candidate of Redis 7.4 (type {_type})");

@@ -20,27 +20,25 @@ internal static class RdbPayload
     // Of Redis 7.4. An earlier one then refuses a hash with times of fields for its version, and Valkey does too.
     private const int TimedHashVersion = 12;
 
-    // Of Redis 8.6, Redis 8.8 and Valkey 9. They differ from earlier ones only by further types.
-    private const int VersionMax = 13;
-    private const int NewestVersion = 14;
+    // Of Valkey 9. A reader of Redis 8.8's version knows it too.
     private const int ValkeyVersion = 80;
 
     public static readonly Crc64ParameterSet Jones = Crc64ParameterSet.Create(
         polynomial: 0xAD93_D235_94C9_35A9, initialValue: 0, finalXorValue: 0, reflectValues: true);
 
     /// <summary>The type and the value, if the version is known and the checksum right. FUNCTION DUMP may return neither.</summary>
-    /// <param name="takesNewest">The versions of Redis 8.8 and Valkey 9 are known too.</param>
-    public static bool TryOpen(ReadOnlySpan<byte> payload, out ReadOnlySpan<byte> value, bool takesNewest = false)
+    public static bool TryOpen(ReadOnlySpan<byte> payload, out ReadOnlySpan<byte> value, RdbVersion newest = RdbVersion.Redis86)
     {
         value = payload.Length >= FooterBytes ? payload[..^FooterBytes] : default;
         return payload.Length >= FooterBytes
-            && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), takesNewest)
-            && (!takesNewest || value is not [RdbTypes.ValkeyTimedHash, ..] || BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]) == ValkeyVersion)
+            && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), newest)
+            && (newest < RdbVersion.Redis88 || value is not [RdbTypes.ValkeyTimedHash, ..]
+                || BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]) == ValkeyVersion)
             && BinaryPrimitives.ReadUInt64LittleEndian(payload[^sizeof(ulong)..]) == Checksum(payload[..^sizeof(ulong)]);
     }
 
     /// <summary>Whether the program reads this version of the format, in a payload or in a file.</summary>
-    public static bool Knows(int version, bool takesNewest) => version <= VersionMax || (version is NewestVersion or ValkeyVersion && takesNewest);
+    public static bool Knows(int version, RdbVersion newest) => version <= (int)newest || (version == ValkeyVersion && newest >= RdbVersion.Redis88);
 
     /// <summary>Redis 7.0 refuses this payload, which <see cref="TryOpen"/> has accepted.</summary>
     public static bool IsNewerThanRedis7(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadUInt16LittleEndian(payload[^FooterBytes..]) > Redis7Version;
@@ -66,4 +64,14 @@ internal static class RdbPayload
     }
 
     public static ulong Checksum(ReadOnlySpan<byte> bytes) => Crc64.HashToUInt64(Jones, bytes);
+}
+
+/// <summary>The last version of the format that a reader takes. They differ only by further types.</summary>
+internal enum RdbVersion
+{
+    Redis86 = 13,
+    Redis88 = 14,
+
+    /// <summary>Of Redis 8.10.</summary>
+    Newest = 15,
 }

@@ -23,6 +23,7 @@ internal sealed record Failure(int ExitCode, string Message)
     /// </summary>
     public static Failure Of(Exception exception) => exception switch
     {
+        LoadStoppedException => new(ExitCodes.Ok, exception.Message),
         SyncFailedException => new(ExitCodes.SyncFailed, exception.Message),
         EntryFailedException => new(ExitCodes.Internal, $"{exception.Message}. This is a defect of kvnode, please report it: {exception.InnerException}"),
         EntryMemoryException => new(ExitCodes.System, exception.Message),

@@ -43,7 +43,7 @@ internal static class KvNodeHost
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
         while (true)
         {
-            await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN")))
+            await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN"), stop.Task))
             {
                 node.Succeed(earlier);
                 service.Ready();

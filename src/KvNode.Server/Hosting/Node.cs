@@ -144,12 +144,24 @@ internal sealed class Node : IAsyncDisposable
     public bool IsDrained { get; private set; }
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
-    public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop)
+    /// <param name="stop">Its completion ends a load of Redis's files.</param>
+    public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop = null)
     {
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
         options = await Preflight.RunAsync(options, log);
+        var volume = new RedisVolume(options, log);
+        if (volume.Choose() is var (path, isAppendOnly))
+        {
+            if (users.Objection is { } objection)
+            {
+                throw new TextFileException(objection);
+            }
+
+            await volume.LoadAsync(path, isAppendOnly, security.Tls, stop);
+        }
+
         try
         {
             return await StartAsync(options, security, users, log, requestStop);

@@ -36,6 +36,7 @@ internal static class Preflight
         options = await OwnEntry.ApplyAsync(options, log);
         NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
         RestoreTarget.RefuseUnfinished(options.DataDirectory);
+        new RedisVolume(options, log).DropUnfinished();
         ConvertEarlierFiles(options, log);
         options = Rejoin.Apply(options, log);
         if (options.Archive.Location == "")

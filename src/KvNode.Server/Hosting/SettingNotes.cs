@@ -11,6 +11,7 @@ namespace KvNode.Server.Hosting;
 /// </code></remarks>
 internal sealed class SettingNotes
 {
+    private const string FileName = "config-applied";
     private const string Version = "version 2";
 
     private readonly SortedDictionary<string, (string Hash, bool IsOfFile)> _notes = new(StringComparer.Ordinal);
@@ -20,7 +21,7 @@ internal sealed class SettingNotes
     /// <param name="isNew">The node has no state, so notes in its directory are those of another one.</param>
     public SettingNotes(string dataDirectory, bool isNew)
     {
-        _path = Path.Combine(dataDirectory, "config-applied");
+        _path = Path.Combine(dataDirectory, FileName);
         _saved = File.Exists(_path) ? File.ReadAllLines(_path) : [];
         foreach (var line in isNew ? [] : _saved)
         {
@@ -35,6 +36,9 @@ internal sealed class SettingNotes
     public bool AreCurrent => _saved.Contains(Version);
 
     public IReadOnlyList<string> Names => [.. _notes.Keys];
+
+    /// <summary>The directory gets a new state, which has none of these settings.</summary>
+    public static void Forget(string dataDirectory) => File.Delete(Path.Combine(dataDirectory, FileName));
 
     public bool Has(string name) => _notes.ContainsKey(name);
 

@@ -14,6 +14,7 @@ using KvNode.Transfer.Shards.Moves;
 using KvNode.Transfer.Shards.Overview;
 using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
+using KvNode.Transfer.Sync.Files;
 using KvNode.Transfer.Sync.Tools;
 #else
 using KvNode.Commands.Settings;
@@ -44,6 +45,10 @@ internal static class TransferFeatures
         Feature.Of<OverviewFeature>(),
     ];
 
+    public static List<string> PathsOfLoad(string path) => FileLoad.PathsOf(path);
+
+    public static void LoadFiles(FileLoadOrder order, Storage.Store store) => FileLoad.Run(order, store);
+
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
     public static Invocation Compare(string first, string second, bool isOneMaster) =>
@@ -68,6 +73,10 @@ internal sealed class TransferFeatures : IFeature
     public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Refuse(Missing);
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
+
+    public static List<string> PathsOfLoad(string path) => throw new IOException(Missing);
+
+    public static void LoadFiles(FileLoadOrder order, Storage.Store store) => throw new IOException(Missing);
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
 

@@ -212,7 +212,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
         var mark = view.Mark();
         _ = view.Remove(key);
-        if (RdbPayload.TryOpen(value, out var content, takesNewest: level >= ClusterLevel.Second) && ValueDump.TryStore(view, key, content, expireAtMs, new RdbRules(level)))
+        if (RdbPayload.TryOpen(value, out var content, new RdbRules(level).NewestVersion) && ValueDump.TryStore(view, key, content, expireAtMs, new RdbRules(level)))
         {
             return true;
         }

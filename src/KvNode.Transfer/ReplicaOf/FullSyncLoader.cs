@@ -40,7 +40,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         log.Commit(position);
         while (MoveNext(file))
         {
-            if (Problem(file) is not { } problem)
+            if ((Problem(file) ?? (file.IsLibrary ? null : log.ProblemOf(file.Database))) is not { } problem)
             {
                 Add(file);
             }
@@ -87,11 +87,12 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         }
     }
 
-    private string? Problem(RdbFile file) =>
+    /// <returns>Null: the key or the library in hand can be stored.</returns>
+    public static string? Problem(RdbFile file) =>
         file.IsLibrary ? null
         : file.UnknownType is { } type ? $"its key '{SourceCommands.NameOf(file.Key)}' has a type that KvNode lacks: {type}"
         : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
-        : log.ProblemOf(file.Database);
+        : null;
 
     /// <summary>The nodes of level 1 read no newer stream than that of Redis 7.2, and store none newer than that of 7.0.</summary>
     private static byte[] Downgrade(RdbFile file)

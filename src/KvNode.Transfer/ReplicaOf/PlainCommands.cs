@@ -108,7 +108,7 @@ internal static class PlainCommands
     /// <summary>All servers write libraries in one form, and refuse only the version of a newer one.</summary>
     private static byte[][]? OfFunctions(CommandArgs args)
     {
-        if (!RdbPayload.TryOpen(args[2], out var libraries, takesNewest: true))
+        if (!RdbPayload.TryOpen(args[2], out var libraries, RdbVersion.Newest))
         {
             return null;
         }

@@ -143,7 +143,7 @@ internal static class SourceCommands
 
         // Clients see the keys when all are there.
         using var aside = new SelectedDatabase(cx.Db, KeyspaceView.AsideOf(cx.Db.Database));
-        if (TryLoad(cx.Db, cx.Args, expireAtMs, cx.Level))
+        if (TryLoad(cx.Db, cx.Args[1], cx.Args[3], isFirst: cx.Args.Count == 4, expireAtMs, cx.Level))
         {
             cx.Reply.Ok();
         }
@@ -154,31 +154,30 @@ internal static class SourceCommands
     }
 
     /// <returns>False: the value cannot be stored. Then nothing stays of its key, because a part of a collection would look like all.</returns>
-    private static bool TryLoad(WriteView view, CommandArgs args, long expireAtMs, int level)
+    public static bool TryLoad(WriteView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isFirst, long expireAtMs, int level)
     {
-        var isFirst = args.Count == 4;
         if (isFirst)
         {
-            _ = view.Remove(args[1]);
+            _ = view.Remove(key);
         }
-        else if (!view.Exists(args[1]))
+        else if (!view.Exists(key))
         {
             // An earlier part was refused, and said so.
             return true;
         }
 
         var isStored = ValueDump.TryStore(
-            view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, new RdbRules(level) { IsFromSource = true });
+            view, key, value, isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, new RdbRules(level) { IsFromSource = true });
         if (!isStored)
         {
-            _ = view.Remove(args[1]);
+            _ = view.Remove(key);
         }
 
         return isStored;
     }
 
     /// <summary>Says why a value cannot be stored. People read it, and it decides nothing.</summary>
-    private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbRules rules)
+    public static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbRules rules)
     {
         var name = NameOf(key);
         var longest = (DataType.CodecOf(value) as PlainType)?.LongestName(value);

@@ -98,7 +98,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     /// <returns>False: the target can get the command as it is.</returns>
     public bool TryReplaceRestore(int database, ReadOnlySpan<byte> key, CommandArgs args)
     {
-        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !(NeedsCommands(value) || RdbPayload.IsNewerThanRedis7(args[3])))
+        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, RdbVersion.Newest) || value.IsEmpty || !(NeedsCommands(value) || RdbPayload.IsNewerThanRedis7(args[3])))
         {
             return false;
         }

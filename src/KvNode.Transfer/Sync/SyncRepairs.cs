@@ -175,7 +175,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <summary>Any target takes commands, but only some take the source's form of a value.</summary>
     private void AddValue(int database, byte[] key, byte[] payload, Action added)
     {
-        if (!RdbPayload.TryOpen(payload, out var value, takesNewest: true) || value.IsEmpty || !_items.TryMake(database, key, value, added))
+        if (!RdbPayload.TryOpen(payload, out var value, RdbVersion.Newest) || value.IsEmpty || !_items.TryMake(database, key, value, added))
         {
             _items.Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload);
         }

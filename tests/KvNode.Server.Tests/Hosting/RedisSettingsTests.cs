@@ -155,35 +155,12 @@ public sealed class RedisSettingsTests : IDisposable
         Assert.Contains(warning, Assert.Single(_folder.Options(line).Warnings), StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("", "dump.rdb", "dump.rdb")]
-    [InlineData("dbfilename keys.rdb", "keys.rdb", "keys.rdb")]
-    [InlineData("appendonly yes", "appendonlydir/appendonly.aof.manifest", "appendonlydir")]
-    [InlineData("appendonly yes\nappendfilename \"a.aof\"", "a.aof", "a.aof")]
-    public void ANewNodeDoesNotStartEmptyBesideTheKeysOfARedis(string text, string file, string named)
+    [InlineData("databases 32", "32", 0)]
+    [InlineData("databases 1", "16", 1)]
+    [InlineData("databases 1000000", "16384", 1)]
+    public void TheNumberOfDatabasesIsHeldWithinItsLimits(string line, string held, int warnings)
     {
-        _folder.Write(file, "REDIS");
-        text = "dir @DIR\n" + text;
-        var advice = $"kvnode sync {_folder.Sub(named)} 127.0.0.1:4920";
-        Assert.Contains(advice, _folder.Refusal(text), StringComparison.Ordinal);
-        Assert.Contains(advice, Assert.Single(_folder.Options(text, "--data", _folder.Sub("new")).Warnings), StringComparison.Ordinal);
-        _ = Assert.Single(_folder.Options(text, "--join", "a:1").Warnings);
-        _ = Assert.Single(_folder.Options(text + "\nreplicaof a 1").Warnings);
-        _folder.Write("identity", "");
-        Assert.Contains("does not load it", Assert.Single(_folder.Options(text).Warnings), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void WithoutDirTheDumpOfARedisIsInTheWorkingDirectory()
-    {
-        _folder.Write("keys.rdb", "REDIS");
-        var relative = Path.GetRelativePath(".", _folder.Sub("keys.rdb"));
-        Assert.Contains($"'./{relative}'", Assert.Single(_folder.Options($"dbfilename {relative}").Warnings), StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void TheFlagDataStillStartsBesideADumpAndSaysSo()
-    {
-        _folder.Write("dump.rdb", "REDIS");
-        Assert.Contains("does not load it", Assert.Single(_folder.Options("timeout 1", "--data", _folder.Path).Warnings), StringComparison.Ordinal);
+        var options = _folder.Options(line);
+        Assert.Equal((held, warnings), (options.Wanted.Values["databases"], options.Warnings.Length));
     }
 }

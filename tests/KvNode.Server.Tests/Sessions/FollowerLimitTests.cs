@@ -95,7 +95,7 @@ public sealed class FollowerLimitTests : IDisposable
     [Fact]
     public async Task NoLimitHoldsWhileTheLeaderCountsDataOfAnEarlierRelease()
     {
-        _leader.Store.Size.Reset(disk: null, default);
+        _leader.Store.Size.Reset(disk: null, Storage.DatabaseTables.First);
         Assert.False(await IsFullAsync());
     }
 

@@ -58,7 +58,10 @@ public sealed class ForeignRdbTests
     [InlineData("REDIS0012", "17016100", "release candidate of Redis 7.4")]
     [InlineData("REDIS0014", "1c0161010200", "an array is damaged")]
     [InlineData("REDIS0014", "1c016101000004", "an array is damaged")]
-    [InlineData("REDIS0015", "", "version 15 of Redis's")]
+    [InlineData("REDIS0015", "f201", "hash templates of Redis 8.10")]
+    [InlineData("REDIS0015", "1e016100", "template of Redis 8.10 (type 30)")]
+    [InlineData("REDIS0015", "21016100", "type 33")]
+    [InlineData("REDIS0016", "", "version 16 of Redis's")]
     [InlineData("VALKEY081", "", "version 81 of Valkey's")]
     public void WhatCannotBeReadIsNamed(string head, string parts, string message) =>
         Assert.Contains(message, Assert.Throws<RdbFormatException>(() => ReadAll(Bytes(head, parts))).Message, StringComparison.Ordinal);

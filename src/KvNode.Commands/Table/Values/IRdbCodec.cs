@@ -72,6 +72,13 @@ internal readonly record struct RdbRules(int Level)
     /// <summary>See <see cref="ListPack.TryRead"/>.</summary>
     public bool TakesShortLengths => Level >= ClusterLevel.Second;
 
+    public RdbVersion NewestVersion => Level switch
+    {
+        >= ClusterLevel.Fourth => RdbVersion.Newest,
+        >= ClusterLevel.Second => RdbVersion.Redis88,
+        _ => RdbVersion.Redis86,
+    };
+
     /// <summary>The longest member, field, or name of a group or a consumer.</summary>
     public int NameBytesMax => ShortNames.BytesMaxAt(Level);
 }

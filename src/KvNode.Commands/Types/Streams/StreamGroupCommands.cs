@@ -155,7 +155,7 @@ internal static class StreamGroupCommands
         if (isNew)
         {
             var consumer = stream.AddConsumer(ref group, cx.Args[4]);
-            consumer.SeenMs = cx.NowMs;
+            consumer.SeenMs = cx.State.IsReplaying && cx.Level >= ClusterLevel.Fourth ? cx.State.EntryTimeMs : cx.NowMs;
             consumer.ActiveMs = cx.Level < ClusterLevel.Second ? cx.NowMs : StreamConsumer.Never;
             stream.Save(group, ref consumer);
             stream.Save(ref group);

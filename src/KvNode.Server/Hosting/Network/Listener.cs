@@ -159,6 +159,12 @@ internal sealed class Listener : IAsyncDisposable
     private static async Task<Listener> ListenAsync(
         EndPoint[] endPoints, RespConnection connections, ClientList clients, ConnectionLimiter room, TlsConnections? tls, UnixFileMode socketMode)
     {
+        var server = await StartServerAsync(endPoints, connections.OnConnectedAsync, new SocketTransport(room, connections.Loops, socketMode), tls);
+        return new Listener(server, clients, room, connections.Carried);
+    }
+
+    public static async Task<KestrelServer> StartServerAsync(EndPoint[] endPoints, Func<ConnectionContext, Task> serve, SocketTransport transport, TlsConnections? tls)
+    {
         var options = new KestrelServerOptions();
         foreach (var endPoint in endPoints)
         {
@@ -169,13 +175,13 @@ internal sealed class Listener : IAsyncDisposable
                     _ = listen.Use(next => connection => tls.OnConnectedAsync(connection, next));
                 }
 
-                listen.Run(connections.OnConnectedAsync);
+                listen.Run(serve);
             });
         }
 
-        var server = new KestrelServer(Options.Create(options), new SocketTransport(room, connections.Loops, socketMode), NullLoggerFactory.Instance);
+        var server = new KestrelServer(Options.Create(options), transport, NullLoggerFactory.Instance);
         await server.StartAsync(new NoRequests(), CancellationToken.None);
-        return new Listener(server, clients, room, connections.Carried);
+        return server;
     }
 
     /// <summary>Listens at the address, or says which one could not be listened on.</summary>

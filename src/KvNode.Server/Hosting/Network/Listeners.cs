@@ -20,7 +20,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         var connections = _connections = new RespConnection(services, clients, log, peers);
         var tls = material is null ? null : new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         _listener = await Listener.StartAsync(
-            options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync());
+            options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync(options));
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(log, address);
@@ -80,7 +80,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         };
     }
 
-    private async Task<EndPoint[]> FurtherEndPointsAsync()
+    public static async Task<EndPoint[]> FurtherEndPointsAsync(NodeOptions options)
     {
         var further = new List<EndPoint>();
         foreach (var address in options.ListenToo)

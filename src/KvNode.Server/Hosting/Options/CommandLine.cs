@@ -468,7 +468,7 @@ internal sealed class CommandLine
     {
         var options = OptionsOf(result);
         return options.Problem() is { } problem ? new Invocation.Refuse(problem)
-            : new Invocation.RunNode(options.RedisFiles.Check(ClientBuffers.Fit(options, flag => IsSet(result, flag), _file?.OutputLimits)));
+            : new Invocation.RunNode(RedisFiles.RefuseOwnDump(ClientBuffers.Fit(options, flag => IsSet(result, flag), _file?.OutputLimits)));
     }
 
     private NodeOptions OptionsOf(ParseResult result)

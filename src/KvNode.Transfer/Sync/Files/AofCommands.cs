@@ -42,6 +42,14 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     /// <summary>The command in hand and the one before it are in the same transaction.</summary>
     public bool ContinuesTransaction { get; private set; }
 
+    /// <summary>The file and the offset of the command in hand, for messages.</summary>
+    public string Place => $"{Part.Name}, offset {_commandAt}";
+
+    public bool IsInLastFile => _part == parts.Count - 1;
+
+    /// <summary>The bytes of the present file before the command in hand, or before its transaction.</summary>
+    public long WholeBytes => _transactionAt < 0 ? _commandAt : _transactionAt;
+
     private FilePart Part => parts[_part];
 
     private long Offset => _inputAt + _input.Taken;
@@ -88,7 +96,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     public int DatabaseIn(ReadOnlySpan<byte> word) =>
         CommandNumbers.TryParseInt(word, out var number) && number >= 0 ? number : throw Damage("the number of a database is wrong");
 
-    private static string NameOf(CommandArgs args) => Encoding.Latin1.GetString(args[0][..Math.Min(args[0].Length, NameBytesMax)]).ToUpperInvariant();
+    public static string NameOf(CommandArgs args) => Encoding.Latin1.GetString(args[0][..Math.Min(args[0].Length, NameBytesMax)]).ToUpperInvariant();
 
     /// <returns>False: the command is for the target.</returns>
     private bool TryFollow(CommandSpec? spec, CommandArgs args)
@@ -129,7 +137,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
                     throw Truncation();
                 }
 
-                if (_part == parts.Count - 1)
+                if (IsInLastFile)
                 {
                     return false;
                 }
@@ -192,12 +200,9 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
         _ => "these bytes are no command",
     };
 
-    private InvalidDataException Damage(string problem) => new($"{Part.Name}, offset {_commandAt}: {problem}");
+    private InvalidDataException Damage(string problem) => new($"{Place}: {problem}");
 
-    private EndOfStreamException Truncation()
-    {
-        var whole = _transactionAt < 0 ? _commandAt : _transactionAt;
-        return new EndOfStreamException($"{Part.Name} is truncated: it ends within a {(_transactionAt < 0 ? "command" : "transaction")}. "
-            + $"Its first {whole} of {Part.Length} bytes are whole, and 'redis-check-aof --fix' cuts off the rest");
-    }
+    private EndOfStreamException Truncation() =>
+        new($"{Part.Name} is truncated: it ends within a {(_transactionAt < 0 ? "command" : "transaction")}. "
+            + $"Its first {WholeBytes} of {Part.Length} bytes are whole, and 'redis-check-aof --fix' cuts off the rest");
 }

@@ -1,4 +1,5 @@
 using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync.Files;
@@ -15,7 +16,8 @@ internal sealed class FilePart : IDisposable
     /// <summary>For messages.</summary>
     public string Name { get; }
 
-    public long Length { get; }
+    /// <summary>A lower one hides the rest of the file.</summary>
+    public long Length { get; set; }
 
     /// <summary>The first bytes, which tell the format.</summary>
     public byte[] Head => Read(0, HeadBytes);
@@ -59,6 +61,15 @@ internal sealed class FilePart : IDisposable
         offset += count;
         return count > 0 || offset == Length ? count : throw new IOException($"{Name} has become shorter while it was read");
     });
+
+    /// <summary>Adds the file's name to a failure of reading its dump; null: the failure is another one.</summary>
+    public Exception? ExplainDump(Exception e, long offset) => e switch
+    {
+        EndOfStreamException => new EndOfStreamException($"{Name} is truncated: it ends within its dump", e),
+        RdbFormatException => new InvalidDataException($"the keys of {Name}, near offset {offset}: {e.Message}", e),
+        ReplyTooLargeException => new InvalidDataException($"the keys of {Name}, near offset {offset}: a value is too long", e),
+        _ => null,
+    };
 
     /// <summary>Reads a few bytes; fewer at the end.</summary>
     public byte[] Read(long offset, int count)

@@ -127,13 +127,9 @@ internal sealed class FilePlan
                 }
             }
         }
-        catch (EndOfStreamException e)
+        catch (Exception e) when (part.ExplainDump(e, input.Taken) is { } explained)
         {
-            throw new EndOfStreamException($"{part.Name} is truncated: it ends within its dump", e);
-        }
-        catch (Exception e) when (e is RdbFormatException or ReplyTooLargeException)
-        {
-            throw new InvalidDataException($"the keys of {part.Name}, near offset {input.Taken}: {(e is RdbFormatException ? e.Message : "a value is too long")}", e);
+            throw explained;
         }
 
         var hasEndMark = part.Length - input.Taken == EndMarkBytes && !part.Read(input.Taken, EndMarkBytes).AsSpan().ContainsAnyExcept(HexDigits);

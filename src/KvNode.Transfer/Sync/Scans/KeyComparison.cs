@@ -68,7 +68,7 @@ internal sealed class KeyComparison(ScannedServer first, ScannedServer second, s
         && one.Items.Zip(other.Items).All(static pair => AreEqual(pair.First, pair.Second));
 
     private static (IRdbCodec Codec, UInt128 Sum)? DigestOf(ServerReply dump) =>
-        RdbPayload.TryOpen(dump.Text, out var value, takesNewest: true) && !value.IsEmpty && DataType.CodecOf(value) is { } codec && codec.Digest(value) is { } sum
+        RdbPayload.TryOpen(dump.Text, out var value, RdbVersion.Newest) && !value.IsEmpty && DataType.CodecOf(value) is { } codec && codec.Digest(value) is { } sum
             ? (codec, sum)
             : null;
 

@@ -24,7 +24,7 @@ internal sealed class PayloadFile : IDisposable
     }
 
     /// <summary>The payload is whole, and this program can find the end of its value.</summary>
-    public static bool Reads(byte[] payload) => RdbPayload.TryOpen(payload, out var value, takesNewest: true) && !value.IsEmpty
+    public static bool Reads(byte[] payload) => RdbPayload.TryOpen(payload, out var value, RdbVersion.Newest) && !value.IsEmpty
         && (DataType.EncodingOf(value[0]) is not null || RdbTypes.IsStream(value[0]) || value[0] == RdbTypes.Array);
 
     /// <summary>The payload is of a module type that KvNode has, in a version that it does not read.</summary>

@@ -95,7 +95,7 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
     /// <returns>The payload of FUNCTION DUMP, or the sources if the server gives none.</returns>
     private (byte[]? Payload, byte[][] Sources) ReadLibraries(ScannedServer source)
     {
-        if (source.Ask(key: null, "FUNCTION", "DUMP") is { IsError: false } dump && RdbPayload.TryOpen(dump.Text, out _, takesNewest: true))
+        if (source.Ask(key: null, "FUNCTION", "DUMP") is { IsError: false } dump && RdbPayload.TryOpen(dump.Text, out _, RdbVersion.Newest))
         {
             return (dump.Text, []);
         }

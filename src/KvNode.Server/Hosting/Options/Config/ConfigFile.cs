@@ -117,7 +117,7 @@ internal sealed class ConfigFile
         options = options with
         {
             ConfigFile = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : options.ConfigFile,
-            RedisFiles = _hasOnlyFlags && _lines.All.All(static line => line.Origin != ConfigOrigin.Argument) ? options.RedisFiles : RedisFiles.Of(_lines),
+            RedisFiles = _hasOnlyFlags && _lines.All.All(static line => line.Origin != ConfigOrigin.Argument) ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
         };

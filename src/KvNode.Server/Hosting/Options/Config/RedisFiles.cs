@@ -3,51 +3,96 @@ using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The files in which a Redis keeps its keys. A node does not load them, and must not start empty beside them in silence.</summary>
-/// <param name="Directory">The directory of that Redis; empty without a redis.conf.</param>
-/// <param name="Names">The one that Redis would load comes first.</param>
-internal sealed record RedisFiles(string Directory, string[] Names)
+/// <summary>The files in which a Redis keeps its keys, as its settings name them.</summary>
+internal sealed record RedisFiles
 {
-    public static RedisFiles Default { get; } = new("", ["appendonlydir", "appendonly.aof", "dump.rdb"]);
+    public static RedisFiles Default { get; } = new();
 
-    /// <summary>The <c>dir</c> line, for messages.</summary>
-    private string? Source { get; init; }
+    /// <summary>The directory of that Redis; empty without its settings.</summary>
+    public string Directory { get; private init; } = "";
 
-    public static RedisFiles Of(ConfigLines lines)
+    /// <summary><c>aof-load-truncated</c>.</summary>
+    public bool AllowsTruncation { get; private init; } = true;
+
+    /// <summary>Null: nothing tells how that Redis was started.</summary>
+    private bool? IsAppendOnly { get; init; }
+
+    private string DumpName { get; init; } = "dump.rdb";
+
+    private string AppendName { get; init; } = "appendonly.aof";
+
+    private string AppendDirectory { get; init; } = "appendonlydir";
+
+    /// <param name="isComplete">These are the command or the file of that Redis, so a missing line means Redis's default.</param>
+    public static RedisFiles Of(ConfigLines lines, bool isComplete)
     {
-        string[] settings = ["appenddirname", "appendfilename", "dbfilename"];
-        string[] names = [.. settings.Select((setting, at) => lines.Last(setting)?.Value() ?? Default.Names[at])];
+        return new RedisFiles
+        {
+            Directory = lines.Last("dir") is null ? "." : lines.RedisDirectory,
+            AllowsTruncation = IsYes("aof-load-truncated") ?? true,
+            IsAppendOnly = IsYes("appendonly") ?? (isComplete ? false : null),
+            DumpName = lines.Last("dbfilename")?.Value() ?? Default.DumpName,
+            AppendName = lines.Last("appendfilename")?.Value() ?? Default.AppendName,
+            AppendDirectory = lines.Last("appenddirname")?.Value() ?? Default.AppendDirectory,
+        };
 
-        // With `appendonly no` Redis loads the dump, and append-only files are left over from earlier.
-        var loadsDump = lines.Last("appendonly")?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase) != true;
-        var dir = lines.Last("dir");
-        return new RedisFiles(dir is null ? "." : lines.RedisDirectory, loadsDump ? [names[2], names[0], names[1]] : names) { Source = dir?.Source };
+        bool? IsYes(string name) => lines.Last(name)?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase);
     }
 
-    /// <summary>Adds a warning if there are such files.</summary>
-    /// <exception cref="TextFileException">A new, empty node would take the place of a Redis that has keys.</exception>
-    public NodeOptions Check(NodeOptions options)
+    /// <summary>Redis's users put a backup back by a copy into the directory, and the next SAVE would replace it.</summary>
+    /// <exception cref="TextFileException">A new node would start beside a backup of KvNode.</exception>
+    public static NodeOptions RefuseOwnDump(NodeOptions options)
     {
-        // Redis's users put a backup back in this way, and the next SAVE would replace it.
-        if (Path.Combine(options.DataDirectory, NodeOptions.DumpFileName) is var dump && !options.HasJoin && File.Exists(dump)
-            && ClusterRestore.FindOtherNode(options.DataDirectory, options.LogDirectory, node: 0) is null)
+        var dump = Path.Combine(options.DataDirectory, NodeOptions.DumpFileName);
+        if (!options.HasJoin && File.Exists(dump) && ClusterRestore.FindOtherNode(options.DataDirectory, options.LogDirectory, node: 0) is null)
         {
             throw new TextFileException(
                 $"'{dump}' is a backup, and a node does not load it at its start. Move it out of the directory, and run: kvnode restore FILE --data {options.DataDirectory}");
         }
 
-        var found = ((string[])[Directory, options.DataDirectory])
-            .SelectMany(directory => Names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)))
-            .FirstOrDefault(Path.Exists);
-        if (found is null)
+        return options;
+    }
+
+    /// <summary>Any file or directory of such a name; null: there is none.</summary>
+    public string? FindAny(string directory)
+    {
+        string[] names = IsAppendOnly == false ? [DumpName, AppendDirectory, AppendName] : [AppendDirectory, AppendName, DumpName];
+        return names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)).FirstOrDefault(Path.Exists);
+    }
+
+    /// <summary>The dump, append-only file or manifest that Redis would load; null: it would start empty.</summary>
+    /// <exception cref="TextFileException">That is not clear.</exception>
+    public string? Choose(string directory, out bool isAppendOnly)
+    {
+        var dump = Path.Combine(directory, DumpName);
+        var appended = IsAppendOnly == false ? null : FindAppended(directory);
+        if (IsAppendOnly is null && appended is not null && File.Exists(dump))
         {
-            return options;
+            throw new TextFileException($"'{dump}' and '{appended}' both have keys of a Redis. Add --appendonly yes or --appendonly no, as that Redis had it");
         }
 
-        var (fact, copy) = ($"'{found}' has the keys of a Redis, and a node does not load it", $"kvnode sync {found} {options.Advertise}");
-        var staysEmpty = !options.HasJoin && options.Wanted?.Source is null && ClusterRecovery.IsNew(options.DataDirectory);
-        return staysEmpty && Source is not null && NodeOptions.IsSameDirectory(Directory, options.DataDirectory)
-            ? throw new TextFileException($"{Source}: {fact}. Start the node with another directory (--data DIR), then copy the keys: {copy}")
-            : options with { Warnings = [.. options.Warnings, staysEmpty ? $"{fact}. This copies them: {copy}" : fact] };
+        isAppendOnly = IsAppendOnly ?? appended is not null;
+        return !isAppendOnly && File.Exists(dump) ? dump : appended;
+    }
+
+    private string? FindAppended(string directory)
+    {
+        // File.Exists would say no for a directory that this user may not read.
+        var folder = Path.Combine(directory, AppendDirectory);
+        var files = System.IO.Directory.Exists(folder) ? System.IO.Directory.GetFiles(folder) : [];
+        var manifest = Path.Combine(folder, AppendName + ".manifest");
+        if (File.Exists(manifest))
+        {
+            return manifest;
+        }
+
+        var single = Path.Combine(directory, AppendName);
+        if (new FileInfo(single) is { Exists: true, Length: > 0 })
+        {
+            return single;
+        }
+
+        return files.Length == 0 ? null
+            : throw new TextFileException($"'{folder}' has files of a Redis, but no '{manifest}'. Set --appendfilename as that Redis had it, or move them away");
     }
 }

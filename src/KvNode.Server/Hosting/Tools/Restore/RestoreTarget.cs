@@ -8,7 +8,8 @@ namespace KvNode.Server.Hosting;
 /// <summary>The directories that a restore fills. No node starts on them from <see cref="Begin"/> to <see cref="Finish"/>.</summary>
 /// <remarks>PERSISTED: for so long the data directory has an empty file <c>restoring-ID</c>, with the new node's id in hexadecimal. A later
 /// restore deletes what it finds beside that file, unless it belongs to a node with another id.</remarks>
-internal sealed class RestoreTarget(string dataDirectory, string logDirectory) : IDisposable
+/// <param name="markPrefix">The load of Redis's files has a mark of its own.</param>
+internal sealed class RestoreTarget(string dataDirectory, string logDirectory, string markPrefix = RestoreTarget.MarkPrefix) : IDisposable
 {
     private const string MarkPrefix = "restoring-";
 
@@ -21,25 +22,32 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory) :
     /// <summary>Known after <see cref="Begin"/>.</summary>
     public ulong NodeId { get; private set; }
 
-    private string Mark => Path.Combine(dataDirectory, $"{MarkPrefix}{NodeId:x16}");
+    public bool IsMarked => MarkedNode(dataDirectory, markPrefix) != 0;
+
+    private string Mark => Path.Combine(dataDirectory, $"{markPrefix}{NodeId:x16}");
 
     /// <exception cref="InvalidDataException">The directory holds a part of a restore.</exception>
     public static void RefuseUnfinished(string dataDirectory)
     {
-        if (MarkedNode(dataDirectory) != 0)
+        if (MarkedNode(dataDirectory, MarkPrefix) != 0)
         {
             throw new InvalidDataException($"a restore into '{dataDirectory}' has not finished. If it does not run any more, run kvnode restore again");
         }
+    }
+
+    /// <returns>A file or folder of a node; null: there is none.</returns>
+    public string? FindNodeData()
+    {
+        var node = MarkedNode(dataDirectory, markPrefix);
+        return ClusterRestore.FindOtherNode(dataDirectory, logDirectory, node)
+            ?? (node == 0 && StoreFiles().Length > 0 ? Store.FolderIn(dataDirectory) : null);
     }
 
     /// <summary>Changes nothing.</summary>
     /// <exception cref="CannotCreateException">A directory holds data of a node.</exception>
     public void RequireUnused()
     {
-        var node = MarkedNode(dataDirectory);
-        var found = ClusterRestore.FindOtherNode(dataDirectory, logDirectory, node)
-            ?? (node == 0 && StoreFiles().Length > 0 ? Store.FolderIn(dataDirectory) : null);
-        if (found is not null)
+        if (FindNodeData() is { } found)
         {
             throw new CannotCreateException($"'{found}' is data of a node, and a restore replaces none. Name new directories, or move the old ones away");
         }
@@ -53,7 +61,7 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory) :
         using var dataLock = DirectoryLock.Acquire(dataDirectory);
         _logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
         RequireUnused();
-        NodeId = MarkedNode(dataDirectory) is not 0 and var earlier ? earlier : ClusterRestore.NewNodeId();
+        NodeId = MarkedNode(dataDirectory, markPrefix) is not 0 and var earlier ? earlier : ClusterRestore.NewNodeId();
         File.WriteAllBytes(Mark, []);
         Libc.SyncDirectory(dataDirectory);
         DeleteFiles();
@@ -113,9 +121,9 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory) :
     public void Dispose() => _logLock?.Dispose();
 
     /// <returns>0: there is no mark.</returns>
-    private static ulong MarkedNode(string dataDirectory) =>
-        Directory.Exists(dataDirectory) && Directory.GetFiles(dataDirectory, MarkPrefix + "*") is [var mark, ..]
-            && ulong.TryParse(Path.GetFileName(mark)[MarkPrefix.Length..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var node) ? node : 0;
+    private static ulong MarkedNode(string dataDirectory, string prefix) =>
+        Directory.Exists(dataDirectory) && Directory.GetFiles(dataDirectory, prefix + "*") is [var mark, ..]
+            && ulong.TryParse(Path.GetFileName(mark)[prefix.Length..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var node) ? node : 0;
 
     private string[] StoreFiles() => Directory.Exists(Store.FolderIn(dataDirectory)) ? Directory.GetFiles(Store.FolderIn(dataDirectory)) : [];
 

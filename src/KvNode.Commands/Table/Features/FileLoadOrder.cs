@@ -1,0 +1,26 @@
+using KvNode.Commands.Settings;
+
+namespace KvNode.Commands.Table.Features;
+
+/// <summary>The files of a Redis that become the first state of a node.</summary>
+/// <param name="Path">A dump, an append-only file, or a manifest.</param>
+/// <param name="Settings">The state begins with these.</param>
+/// <param name="Level">The level of the new cluster.</param>
+internal sealed record FileLoadOrder(string Path, ClusterSettings Settings, int Level, long NowMs)
+{
+    /// <summary>Commands may follow the dump, or stand in its place.</summary>
+    public required bool IsAppendOnly { get; init; }
+
+    /// <summary><c>aof-load-truncated</c>.</summary>
+    public required bool AllowsTruncation { get; init; }
+
+    /// <summary>Values and commands that KvNode lacks are left out. Otherwise they end the load.</summary>
+    public required bool SkipsUnknown { get; init; }
+
+    public required bool IsClusterMode { get; init; }
+
+    public required Action<string> Warn { get; init; }
+
+    /// <summary>Hears how many bytes are loaded, and of how many. It may throw to end the load.</summary>
+    public required Action<long, long> Progress { get; init; }
+}

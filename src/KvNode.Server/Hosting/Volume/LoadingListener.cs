@@ -1,0 +1,105 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+using KvNode.Commands;
+using KvNode.Protocol.Resp;
+using KvNode.Raft.Transport;
+using KvNode.Server.Sessions;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Answers clients with <c>-LOADING</c> at the node's addresses, while there is no node yet. <c>INFO</c> has the progress.</summary>
+/// <remarks>It closes its connections at the end. So no client goes on after a refused AUTH or SELECT.</remarks>
+internal sealed class LoadingListener : IAsyncDisposable
+{
+    private const int CommandBytesMax = 64 * 1024;
+
+    private readonly CancellationTokenSource _stop = new();
+    private KestrelServer _server = null!;
+
+    public long Bytes { get; set; }
+
+    public long BytesInAll { get; set; }
+
+    // Client libraries know Redis's words.
+    private static ReadOnlySpan<byte> Loading => "LOADING Redis is loading the dataset in memory"u8;
+
+    public static async Task<LoadingListener> StartAsync(NodeOptions options, TlsMaterial? material, ILogger log)
+    {
+        List<EndPoint> endPoints = [.. await Listeners.FurtherEndPointsAsync(options)];
+        if (options.HasTcp)
+        {
+            endPoints.Add(await options.Listen.ResolveAsync());
+        }
+
+        var tls = material is null ? null : new TlsConnections(material, log, peers: null) { MustShowCertificate = options.Security.MustClientsShowCertificate };
+        var room = new ConnectionLimiter(OpenFiles.ClientsAllowed(options.MaxClients, OpenFiles.Max(), options.Threads));
+        var listener = new LoadingListener();
+        listener._server = await Listener.StartServerAsync([.. endPoints], listener.ServeAsync, new SocketTransport(room, loops: 1, options.UnixSocketMode), tls);
+        return listener;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
+        await _server.StopAsync(grace.Token);
+        _server.Dispose();
+        _stop.Dispose();
+    }
+
+    private async Task ServeAsync(ConnectionContext connection)
+    {
+        var input = connection.Transport.Input;
+        await using var stopping = _stop.Token.Register(connection.Abort);
+        using var reader = new CommandReader(new RespLimits { ValueBytesMax = CommandBytesMax, CommandBytesMax = CommandBytesMax });
+        using var replies = new RespWriter();
+        try
+        {
+            for (var isOpen = true; isOpen; replies.Reset())
+            {
+                var received = await input.ReadAsync(CancellationToken.None);
+                foreach (var piece in received.Buffer)
+                {
+                    isOpen = isOpen && TryAnswer(reader, piece.Span, replies);
+                }
+
+                input.AdvanceTo(received.Buffer.End);
+                var sent = await connection.Transport.Output.WriteAsync(replies.Written.ToArray(), CancellationToken.None);
+                isOpen &= !received.IsCompleted && !sent.IsCompleted;
+            }
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException)
+        {
+            // The client has left, or the load has ended.
+        }
+    }
+
+    /// <returns>False: the bytes are no command, or too long a one.</returns>
+    private bool TryAnswer(CommandReader reader, ReadOnlySpan<byte> bytes, RespWriter replies)
+    {
+        while (reader.TryRead(bytes, out var taken, out var args) is not ReadStatus.NeedMore and var status)
+        {
+            if (status != ReadStatus.Command)
+            {
+                return replies.Refuse(Loading);
+            }
+
+            bytes = bytes[taken..];
+            if (Ascii.EqualsIgnoreCase(args[0], "INFO"u8))
+            {
+                var percent = 100.0 * Bytes / Math.Max(1, BytesInAll);
+                replies.Bulk(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture,
+                    $"# Persistence\r\nloading:1\r\nloading_total_bytes:{BytesInAll}\r\nloading_loaded_bytes:{Bytes}\r\nloading_loaded_perc:{percent:F2}\r\n")));
+            }
+            else
+            {
+                replies.Error(Loading);
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,197 @@
+using System.Diagnostics;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Types;
+using KvNode.Raft.Engine;
+using KvNode.Raft.Transport;
+using KvNode.Server.Execution;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>A data directory that has the files of a Redis. A new single node loads them once, before it starts, and never changes them.</summary>
+/// <remarks>The load builds a cluster of one as a restore does. PERSISTED: its mark is <c>loading-ID</c>, see <see cref="RestoreTarget"/>.</remarks>
+internal sealed class RedisVolume(NodeOptions options, ILogger log)
+{
+    private readonly LoadedFiles _loaded = new(options.DataDirectory);
+
+    /// <summary>Deletes the remains of a load that has not ended.</summary>
+    public void DropUnfinished()
+    {
+        using var target = NewTarget();
+        if (target.IsMarked)
+        {
+            target.Begin();
+            using var dataLock = DirectoryLock.Acquire(options.DataDirectory);
+            File.Delete(_loaded.NotePath);
+            target.Finish();
+        }
+    }
+
+    /// <summary>Decides whether the node loads a file, and warns of one that it does not load.</summary>
+    /// <exception cref="TextFileException">It is not clear whose data counts.</exception>
+    public (string Path, bool IsAppendOnly)? Choose()
+    {
+        using var target = NewTarget();
+        var files = options.RedisFiles;
+        var noted = _loaded.Read();
+        var found = files.FindAny(options.DataDirectory);
+        if (noted.Length > 0 && (options.HasJoin || target.FindNodeData() is not null))
+        {
+            RequireUnchanged(noted);
+            return null;
+        }
+
+        if (found is null)
+        {
+            Warn(files.FindAny(files.Directory), "it is outside the data directory");
+        }
+        else if (target.FindNodeData() is not null)
+        {
+            Warn(found, "the node has its own data");
+        }
+        else if (options.JoinList.Length > 0 || options.Meet.Length > 0)
+        {
+            throw new TextFileException($"'{found}' has the keys of a Redis, and it is not clear whose files count in a new cluster of several nodes. "
+                + "Start one node alone on them, without --join and --meet, and let the others join with empty directories. Or move the files away");
+        }
+        else if (options.HasJoin || options.Wanted.Source is not null)
+        {
+            Warn(found, options.HasJoin ? "the node gets the data of its cluster" : "replicaof replaces all keys");
+        }
+        else if (files.Choose(options.DataDirectory, out var isAppendOnly) is { } path)
+        {
+            return (path, isAppendOnly);
+        }
+        else
+        {
+            Warn(found, $"Redis would start empty too, with appendonly {(isAppendOnly ? "yes" : "no")}");
+        }
+
+        return null;
+    }
+
+    /// <param name="stop">Completes when the process shall end.</param>
+    /// <exception cref="LoadStoppedException">It has completed.</exception>
+    public async Task LoadAsync(string path, bool isAppendOnly, TlsMaterial? tls, Task? stop)
+    {
+        await using var listener = await LoadingListener.StartAsync(options, tls, log);
+        Log.LoadingRedisFiles(log, path);
+        var level = options.LevelHold == 0 ? ClusterLevel.OfThisProgram : Math.Min(options.LevelHold, ClusterLevel.OfThisProgram);
+        var nextLineMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
+        var order = new FileLoadOrder(path, FirstSettings(level), level, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        {
+            IsAppendOnly = isAppendOnly,
+            AllowsTruncation = options.RedisFiles.AllowsTruncation,
+            SkipsUnknown = options.Wanted.Values.GetValueOrDefault("replicaof-skip-unknown") == "yes",
+            IsClusterMode = options.IsClusterMode,
+            Warn = text => Log.RedisFilesWarning(log, text),
+            Progress = NoteProgress,
+        };
+        try
+        {
+            await Task.Factory.StartNew(() => Load(order), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        }
+        catch (Exception e) when (e is InvalidDataException or EndOfStreamException or TextFileException or FileNotFoundException)
+        {
+            throw new InvalidDataException($"Redis's files cannot be loaded: {e.Message}. They are unchanged. To start empty, move them out of the directory", e);
+        }
+
+        void NoteProgress(long bytes, long bytesInAll)
+        {
+            if (stop is { IsCompleted: true })
+            {
+                throw new LoadStoppedException();
+            }
+
+            (listener.Bytes, listener.BytesInAll) = (bytes, bytesInAll);
+            if (Environment.TickCount64 >= nextLineMs)
+            {
+                nextLineMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
+                Log.RedisFilesProgress(log, bytes, bytesInAll, 100 * bytes / bytesInAll);
+            }
+        }
+    }
+
+    private RestoreTarget NewTarget() => new(options.DataDirectory, options.LogDirectory, "loading-");
+
+    private void Warn(string? found, string reason)
+    {
+        if (found is not null)
+        {
+            Log.SettingWarning(log, $"'{found}' has the keys of a Redis, and the node does not load it: {reason}. This copies them: kvnode sync {found} {options.Advertise}");
+        }
+    }
+
+    private void RequireUnchanged(string[] noted)
+    {
+        if (_loaded.FindChanged(noted) is { } changed)
+        {
+            throw new TextFileException($"'{changed}' has changed since this node loaded it, so Redis may have newer keys. "
+                + $"To go on with the node's own data, delete '{_loaded.NotePath}'. "
+                + $"To load Redis's files again, move everything else out of '{Path.GetFullPath(options.DataDirectory)}', and empty a separate --log-dir");
+        }
+    }
+
+    /// <summary>The settings on which the loaded values depend. The node sets the others when it starts.</summary>
+    private ClusterSettings FirstSettings(int level)
+    {
+        var settings = ClusterSettings.Default with { HasRedisOrder = level >= ClusterLevel.Fourth };
+        foreach (var row in ClusterSettings.Rows.Where(row => row.Level <= level && row.Name is ClusterSettings.DatabasesName or ClusterSettings.CollectionOrderName))
+        {
+            settings = options.Wanted.Values.TryGetValue(row.Name, out var text) ? row.Change(settings, text).Changed! : settings;
+        }
+
+        return settings;
+    }
+
+    private void Load(FileLoadOrder order)
+    {
+        var clock = Stopwatch.StartNew();
+        string[] lines = [.. TransferFeatures.PathsOfLoad(order.Path).Select(_loaded.Describe)];
+        using var target = NewTarget();
+        target.Begin();
+        try
+        {
+            SettingNotes.Forget(options.DataDirectory);
+            using var store = Store.Open(options.DataDirectory, new StoreOptions
+            {
+                Layouts = DataTypes.Layouts,
+                WriteBufferBytes = options.WriteBufferBytes,
+                BatchBytesInMemory = options.Memory.SpillFromBytes,
+                Fatal = new FatalExit().End,
+            });
+            TransferFeatures.LoadFiles(order, store);
+            if (_loaded.FindChanged(lines) is { } changed)
+            {
+                throw new IOException($"'{changed}' has changed during its load. Stop the Redis that writes it, and start the node again");
+            }
+
+            BeginCluster(store, target.NodeId, order);
+            _loaded.Save(lines);
+            target.Finish();
+            Log.LoadedRedisFiles(log, store.CountKeys(), order.Path, clock.ElapsedMilliseconds);
+        }
+        catch
+        {
+            target.Abandon();
+            throw;
+        }
+    }
+
+    private void BeginCluster(Store store, ulong node, FileLoadOrder order)
+    {
+        store.Checkpoint();
+        using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
+        machine.LoadState();
+        var noCommands = new byte[EntryHeader.Bytes];
+        new EntryHeader(Count: 0, IsLong: false).Write(noCommands);
+        _ = new ClusterRestore(machine, ClusterLevel.OfThisProgram, store.ClockMs)
+            .BeginCluster(options.DataDirectory, options.LogDirectory, node, options.Advertise, order.Level, noCommands);
+    }
+}
+
+internal sealed class LoadStoppedException() : Exception("stopped while it loaded Redis's files; the next start loads them again");
