@@ -119,7 +119,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     /// <returns>Null: the command may take its element.</returns>
     private byte[]? EndIfClientLeft(Waiter waiter)
     {
-        if (waiter is not { IsBlocked: true, Spec: WriteCommand } || connection.Backlog?.HasClientEnded() != true)
+        if (waiter is not { HasMissed: true, Spec: WriteCommand } || connection.Backlog?.HasClientEnded() != true)
         {
             return null;
         }
@@ -172,7 +172,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         _waiter = waiter;
 
         // The first look at its keys may be pending on another thread. Until then it is served as a new command, so it must not show as blocked.
-        using var wait = new ClientWait(client.Info, waiter.Rule.TriesFirst || isFresh ? () => !waiter.IsBlocked : null);
+        using var wait = new ClientWait(client.Info, () => !waiter.HasMissed);
         using var ended = wait.Ended.UnsafeRegister(_ => services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
         client.EndForbiddenWait();
         var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using KvNode.Testing;
 
 namespace KvNode.Conformance.Http;
@@ -97,7 +98,13 @@ public sealed class LongInputTests
             }
 
             WaitForBlocked(other, Clients);
-            clients.ForEach(static client => client.Dispose());
+            foreach (var client in clients)
+            {
+                // A close alone sends nothing while a process that another test starts has a copy of the descriptor.
+                client.Socket.Shutdown(SocketShutdown.Both);
+                client.Dispose();
+            }
+
             _ = other.Call("RPUSH", "jobs", "job");
             WaitForBlocked(other, 0);
             Assert.Equal("job", other.Call("LPOP", "jobs").Text);

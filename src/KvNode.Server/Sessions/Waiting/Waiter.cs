@@ -62,6 +62,13 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
         }
     }
 
+    /// <summary>It has found nothing so far, perhaps before it was fresh. It shows as blocked, and takes nothing after its client's close.</summary>
+    public bool HasMissed
+    {
+        get => field || IsBlocked;
+        set;
+    }
+
     /// <summary>Its client's input, which must see a close while the command is blocked.</summary>
     public IBackloggedInput? Input { private get; init; }
 

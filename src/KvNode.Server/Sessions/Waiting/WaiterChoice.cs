@@ -46,6 +46,7 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]>
             }
         }
 
+        waiter.HasMissed = true;
         waiter.IsBlocked |= waiter.IsFresh;
         if (waiter.LastWord is { } lastWord)
         {
