@@ -63,11 +63,11 @@ internal static class Limits
     /// <summary>The memory of a key for which a blocked client waits, beside its own bytes.</summary>
     public const int WaitedKeyBytes = 512;
 
-    /// <summary>The replies of the blocked reads that run at one time.</summary>
-    public const int WokenReadsBytesMax = 2 * MiB;
+    /// <summary>The replies of the woken reads that run at one time, and those of the woken writes.</summary>
+    public const int WaveBytesMax = 2 * MiB;
 
     /// <summary>Each of them counts at least so much.</summary>
-    public const int WokenReadBytesMin = 4096;
+    public const int WokenCommandBytesMin = 4096;
 
     /// <summary>A command waits so long for a chain of BLMOVEs. A read that needs no leader must not wait for one.</summary>
     public const int MovesWaitSeconds = 2;

@@ -42,16 +42,22 @@ public sealed class ManyWaitersTests : IDisposable
         Assert.InRange(_looks, 1, 10 * Clients);
     }
 
-    [Fact]
-    public async Task TheReadsThatOneEntryWakesRunInWaves()
+    [Theory]
+    [InlineData("XREAD BLOCK 0 STREAMS s 0", 4)]
+    [InlineData("XREADGROUP GROUP g# c BLOCK 0 STREAMS s >", 7)]
+    public async Task TheCommandsThatOneEntryWakesRunInWaves(string command, int keyAt)
     {
         const int EntryBytes = 20_000;
         using var client = _node.Connect();
-        var waiters = Enumerable.Range(0, 500).Select(_ => Block("XREAD BLOCK 0 STREAMS s 0", keyAt: 4)).ToList();
+        var numbers = Enumerable.Range(0, 500).ToList();
+        _ = client.Run(string.Join('|', numbers.Select(static i => $"XGROUP CREATE s g{i} $ MKSTREAM")));
+        var waiters = numbers.ConvertAll(i => Block(command.Replace("#", $"{i}", StringComparison.Ordinal), keyAt));
+        Assert.True(SpinWait.SpinUntil(() => waiters.TrueForAll(static waiter => waiter.IsBlocked), TimeSpan.FromMinutes(1)));
+        _proposed = 0;
         _node.AfterNextSeal = _node.HoldBatches;
         _ = client.Run($"XADD s * f {new string('v', EntryBytes)}");
         Assert.True(SpinWait.SpinUntil(() => Volatile.Read(ref _proposed) > 0, TimeSpan.FromMinutes(1)));
-        var areAllInFlight = SpinWait.SpinUntil(() => Volatile.Read(ref _proposed) > (Limits.WokenReadsBytesMax / EntryBytes) + 1, TimeSpan.FromMilliseconds(200));
+        var areAllInFlight = SpinWait.SpinUntil(() => Volatile.Read(ref _proposed) > (Limits.WaveBytesMax / EntryBytes) + 1, TimeSpan.FromMilliseconds(200));
         _node.ReleaseBatches();
         var replies = await Task.WhenAll(waiters.Select(static waiter => waiter.Reply)).WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
         Assert.False(areAllInFlight);

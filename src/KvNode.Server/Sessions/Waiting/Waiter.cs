@@ -38,8 +38,8 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Its command runs; null: it does not. Any queue stands for all when the whole command runs.</summary>
     public WaitQueue? RunsFor { get; set; }
 
-    /// <summary>Its part of the reads in flight. <see cref="WaiterRuns"/> owns it.</summary>
-    public long ReadBytes { get; set; }
+    /// <summary>Its part of the wave in flight. <see cref="WaiterRuns"/> owns it.</summary>
+    public long WaveBytes { get; set; }
 
     /// <summary>Looks at its keys that are pending. Only the last one counts: it has the newest view.</summary>
     public int Looks { get; set; }

@@ -24,13 +24,13 @@ internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, 
 
 /// <summary>Gives the chosen commands of waiting clients to the proposer. Any thread, but not under the lock of <see cref="WaitingClients"/>, because the
 /// engine may answer at once.</summary>
-/// <remarks>One entry of a stream can wake all clients. Their reads go in waves, so the replies need bounded memory and other clients get their turn.</remarks>
+/// <remarks>One entry of a stream can wake all clients. Their commands go in waves, so the replies need bounded memory and other clients get their turn.</remarks>
 /// <param name="refuse">Gets the reply to a command that does not run.</param>
 internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refuse) : IThreadPoolWorkItem
 {
     private readonly Lock _lock = new();
-    private readonly Queue<WaiterRun> _reads = new();
-    private long _readBytes;
+    private readonly Queue<WaiterRun> _waiting = new();
+    private long _waveBytes;
 
     public void Begin(WaiterRun run)
     {
@@ -38,15 +38,11 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
         {
             _ = ProposeWithRoomAsync(run);
         }
-        else if (run.Waiter.Spec is WriteCommand)
-        {
-            Propose(run);
-        }
         else
         {
             lock (_lock)
             {
-                _reads.Enqueue(run);
+                _waiting.Enqueue(run);
             }
 
             Execute();
@@ -56,48 +52,53 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
     /// <summary>The client's command has its reply.</summary>
     public void End(Waiter waiter)
     {
-        if (waiter.ReadBytes == 0)
+        if (waiter.WaveBytes == 0)
         {
             return;
         }
 
         using var locked = _lock.EnterScope();
-        _readBytes -= waiter.ReadBytes;
-        waiter.ReadBytes = 0;
-        if (_readBytes == 0 && _reads.Count > 0)
+        _waveBytes -= waiter.WaveBytes;
+        waiter.WaveBytes = 0;
+        if (_waveBytes == 0 && _waiting.Count > 0)
         {
             // Behind the work items that send the replies of this wave.
             _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
         }
     }
 
-    /// <summary>Proposes the reads that have room.</summary>
+    /// <summary>Proposes the commands that have room.</summary>
     public void Execute()
     {
-        while (TryTakeRead(out var run))
+        while (TryTake(out var run))
         {
             Propose(run);
         }
     }
 
-    private bool TryTakeRead(out WaiterRun run)
+    private bool TryTake(out WaiterRun run)
     {
         using var locked = _lock.EnterScope();
         run = default;
-        if (_readBytes >= Limits.WokenReadsBytesMax || !_reads.TryDequeue(out run))
+        if (_waveBytes >= Limits.WaveBytesMax || !_waiting.TryDequeue(out run))
         {
             return false;
         }
 
-        run.Waiter.ReadBytes = Math.Max(run.ReplyBytes + run.Raw.Length, Limits.WokenReadBytesMin);
-        _readBytes += run.Waiter.ReadBytes;
+        run.Waiter.WaveBytes = Math.Max(Math.Max(run.Cost, run.ReplyBytes) + run.Raw.Length, Limits.WokenCommandBytesMin);
+        _waveBytes += run.Waiter.WaveBytes;
         return true;
     }
 
     private void Propose(WaiterRun run)
     {
         var waiter = run.Waiter;
-        if (waiter.Refusal?.Invoke() is { } refusal)
+        if (waiter.LastWord is { } failure && OutcomeError.IsUnavailable(failure))
+        {
+            // Otherwise each wave would wait for a leader anew.
+            refuse(waiter, failure);
+        }
+        else if (waiter.Refusal?.Invoke() is { } refusal)
         {
             refuse(waiter, refusal);
         }

@@ -22,7 +22,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private readonly Lock _lock = new();
     private readonly Store _store;
     private readonly WaiterChoice _choice;
-    private readonly WaiterRuns _runs;
+    private readonly WaiterRuns _readRuns;
+    private readonly WaiterRuns _writeRuns;
     private readonly Timer _retry;
     private readonly Dictionary<byte[], WaitedKey> _keys = new(KeyComparer.Instance);
 
@@ -62,7 +63,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     {
         _store = store;
         _choice = new WaiterChoice(executor.ClusterMs, Finish, Ring);
-        _runs = new WaiterRuns(proposer, Take);
+        _readRuns = new WaiterRuns(proposer, Take);
+        _writeRuns = new WaiterRuns(proposer, Take);
         _retry = new Timer(static waiting => ((WaitingClients)waiting!).LookAtAll(), this, Timeout.Infinite, Timeout.Infinite);
         executor.AppliedKeys = this;
         executor.Stats.CountWaitedKeys = CountKeys;
@@ -195,7 +197,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     /// <summary>The reply to a command that this node has run for a client.</summary>
     public void Take(Waiter waiter, byte[] reply)
     {
-        _runs.End(waiter);
+        RunsOf(waiter).End(waiter);
         lock (_lock)
         {
             waiter.RunsFor!.Running--;
@@ -309,7 +311,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         Choose();
         foreach (var run in _chosen)
         {
-            _runs.Begin(run);
+            RunsOf(run.Waiter).Begin(run);
         }
 
         _chosen.Clear();
@@ -329,6 +331,9 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     /// <summary>Everything but "there was nothing": a null at the top of the reply.</summary>
     public static bool IsNothing(ReadOnlySpan<byte> reply) =>
         reply.SequenceEqual("*-1\r\n"u8) || reply.SequenceEqual("$-1\r\n"u8) || reply.SequenceEqual("_\r\n"u8);
+
+    /// <summary>A pop does not wait behind the readers of a stream.</summary>
+    private WaiterRuns RunsOf(Waiter waiter) => waiter.Spec is WriteCommand ? _writeRuns : _readRuns;
 
     private void LookAtAll()
     {
