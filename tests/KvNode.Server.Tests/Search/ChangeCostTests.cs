@@ -48,6 +48,16 @@ public sealed class ChangeCostTests : IDisposable
     }
 
     [Fact]
+    public void AChangedTextFieldSplitsNoOther()
+    {
+        _node.Run("FT.CREATE i SCHEMA title TEXT body TEXT", $"HSET a body `{Many(50_000, static i => $"word{i % 100}")}` title old");
+        var kept = WorkOf("HSET a title new,word7");
+        Assert.Equal((1, 0), (_node.Count("(@title:new word7) (@body:word7 word8)"), _node.Count("old")));
+        _node.Log.Level = ClusterLevel.Third;
+        Assert.InRange(kept, 1, WorkOf("HSET a title old") / 10);
+    }
+
+    [Fact]
     public void AnyWriteIndexesWhatASkippedScanHasLeftOut()
     {
         _node.Run("HSET a t x u y", "FT.CREATE i SKIPINITIALSCAN SCHEMA t TAG", "HSET a other 1");

@@ -26,7 +26,7 @@ internal sealed class DocumentRecords
     private long _keptBytes;
     private int _postings;
 
-    public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.At - right.At;
+    public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.Field - right.Field;
 
     /// <summary>The key holds a value of the schema's type.</summary>
     public bool Exists { get; private set; }
@@ -91,10 +91,10 @@ internal sealed class DocumentRecords
         }
     }
 
-    /// <summary>The field's records stay as they are. A word has one posting for all text fields, so these change together.</summary>
+    /// <summary>The field's words, tags or vector are those that the index has.</summary>
     public bool Keeps(Field field) => field.Kind switch
     {
-        FieldKind.Text => field.IsIndexed && !_changed.Overlaps(_schema.TextFields),
+        FieldKind.Text => field.IsIndexed && !_changed.Has(field.Number),
         FieldKind.Tag or FieldKind.Vector => !_changed.Has(field.Number),
         _ => false,
     };
@@ -262,6 +262,11 @@ internal sealed class DocumentRecords
     private string? PackPostings(Packed before)
     {
         var wordsBefore = before.HasMore ? before.Number() : 0;
+        if (_changed.Overlaps(_schema.TextFields))
+        {
+            AddUnchangedWords(before);
+        }
+
         var rest = CollectionsMarshal.AsSpan(_occurrences);
         rest.Sort(_order);
         for (; !rest.IsEmpty && _postings <= SearchLimits.PostingsMax; _postings++)
@@ -270,8 +275,9 @@ internal sealed class DocumentRecords
             KeepTags(ref before, until: name);
             _value.Clear();
             _value.AddNumber(Words);
-            for (var (count, isSame) = (1, true); isSame; count++, rest = rest[1..])
+            for (var (count, isSame) = (0, true); isSame; rest = rest[1..])
             {
+                count += rest[0].Count;
                 isSame = rest.Length > 1 && NameOf(rest[1]).SequenceEqual(name);
                 if (!isSame || rest[1].Field != rest[0].Field)
                 {
@@ -292,6 +298,32 @@ internal sealed class DocumentRecords
         }
 
         return _postings <= SearchLimits.PostingsMax ? null : $"it has more than {SearchLimits.PostingsMax} distinct words, tags and numbers";
+    }
+
+    /// <summary>A word has one posting for all text fields. The former ones have the counts of the fields that were not read.</summary>
+    private void AddUnchangedWords(Packed before)
+    {
+        while (before.String() is { IsEmpty: false } name)
+        {
+            var counts = new Packed(before.String());
+            if (name[0] != Items.Word)
+            {
+                continue;
+            }
+
+            _ = counts.Number();
+            while (counts.HasMore)
+            {
+                var field = (int)counts.Number();
+                var count = (int)counts.Number();
+                if (!_changed.Has(field))
+                {
+                    _occurrences.Add(new Occurrence(_names.Count, name.Length, field, count));
+                    _names.AddRange(name);
+                    Words += count;
+                }
+            }
+        }
     }
 
     /// <summary>Passes the former postings up to a name or to the first word, and copies the tags of unchanged fields.</summary>
@@ -324,5 +356,5 @@ internal sealed class DocumentRecords
 
     private Span<byte> NameOf(Occurrence occurrence) => _names.AsSpan().Slice(occurrence.At, occurrence.Length);
 
-    private readonly record struct Occurrence(int At, int Length, int Field);
+    private readonly record struct Occurrence(int At, int Length, int Field, int Count = 1);
 }
