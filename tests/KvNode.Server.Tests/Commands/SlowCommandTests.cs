@@ -24,6 +24,12 @@ public sealed class SlowCommandTests
         Seeds.Run(nameof(RandomCommandsHoldUpNobody), random =>
         {
             using var node = new LoneNode(readsLocally);
+            using (var client = node.Connect())
+            {
+                // The default budget lets one write take five times as long as ApplyMax.
+                Assert.Equal("+OK\r\n", client.Ask("CONFIG", "SET", "work-budget", "200"));
+            }
+
             var fuzz = new CommandFuzz(random, static row => row.Wait is null);
             for (var round = 0; round < 100 || DateTime.UtcNow < end; round++)
             {
