@@ -23,7 +23,7 @@ internal sealed class MemoryWatch : IDisposable
     private const int BusyBytes = 4 << 20;
 
     // Memory that was in use at the last shrink becomes garbage without any growth. So a process near its limit tries again.
-    private const int RetryMillisecondsMin = 500;
+    private const int RetryMillisecondsMin = 100;
     private const int RetryMillisecondsMax = 60_000;
 
     private readonly long _limitBytes;
@@ -70,7 +70,7 @@ internal sealed class MemoryWatch : IDisposable
             WarnNearLimit(bytes);
 
             // Both ways stop all threads. So each waits until it has enough to gain, also when more than the bound is in use.
-            var gain = Math.Max(_stepBytes, _inUseBytes / 8);
+            var gain = WorthwhileBytes();
             if (bytes > Math.Max(_boundBytes - _stepBytes, _inUseBytes + gain) || (IsNearLimit(bytes) && Environment.TickCount64 >= _retryAtMs))
             {
                 Shrink(bytes);
@@ -87,6 +87,13 @@ internal sealed class MemoryWatch : IDisposable
 
             _heapBytes = Math.Min(_heapBytes, GC.GetTotalMemory(forceFullCollection: false));
         }
+    }
+
+    /// <summary>The garbage that is worth a pause. It leaves half of the room below the limit.</summary>
+    private long WorthwhileBytes()
+    {
+        var usual = Math.Max(_stepBytes, _inUseBytes / 8);
+        return _inUseBytes < _limitBytes ? Math.Clamp((_limitBytes - _inUseBytes) / 2, usual / 4, usual) : usual;
     }
 
     private bool IsNearLimit(long bytes) => bytes > _limitBytes / 8 * 7;

@@ -24,6 +24,8 @@ public sealed class CommandBoundsTests
     // The write memory limit, and the writes before the last one.
     private const long EntryBytesMax = (SmallNode.MemoryBytes / 4) + (2 * BatchWorkMax);
 
+    private const long OutputBufferBytes = SmallNode.MemoryBytes / 4;
+
     private enum Sending
     {
         Alone,
@@ -131,6 +133,10 @@ public sealed class CommandBoundsTests
         catch (AggregateException e) when (sending == Sending.InTransaction && e.InnerException is IOException)
         {
             // The reply to EXEC cannot pause, and may exceed the output buffer.
+            using var client = node.Connect(SmallNode.Patience);
+            client.Send(command);
+            client.Flush();
+            Assert.InRange((long)client.ReadRaw().Length * repeats, OutputBufferBytes / 2, long.MaxValue);
         }
     }
 
