@@ -32,6 +32,15 @@ public static class Crc32C
     {
         ref var next = ref MemoryMarshal.GetReference(bytes);
         var left = bytes.Length;
+        for (; left >= 4 * sizeof(ulong); left -= 4 * sizeof(ulong))
+        {
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref next));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, sizeof(ulong))));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 2 * sizeof(ulong))));
+            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 3 * sizeof(ulong))));
+            next = ref Unsafe.Add(ref next, 4 * sizeof(ulong));
+        }
+
         for (; left >= sizeof(ulong); left -= sizeof(ulong))
         {
             crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref next));

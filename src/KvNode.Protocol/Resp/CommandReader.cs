@@ -309,6 +309,42 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int ReadLine(ReadOnlySpan<byte> input, int at, byte type, out int value)
     {
+        // Most lines have up to three digits, which one load covers.
+        var word = input.Length - at >= sizeof(ulong) ? BinaryPrimitives.ReadUInt64LittleEndian(input.Slice(at, sizeof(ulong))) : 0;
+        value = (byte)(word >> 8) - '0';
+        if ((byte)word == type && (uint)value <= 9)
+        {
+            if ((ushort)(word >> 16) == CarriageReturnLineFeed)
+            {
+                return at + 4;
+            }
+
+            var digit = (byte)(word >> 16) - '0';
+            if (value == 0 || (uint)digit > 9)
+            {
+                return 0;
+            }
+
+            value = (value * 10) + digit;
+            if ((ushort)(word >> 24) == CarriageReturnLineFeed)
+            {
+                return at + 5;
+            }
+
+            digit = (byte)(word >> 24) - '0';
+            if ((uint)digit <= 9 && (ushort)(word >> 32) == CarriageReturnLineFeed)
+            {
+                value = (value * 10) + digit;
+                return at + 6;
+            }
+        }
+
+        return ReadLineByBytes(input, at, type, out value);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int ReadLineByBytes(ReadOnlySpan<byte> input, int at, byte type, out int value)
+    {
         value = 0;
         if (input.Length - at < 4 || input[at] != type)
         {
@@ -354,7 +390,7 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
 
             ranges[i] = new ArgRange(at, length);
             at += length;
-            if (BinaryPrimitives.ReadUInt16LittleEndian(input[at..]) != CarriageReturnLineFeed)
+            if (BinaryPrimitives.ReadUInt16LittleEndian(input.Slice(at, sizeof(ushort))) != CarriageReturnLineFeed)
             {
                 return 0;
             }

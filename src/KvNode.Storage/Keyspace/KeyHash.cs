@@ -14,7 +14,7 @@ namespace KvNode.Storage;
 /// </remarks>
 internal static class KeyHash
 {
-    private const ulong LengthMask = 0xe7037ed1a0b428db;
+    private const ulong Multiplier = 0xe7037ed1a0b428db;
 
     private static readonly ulong Seed = RandomWord();
     private static readonly ulong FirstMask = RandomWord();
@@ -51,7 +51,10 @@ internal static class KeyHash
             last = 0;
         }
 
-        return Mix(LengthMask ^ (ulong)length, Mix(first ^ FirstMask, last ^ state));
+        // The native program multiplies into 128 bits in software, so the last step stays within 64.
+        var hash = Mix(first ^ FirstMask, last ^ state) + (ulong)length;
+        hash = (hash ^ (hash >> 32)) * Multiplier;
+        return hash ^ (hash >> 32);
     }
 
     private static ulong Long(ReadOnlySpan<byte> key, ulong state)
