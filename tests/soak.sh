@@ -41,6 +41,7 @@
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
 #   ArqTests          arq: 10,000 jobs, with workers at three nodes; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
+#   BalancerTests     the same and all other libraries, behind a TCP balancer; takes its own time
 #   DistributedLockTests
 #                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
 #   FailoverTests     three nodes: each fault of the leader and its links ten times, within its bound; takes its own time
@@ -67,7 +68,7 @@ upgrades="EarlierProgramTests Containers.KubernetesTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
-    FeedDeliveryTests ArqTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"
+    FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
@@ -137,7 +138,7 @@ for class in $classes; do
             export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        ArqTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
+        ArqTests | BalancerTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
         EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests)
             project=KvNode.Server.Tests ;;

@@ -92,7 +92,12 @@ nodeAffinity: {}
 tolerations: []
 priorityClassName: ""
 
-# The Service for clients.
+# The Service NAME-balancer, where every node appears as a writable master. It is left out with shards, with cluster-mode, and if followers do not forward.
+balancer:
+  enabled: true
+  type: ClusterIP
+  annotations: {}
+# The Service NAME-clients, for HTTP and for clients of Redis Sentinel or Redis Cluster.
 service:
   type: ClusterIP
   annotations: {}

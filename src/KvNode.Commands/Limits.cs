@@ -39,6 +39,9 @@ internal static class CommandLimits
     /// <summary>Channels and patterns that one client listens to, with <see cref="SubscriptionBytes"/> for each.</summary>
     public const int SubscribedBytesMax = 16 * MiB;
 
+    /// <summary>The records that one SUBSCRIBERS.DROP removes. It decides the result of a log entry.</summary>
+    public const int DroppedTopicsMax = 1000;
+
     /// <summary>The memory of a subscription, or of a message, beside its own bytes.</summary>
     public const int SubscriptionBytes = 256;
 

@@ -39,6 +39,18 @@ internal static class Limits
     /// <summary>The longest name of a channel; patterns of PSUBSCRIBE have at most <see cref="CommandLimits.PatternBytesMax"/>.</summary>
     public const int ChannelBytesMax = 1 * KiB;
 
+    /// <summary>The channels that one node lists in the log, with <see cref="LoggedTopicBytes"/> for each. Scripts count too many subscribers beyond.</summary>
+    public const int LoggedChannelsBytesMax = 32 * MiB;
+
+    /// <summary>The size of a topic in a report or in the store, beside its name.</summary>
+    public const int LoggedTopicBytes = 32;
+
+    /// <summary>The commands behind a SUBSCRIBE in a pipeline whose channels share its log entry.</summary>
+    public const int SubscribesAheadMax = 512;
+
+    /// <summary>The CLIENT LIST of all members cuts longer names of connections, libraries and users, so that each line fits into a note.</summary>
+    public const int ListedNameLengthMax = 4 * KiB;
+
     /// <summary>Clients stay for so long at a node that the others go on without: it may catch up.</summary>
     public const int CutOffSeconds = 5;
 

@@ -47,8 +47,15 @@ internal static partial class Log
     public static partial void ListeningForSentinel(ILogger logger, string address);
 
     [LoggerMessage(1091, LogLevel.Warning,
-        "A node at {Address} has come to the Sentinel port, and was refused: its --join or an --advertise names the wrong port ({Suppressed} more since the last such line)")]
-    public static partial void PeerAtSentinelPort(ILogger logger, string address, long suppressed);
+        "A node at {Address} has come to the {Port} port, and was refused: its --join or an --advertise names the wrong port ({Suppressed} more since the last such line)")]
+    public static partial void PeerAtWrongPort(ILogger logger, string address, string port, long suppressed);
+
+    [LoggerMessage(1092, LogLevel.Information, "Listening for a load balancer's clients on {Address}")]
+    public static partial void ListeningForBalancer(ILogger logger, string address);
+
+    [LoggerMessage(3090, LogLevel.Warning,
+        "The channels of this node's subscribers take more than {MiB} MiB. Until there are fewer, scripts count subscribers for every channel")]
+    public static partial void ChannelsUnlisted(ILogger logger, int miB);
 
     [LoggerMessage(1004, LogLevel.Information, "Listening on {Address}")]
     public static partial void Listening(ILogger logger, string address);

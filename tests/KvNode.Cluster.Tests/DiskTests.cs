@@ -74,6 +74,7 @@ public sealed class DiskTests
         }
 
         cluster.WaitUntil(() => Harness.Cluster.Ask(leader, "PUBSUB", "NUMSUB", "news")[1].ToString() == ":0", "subscribers are left");
+        cluster.WaitUntil(() => Harness.Cluster.Ask(leader, "EVAL", "return redis.call('PUBLISH', 'news', 'm')", 0).ToString() == ":0", "scripts count them");
 
         // Many publishers end when a message on its way is lost with its connection.
         using (var publisher = Harness.Cluster.Connect(full))

@@ -58,7 +58,7 @@ public sealed class NamespaceTests
                 DataDirectory = directory.Sub("data"),
                 Address = IPAddress.Any,
                 Launcher = network.LauncherOf(0),
-                Arguments = ["--protected-mode", "true", "--http", $":{NetworkNamespaces.Port + 1}", "--sync-http", named],
+                Arguments = ["--protected-mode", "true", "--http", $":{NetworkNamespaces.Port + 1}", "--sync-http", named, "--balancer-addr", $":{NetworkNamespaces.Port + 3}"],
             },
             NetworkNamespaces.Port);
         _ = node.LogWith("Listening on");
@@ -66,6 +66,10 @@ public sealed class NamespaceTests
         var reply = client.Text("GET", "k");
         Assert.StartsWith("-DENIED KvNode is in protected mode", reply, StringComparison.Ordinal);
         Assert.Contains("CONFIG SET requirepass", reply, StringComparison.Ordinal);
+
+        _ = node.LogWith("balancer's clients");
+        using var balanced = new RespClient(new IPEndPoint(endPoint.Address, NetworkNamespaces.Port + 3));
+        Assert.Equal(reply, balanced.Text("GET", "k"));
 
         // A proxy on the node's machine calls from the node's own address. The node's tools still get in, and so do callers of a port without loopback.
         var (program, arguments) = (network.LauncherOf(0)[0], network.LauncherOf(0)[1..]);

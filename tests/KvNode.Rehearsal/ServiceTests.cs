@@ -20,9 +20,12 @@ public sealed class ServiceTests : IDisposable
         machine.Settings["KVNODE_UNIX_SOCKET"] = "/run/kvnode/kvnode.sock";
         var sentinelPort = Ports.Free();
         machine.Settings["KVNODE_SENTINEL_ADDR"] = $"127.0.0.1:{sentinelPort}";
+        var balancerPort = Ports.Free();
+        machine.Settings["KVNODE_BALANCER_ADDR"] = $"127.0.0.1:{balancerPort}";
         machine.Settings["KVNODE_SLOWLOG_MAX_LEN"] = "77";
         FillAndRestartCold(machine.Start());
         Assert.Equal("sentinel\nmymaster\n", Tool.RunOk("redis-cli", ["-p", $"{sentinelPort}", "--tls", "--insecure", "ROLE"]).Text);
+        Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-p", $"{balancerPort}", "--tls", "--insecure", "-a", Stage.Password, "DBSIZE"]).Text);
         Assert.Contains("77", machine.Ask("CONFIG", "GET", "slowlog-max-len"), StringComparison.Ordinal);
         Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-s", machine.PathOf("run/kvnode.sock"), "-a", Stage.Password, "DBSIZE"]).Text);
 

@@ -59,6 +59,9 @@ public sealed class SlowProxy : IDisposable
         set => _targetPort = value;
     }
 
+    /// <summary>Gives each new connection its port, in place of <see cref="TargetPort"/>.</summary>
+    public Func<int>? ChooseTarget { get; init; }
+
     /// <summary>The messages of both directions so far. A test can see by it that the traffic went through here.</summary>
     public long Messages => Interlocked.Read(ref _messages);
 
@@ -113,7 +116,7 @@ public sealed class SlowProxy : IDisposable
         using var near = caller;
         using var far = NewSocket();
         _sockets[near] = _sockets[far] = true;
-        if (!_isDisposed && Try(() => near.NoDelay = true) && Try(() => far.Connect(IPAddress.Loopback, _targetPort)))
+        if (!_isDisposed && Try(() => near.NoDelay = true) && Try(() => far.Connect(IPAddress.Loopback, ChooseTarget?.Invoke() ?? _targetPort)))
         {
             var back = Run(() => Carry(far, near));
             Carry(near, far);

@@ -12,6 +12,22 @@
 {{ include "kvnode.name" . }}-clients.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The name of the Service for --balancer-addr. It is empty if the nodes would refuse that flag. The values of an older chart lack the key. */}}
+{{- define "kvnode.balancer" -}}
+{{- $variables := dict }}
+{{- range $flag, $value := .Values.settings }}
+{{- $_ := set $variables (printf "KVNODE_%s" ($flag | upper | replace "-" "_")) (toString $value | lower) }}
+{{- end }}
+{{- range .Values.extraEnv }}
+{{- $_ := set $variables .name (toString .value | lower) }}
+{{- end }}
+{{- $forwards := eq (dig "KVNODE_FOLLOWER" "forward" $variables) "forward" }}
+{{- $standalone := and (eq (int .Values.shards) 1) (eq (dig "KVNODE_CLUSTER_MODE" "false" $variables) "false") }}
+{{- if and (dig "enabled" true (.Values.balancer | default dict)) $forwards $standalone -}}
+{{ include "kvnode.name" . }}-balancer
+{{- end }}
+{{- end }}
+
 {{/* The name of a shard's StatefulSet. This and the next one need "shard" in their context. */}}
 {{- define "kvnode.shardName" -}}
 {{ include "kvnode.name" . }}{{ if .shard }}-s{{ .shard }}{{ end }}
@@ -92,6 +108,9 @@ env:
   - name: POD
     valueFrom: { fieldRef: { fieldPath: metadata.name } }
   - { name: KVNODE_ADDR, value: ":4920" }
+  {{- if include "kvnode.balancer" . }}
+  - { name: KVNODE_BALANCER_ADDR, value: ":4921" }
+  {{- end }}
   - { name: KVNODE_HTTP, value: ":7379" }
   - { name: KVNODE_ADVERTISE, value: "$(POD).{{ include "kvnode.domain" . }}:4920" }
   - name: KVNODE_JOIN

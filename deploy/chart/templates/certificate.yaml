@@ -3,6 +3,10 @@
 {{- $clients := printf "%s-clients" (include "kvnode.name" .) }}
 {{- $inNamespace := printf "%s.%s" $clients .Release.Namespace }}
 {{- $names := list (printf "*.%s" (include "kvnode.domain" .)) $clients $inNamespace (printf "%s.svc" $inNamespace) (include "kvnode.clientHost" .) "localhost" }}
+{{- with include "kvnode.balancer" . }}
+{{- $host := printf "%s.%s" . $.Release.Namespace }}
+{{- $names = concat $names (list . $host (printf "%s.svc" $host) (printf "%s.svc.%s" $host $.Values.clusterDomain)) }}
+{{- end }}
 {{- $names = concat $names .Values.tls.extraNames }}
 {{- if .Values.tls.issuerRef -}}
 apiVersion: cert-manager.io/v1

@@ -8,7 +8,7 @@
 {{- end }}
 {{- end }}
 
-{{- $own := list "addr" "http" "data" "advertise" "join" "rejoin" "meet" "hold-cluster-level" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
+{{- $own := list "addr" "balancer-addr" "http" "data" "advertise" "join" "rejoin" "meet" "hold-cluster-level" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
 {{- range keys .Values.settings }}
 {{- if has (lower . | replace "_" "-") $own }}
 {{- fail (printf "settings.%s: the chart sets this flag from its other values" .) }}

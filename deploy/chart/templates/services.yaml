@@ -31,3 +31,22 @@ spec:
   ports:
     - { name: redis, port: 4920 }
     - { name: http, port: 7379 }
+{{- if include "kvnode.balancer" . }}
+{{- $balancer := .Values.balancer | default dict }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "kvnode.balancer" . }}
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "kvnode.labels" . | nindent 4 }}
+    app.kubernetes.io/component: balancer
+  annotations: {{ toJson ($balancer.annotations | default dict) }}
+spec:
+  type: {{ $balancer.type | default "ClusterIP" }}
+  selector: {{- include "kvnode.serviceSelector" . | nindent 4 }}
+  ports:
+    # By name, so that the pods of an older chart get no connections during an upgrade.
+    - { name: redis, port: 6379, targetPort: balancer }
+{{- end }}

@@ -106,6 +106,9 @@ spec:
           ports:
             - { name: redis, containerPort: 4920 }
             - { name: http, containerPort: 7379 }
+            {{- if include "kvnode.balancer" . }}
+            - { name: balancer, containerPort: 4921 }
+            {{- end }}
           # A node answers once it has read its log, which may take long after a crash.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }

@@ -24,6 +24,13 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>It came to <c>--sentinel-addr</c>, and has not logged in.</summary>
     public bool IsAtSentinelPort { get; init; }
 
+    /// <summary>It came to <c>--balancer-addr</c>, where all members pass for one master. Its <see cref="Id"/> is its <see cref="IdInCluster"/>.</summary>
+    public bool IsAtBalancerPort { get; init; }
+
+    public ClientIds Ids { get; init; }
+
+    public long IdInCluster => Ids.InCluster(Id);
+
     public string Name { get; set; } = "";
 
     public string LibraryName { get; set; } = "";
@@ -128,7 +135,9 @@ internal sealed class ClientInfo : IErrorCounter
     public void CountError(ReadOnlySpan<byte> text) => Stats?.Errors.Count(text);
 
     /// <summary>Its line of CLIENT LIST without the line feed, as Redis 7.0 writes it. The library fields at its end are 7.2's.</summary>
-    public string Describe()
+    /// <param name="ids">By default it has the ids that the client itself sees.</param>
+    /// <param name="nameLengthMax">Longer names are cut.</param>
+    public string Describe(ClientIds ids = default, int nameLengthMax = int.MaxValue)
     {
         var text = new StringBuilder();
         var events = OutputBufferBytes > 0 ? "rw" : "r";
@@ -136,9 +145,9 @@ internal sealed class ClientInfo : IErrorCounter
         // Redis counts what its first block does not hold in omem, by which operators find a slow client.
         const int BlockBytes = 16 << 10;
         var listed = Math.Max(0, OutputBufferBytes - BlockBytes);
-        text.Append(CultureInfo.InvariantCulture, $"id={Id} addr={RemoteAddress} ");
+        text.Append(CultureInfo.InvariantCulture, $"id={ids.InCluster(Id)} addr={RemoteAddress} ");
         text.Append(CultureInfo.InvariantCulture, $"laddr={LocalAddress} fd={FileDescriptor} ");
-        text.Append(CultureInfo.InvariantCulture, $"name={Name} age={AgeSeconds} idle={IdleSeconds} flags={Flags()} ");
+        text.Append(CultureInfo.InvariantCulture, $"name={Cut(Name)} age={AgeSeconds} idle={IdleSeconds} flags={Flags()} ");
         text.Append(CultureInfo.InvariantCulture, $"db={Database} sub={Subscriptions?.Count(TopicKind.Channel) ?? 0} ");
         text.Append(CultureInfo.InvariantCulture, $"psub={Subscriptions?.Count(TopicKind.Pattern) ?? 0} ");
         text.Append(CultureInfo.InvariantCulture, $"ssub={Subscriptions?.Count(TopicKind.ShardChannel) ?? 0} multi={QueuedCommands} ");
@@ -146,9 +155,11 @@ internal sealed class ClientInfo : IErrorCounter
         text.Append(CultureInfo.InvariantCulture, $"argv-mem=0 multi-mem={QueuedBytes} ");
         text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={OutputBufferBytes - listed} oll={(listed + BlockBytes - 1) / BlockBytes} omem={listed} ");
         text.Append(CultureInfo.InvariantCulture, $"tot-mem={QueryBufferBytes + OutputBufferBytes} ");
-        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={User} redir={Redirect} ");
-        text.Append(CultureInfo.InvariantCulture, $"resp={Protocol} lib-name={LibraryName} ");
-        return text.Append(CultureInfo.InvariantCulture, $"lib-ver={LibraryVersion}").ToString();
+        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={Cut(User)} redir={ids.InCluster(Redirect)} ");
+        text.Append(CultureInfo.InvariantCulture, $"resp={Protocol} lib-name={Cut(LibraryName)} ");
+        return text.Append(CultureInfo.InvariantCulture, $"lib-ver={Cut(LibraryVersion)}").ToString();
+
+        string Cut(string name) => name[..Math.Min(name.Length, nameLengthMax)];
     }
 
     public string Flags()

@@ -14,6 +14,20 @@ internal interface IOtherNodes
     void Notify();
 }
 
+/// <summary>Brings the numbers of this node's subscribers into the log, for scripts. Any thread.</summary>
+internal interface ISubscriberLog
+{
+    /// <summary>The number of this node's subscribers of a topic has changed.</summary>
+    /// <returns>True: the log already has at least this number.</returns>
+    bool Note(Topic topic);
+
+    /// <summary>A client is about to subscribe. The next entry counts it, so that it needs none of its own.</summary>
+    void Expect(TopicKind kind, ReadOnlySpan<byte> name);
+
+    /// <summary>Completes when the log has all that was noted, or takes no writes. It never fails.</summary>
+    Task FlushAsync(CancellationToken gone);
+}
+
 /// <summary>Passes messages on to the other shards. The apply thread's.</summary>
 internal interface IShardRelay
 {
@@ -62,6 +76,9 @@ internal sealed class Channels
 
     /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
     public IOtherNodes? Others { get; set; }
+
+    /// <summary>Null until the node has started.</summary>
+    public ISubscriberLog? Log { get; set; }
 
     /// <summary>The way to the other shards, once the cluster has met some. The apply thread's.</summary>
     public IShardRelay? Relay { get; set; }

@@ -47,13 +47,32 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// <summary>Channels, patterns and shard channels.</summary>
     public int Total => _byKind[0].Count + _byKind[1].Count + _byKind[2].Count;
 
+    /// <summary>Scripts do not count a new subscription yet. Its confirmation waits for <see cref="FlushAsync"/>.</summary>
+    public bool IsAheadOfLog { get; private set; }
+
     public int Count(TopicKind kind) => _byKind[(int)kind].Count;
+
+    /// <inheritdoc cref="ISubscriberLog.Expect"/>
+    public void Expect(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        if (!Has(kind, name))
+        {
+            channels.Log?.Expect(kind, name);
+        }
+    }
+
+    /// <inheritdoc cref="ISubscriberLog.FlushAsync"/>
+    public Task FlushAsync(CancellationToken gone)
+    {
+        IsAheadOfLog = false;
+        return channels.Log!.FlushAsync(gone);
+    }
 
     /// <returns>False when the client, or all clients, have subscribed to too much.</returns>
     public bool TryAdd(TopicKind kind, ReadOnlySpan<byte> name)
     {
         var own = _byKind[(int)kind];
-        if (own.GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name))
+        if (Has(kind, name))
         {
             return true;
         }
@@ -72,6 +91,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         }
 
         channels.Others?.Add(subscription.Topic);
+        IsAheadOfLog |= channels.Log?.Note(subscription.Topic) == false;
         return true;
     }
 
@@ -148,10 +168,13 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// right.</summary>
     public void Notify() => channels.Others?.Notify();
 
+    private bool Has(TopicKind kind, ReadOnlySpan<byte> name) => _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name);
+
     private void End(Subscription subscription)
     {
         subscription.IsOver = true;
         channels.Remove(subscription);
         channels.Others?.Add(subscription.Topic);
+        _ = channels.Log?.Note(subscription.Topic);
     }
 }

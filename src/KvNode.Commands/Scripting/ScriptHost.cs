@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Scripting.Level1;
+using KvNode.Commands.Scripting.Subscribers;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
@@ -33,6 +34,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private KeyspaceView _view = null!;
     private WriteView? _writes;
     private int _level;
+    private bool _isLogged;
     private long _walked;
     private Channels? _channels;
     private UserRights? _restricted;
@@ -94,6 +96,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _view = view;
         _writes = writes;
         _level = level;
+        _isLogged = cursors is null;
         _walked = walked;
         OverBudget = null;
         _cursors = cursors;
@@ -115,6 +118,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     public OverBudgetException? OverBudget { get; private set; }
 
     public long LastCallSteps { get; private set; }
+
+    private bool CountsSubscribers => _level >= ClusterLevel.Fourth && (_isLogged || !state.Feature<SubscriberCounts>().IsOff);
 
     public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
     {
@@ -196,7 +201,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         }
 
         if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null })
-            || (isFirstLevel && FirstCommands.IsForbidden(spec)))
+            || (isFirstLevel && FirstCommands.IsForbidden(spec)) || (spec is LocalCommand && spec.Flags.HasFlag(CommandFlags.PubSub) && !CountsSubscribers))
         {
             return "ERR This Redis command is not allowed from script"u8;
         }
@@ -247,7 +252,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         var meter = _view.Meter;
         try
         {
-            if (spec.Flags.HasFlag(CommandFlags.PubSub))
+            if (spec is WriteCommand && spec.Flags.HasFlag(CommandFlags.PubSub))
             {
                 // A node with subscribers keeps the message until the entry is applied.
                 meter.Write(args.Raw.Length);
@@ -292,9 +297,10 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     _ = _reply.TryEndWrite();
                     if (write.Flags.HasFlag(CommandFlags.PubSub))
                     {
-                        // Nodes may not agree on the number of subscribers.
+                        // The command has counted the subscribers that this node knows, and others may know other ones.
+                        var kind = write.HasKeys ? TopicKind.ShardChannel : TopicKind.Channel;
                         _reply.Reset();
-                        _reply.Integer(0);
+                        _reply.Integer(CountsSubscribers ? state.Feature<SubscriberCounts>().ReceiversOf(_view, kind, args[1]) : 0);
                     }
 
                     break;

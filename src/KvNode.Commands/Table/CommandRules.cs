@@ -44,7 +44,7 @@ internal static class CommandRules
     private static bool HasRuleOfOtherKind(CommandSpec row) =>
         (row is not ReadCommand && (row.Cost.ReplyWork is not null || row.Routing.NeverRidesInBatch))
         || (row is not WriteCommand && row.Cost.IsNeverRefused)
-        || (row is not LocalCommand && (row.Routing.IsAfterWrites || row.Routing.IsIndependent || row.Routing.IsNeverQueued))
+        || (row is not LocalCommand && (row.Routing.IsAfterWrites || row.Routing.IsIndependent || row.Routing.IsNeverQueued || row.Routing.RunAtBalancerPort is not null))
         || (row is not AsyncCommand && row.Routing.MayQueue is not null);
 
     private static void CheckKeys(CommandSpec row)

@@ -40,6 +40,9 @@ internal readonly struct RoutingRules
     /// <summary>A local command that runs at once after MULTI too.</summary>
     public bool IsNeverQueued { get; init; }
 
+    /// <summary>Runs in place of a local command at <c>--balancer-addr</c>, where that concerns all members. Null for most.</summary>
+    public AsyncHandler? RunAtBalancerPort { get; init; }
+
     /// <summary>Looks at an asynchronous command after MULTI. False after the error has been written: nothing of the transaction runs then.</summary>
     public Func<CommandArgs, ClientInfo, IFeatureHost, RespWriter, bool>? MayQueue { get; init; }
 }

@@ -34,8 +34,11 @@ internal static class InfoReport
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
     /// day, <c>all</c> and <c>everything</c> = all. Unknown names are ignored.</summary>
-    public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted) =>
-        Write(node, [.. BeforeFeatures, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures], wanted);
+    public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted, bool isBalancerPort = false)
+    {
+        InfoSection[] ofPort = isBalancerPort ? [Section("Replication", ReplicationInfo.WriteAsOnlyMaster)] : [];
+        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures], wanted);
+    }
 
     /// <summary>The same, out of these sections.</summary>
     public static string Write(IFeatureHost node, InfoSection[] all, ReadOnlySpan<string> wanted)

@@ -2,6 +2,7 @@ using KvNode.Commands.Feeds;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Projections;
 using KvNode.Commands.Scripting;
+using KvNode.Commands.Scripting.Subscribers;
 using KvNode.Commands.Search;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
@@ -36,6 +37,8 @@ internal static class Features
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,
         Feature.Of(TransactionCommands.Table, PubSubCommands.Table) with { NodeCommands = BarrierCommand.OfNodes },
+        Feature.Of<SubscriberCounts>(),
+        Feature.Of<SubscribersFeature>(),
         Feature.Of<ScriptRunner>(),
         Feature.Of(ConnectionCommands.Table),
         Feature.Of<UserDirectory>(),

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
@@ -129,7 +130,7 @@ internal sealed class Node : IAsyncDisposable
         _gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
         _startup = new StartupWatch(_engine);
         _machine.Disk = () => _probes.OwnDisk;
-        _machine.AnswerOfNode = question => _addresses.Answer(question) ?? _startup.AnswerMember(question);
+        _machine.AnswerOfNode = AnswerMember;
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
         _lostDisk = new LostDiskWatch(options, _engine, _store, _gate, log, Strand) { MayHaveRemotePeers = !security.LoopbackOnly };
@@ -367,6 +368,7 @@ internal sealed class Node : IAsyncDisposable
         {
             ReplyRoom = new ReplyRoom(_options.AllClientsBytes / 2, Limits.ReplyRoomPatience),
             Startup = _gate,
+            ClientIds = ClientIds.Draw(_engine.Status.NodeId),
         };
         await ServeAsync(services, _control);
     }
@@ -459,6 +461,9 @@ internal sealed class Node : IAsyncDisposable
         await (_engine.IsFounding ? _startup.Opened : Task.CompletedTask);
         await (_stranded.Task.IsCompleted || _gate.Problem is not null ? new TaskCompletionSource().Task : Task.CompletedTask);
     }
+
+    private byte[]? AnswerMember(ReadOnlySpan<byte> question) =>
+        _addresses.Answer(question) ?? _startup.AnswerMember(question) ?? MemberCopies.Answer(_engine, question) ?? MemberClients.Answer(_control, question);
 
     private void OnStranded()
     {

@@ -25,7 +25,7 @@ internal static class Preflight
             Log.BackupKeys(log, keys.Ids);
         }
 
-        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp, options.Sentinel.Listen])
+        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Balancer, options.Http, options.SyncHttp, options.Sentinel.Listen])
         {
             if (address is not null)
             {

@@ -100,7 +100,7 @@ internal sealed class DeferredRunner(
         {
             WarmIfSlow(command);
             StreamIfLong(command);
-            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null, Routing.IsRepeatable: false } local)
+            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null, Routing.IsRepeatable: false } local && !invoker.AsksMembers(local))
             {
                 invoker.RunLocal(local, command.Args, reply);
             }

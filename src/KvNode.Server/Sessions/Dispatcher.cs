@@ -350,6 +350,7 @@ internal ref struct Dispatcher
             Route.Script => PassWrites.RunScript(ref _pass, spec, args),
             Route.ReadForm => DispatchByRoute(PassWrites.ReadRowOf(ref _pass, spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
             Route.Read => PassReads.Read(ref _pass, (ReadCommand)spec, args),
+            Route.Local when _session.Invoker.AsksMembers(spec) => _pass.Defer(spec, args),
             Route.Local => RunLocal((LocalCommand)spec, args),
             Route.Alone => _pass.Defer(spec, args),
             Route.Slow => _pass.Defer(spec, args, isSlow: true),

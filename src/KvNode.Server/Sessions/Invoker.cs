@@ -17,6 +17,9 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 
     private bool HasLeader => services.Engine.Status.LeaderId != 0;
 
+    /// <summary>The command waits for other nodes, so it needs <see cref="RunLocalAsync"/>.</summary>
+    public bool AsksMembers(CommandSpec command) => services.IsBalancerPort && command.Routing.RunAtBalancerPort is not null;
+
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
         var calls = command.Stats.Calls.Add();
@@ -35,7 +38,19 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>The same outside of a pass, on another thread if it may take long.</summary>
     public async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {
+        if (AsksMembers(command.Spec))
+        {
+            _ = command.Spec.Stats.Calls.Add();
+            await RunAsync(command, reply);
+            return;
+        }
+
         _ = await (command.Spec.Routing.IsRepeatable ? connection.ReadAsync(Run, reply, command.Queue) : connection.RunAsync(command.IsSlow, Run, command.Queue));
+        if (client.Info.Subscriptions is { IsAheadOfLog: true } subscriptions)
+        {
+            SubscribesAhead.Expect(command, client);
+            await subscriptions.FlushAsync(connection.Gone);
+        }
 
         bool Run()
         {
@@ -75,7 +90,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         return reader.IsStillPermitted(command.Spec, command.Args, reply);
     }
 
-    /// <summary>Runs an <see cref="AsyncCommand"/> for as long as somebody wants its reply.</summary>
+    /// <summary>Runs an <see cref="AsyncHandler"/> for as long as somebody wants its reply.</summary>
     public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false)
     {
         var (errors, replyAt) = (reply.Errors, reply.Length);
@@ -83,7 +98,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         {
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
-            await ((AsyncCommand)command.Spec).Run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
+            var run = command.Spec.Routing.RunAtBalancerPort ?? ((AsyncCommand)command.Spec).Run;
+            await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
             {
                 Client = client.Info,
                 Connection = client,

@@ -23,6 +23,9 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
         _ => SlowQueue.Other,
     };
 
+    /// <summary>Some of the received bytes behind it. Valid while it runs.</summary>
+    public ReadOnlyMemory<byte> Pipeline { get; set; }
+
     /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
     public long Cost { get; set; }
 

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -32,6 +33,8 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     /// <inheritdoc cref="SessionSettings.Loops"/>
     public int Loops => services.Options.Loops;
 
+    private bool RefusesPeers => services.IsSentinelPort || services.IsBalancerPort;
+
     public override Task OnConnectedAsync(ConnectionContext connection) => ServeAsync(connection, earlier: null);
 
     /// <param name="earlier">The client at the process's earlier node; null for a new connection.</param>
@@ -55,7 +58,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         try
         {
             session.Client.Resume(earlier);
-            isPeer = earlier is null && (peers is not null || services.IsSentinelPort) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
+            isPeer = earlier is null && (peers is not null || RefusesPeers) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
             if (!isPeer)
             {
                 AllowBacklog(session);
@@ -79,7 +82,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
         if (isPeer)
         {
-            await (services.IsSentinelPort ? RefusePeerAsync(connection) : ServePeerAsync(connection));
+            await (RefusesPeers ? RefusePeerAsync(connection) : ServePeerAsync(connection));
         }
         else if (session.Connection.IsCarried)
         {
@@ -111,12 +114,13 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
     private Task RefusePeerAsync(ConnectionContext connection)
     {
+        var port = services.IsSentinelPort ? "Sentinel" : "balancer";
         if (_defects.TryLog(out var suppressed))
         {
-            Log.PeerAtSentinelPort(log, Text(connection.RemoteEndPoint), suppressed);
+            Log.PeerAtWrongPort(log, Text(connection.RemoteEndPoint), port, suppressed);
         }
 
-        return RefuseAsync(connection, "ERR This is a Sentinel port. Nodes meet at the address of --addr"u8.ToArray());
+        return RefuseAsync(connection, Encoding.ASCII.GetBytes($"ERR This is a {port} port. Nodes meet at the address of --addr"));
     }
 
     /// <summary>Serves another node until the connection ends or this node stops listening.</summary>
@@ -188,14 +192,17 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         // As Redis sets it: first probe after the interval, then three more within another interval.
         KeepAlive(socket, keepAlive, Math.Max(1, keepAlive / 3), probes: 3);
         var now = Environment.TickCount64;
+        var number = clients.NextId();
         var info = new ClientInfo
         {
-            Id = clients.NextId(),
+            Id = services.IsBalancerPort ? services.ClientIds.InCluster(number) : number,
+            Ids = services.ClientIds,
             RemoteAddress = Text(isLocal ? connection.LocalEndPoint : connection.RemoteEndPoint),
             LocalAddress = Text(connection.LocalEndPoint),
             FileDescriptor = socket is null ? -1 : (int)socket.Handle,
             ConnectedAtMs = now,
             IsAtSentinelPort = services.IsSentinelPort,
+            IsAtBalancerPort = services.IsBalancerPort,
             LastActiveMs = now,
             Stats = services.Stats,
             Monitors = services.Node.Monitors,

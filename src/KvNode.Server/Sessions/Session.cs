@@ -296,6 +296,7 @@ internal sealed class Session : IDisposable
                 ReturnInput();
             }
 
+            _pending.Pipeline = _received.First;
             await _deferred.RunAsync(_pending);
             _pending = null;
             Reader.EndCommand();

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -39,6 +40,11 @@ internal sealed record SessionServices(
     public StartupGate Startup { get; init; } = StartupGate.CreateOpen();
 
     public bool IsSentinelPort { get; private init; }
+
+    /// <summary>The sessions are those of <c>--balancer-addr</c>.</summary>
+    public bool IsBalancerPort { get; init; }
+
+    public ClientIds ClientIds { get; init; }
 
     /// <summary>The same for the sessions of <c>--sentinel-addr</c>. Protected mode does not concern them, because they reach no data.</summary>
     public SessionServices ForSentinelPort() => this with

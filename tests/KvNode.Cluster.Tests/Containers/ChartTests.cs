@@ -49,6 +49,24 @@ public sealed class ChartTests
             StringComparer.Ordinal);
     }
 
+    /// <summary>A node refuses the flag in cluster mode, and if it does not forward.</summary>
+    [Theory]
+    [InlineData("members=3", true)]
+    [InlineData("balancer=null", true)]
+    [InlineData("settings.cluster-mode=false,settings.follower=forward", true)]
+    [InlineData("balancer.enabled=false", false)]
+    [InlineData("shards=2", false)]
+    [InlineData("settings.cluster-mode=true", false)]
+    [InlineData("settings.FOLLOWER=moved", false)]
+    [InlineData("extraEnv[0].name=KVNODE_FOLLOWER,extraEnv[0].value=try", false)]
+    public void TheBalancerHasItsServicePortAndNameWhereNodesTakeTheFlag(string values, bool isThere)
+    {
+        var result = Helm.Template("--set", $"tls.enabled=true,tls.issuerRef.name=a,{values}");
+        Assert.Equal(0, result.ExitCode);
+        string[] parts = ["KVNODE_BALANCER_ADDR", "containerPort: 4921", "targetPort: balancer", "kvnode-balancer\","];
+        Assert.All(parts, part => Assert.Equal(isThere, result.Text.Contains(part, StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void TheChartPassesTheLinter() => Assert.Equal(0, Helm.Run("/dev/null", "lint", "--strict", Helm.Chart).ExitCode);
 

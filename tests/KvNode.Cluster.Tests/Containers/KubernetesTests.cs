@@ -19,6 +19,7 @@ public sealed partial class KubernetesTests
         Assert.Equal("maxmemory\n1000000000", release.Cli(2, "CONFIG", "GET", "maxmemory"));
         Assert.Distinct(Enumerable.Range(0, 3).Select(pod => (release.Pod(pod).Machine[^1] - '0') / 2));
         ExpectRestrictedNamespace(release);
+        ExpectMastersBehindTheBalancer(release);
 
         using var load = release.StartLoad();
         BusyMachine.RequireInTime(() =>
@@ -224,6 +225,16 @@ public sealed partial class KubernetesTests
         _ = release.ExpectVoters(3);
         release.Note($"{load.Stop()} writes were acknowledged");
         load.ExpectAllWrites();
+    }
+
+    private static void ExpectMastersBehindTheBalancer(Release release)
+    {
+        release.Until("the balancer has all pods", () => release.Kubelet.EndpointsOf("kvnode-balancer").Length == 3);
+        foreach (var address in release.Kubelet.EndpointsOf("kvnode-balancer"))
+        {
+            using var client = release.Connector("kvnode-balancer", podPort: 4921)(address);
+            Assert.Equal("master", client.Call("ROLE")[0].Text);
+        }
     }
 
     /// <summary>Waits until <c>kvnode shards</c> in a pod shows these numbers of slots, no move, and no warning except the one about two voters.</summary>

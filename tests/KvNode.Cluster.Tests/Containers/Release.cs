@@ -79,17 +79,18 @@ internal sealed class Release : IDisposable
         .Select(secret => Encoding.UTF8.GetString(Convert.FromBase64String($"{secret["data"]![key]}"))).SingleOrDefault();
 
     /// <summary>Connects as an application does: by the Service's name, with the release's password and authority.</summary>
-    public Func<IPAddress, RespClient> Connector()
+    public Func<IPAddress, RespClient> Connector(string service = "kvnode-clients", int podPort = 4920)
     {
         var (password, authority) = (Secret("kvnode", "password")!, Secret("kvnode-tls", "ca.crt"));
         if (authority is null)
         {
-            return address => ServiceLoad.Connect(address, password, tls: null);
+            return address => ServiceLoad.Connect(new IPEndPoint(address, podPort), password, tls: null);
         }
 
         var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
         policy.CustomTrustStore.ImportFromPem(authority);
-        return address => ServiceLoad.Connect(address, password, new SslClientAuthenticationOptions { TargetHost = $"kvnode-clients.{Space}", CertificateChainPolicy = policy });
+        return address => ServiceLoad.Connect(
+            new IPEndPoint(address, podPort), password, new SslClientAuthenticationOptions { TargetHost = $"{service}.{Space}", CertificateChainPolicy = policy });
     }
 
     public ServiceLoad StartLoad() => new(() => Kubelet.EndpointsOf("kvnode-clients"), Connector());

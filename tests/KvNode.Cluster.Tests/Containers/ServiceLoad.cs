@@ -28,9 +28,9 @@ internal sealed class ServiceLoad : IDisposable
     }
 
     /// <summary>A Service still names a lost pod for a moment, and its address answers nothing. So a client needs a timeout for connecting.</summary>
-    public static RespClient Connect(IPAddress address, string password, SslClientAuthenticationOptions? tls)
+    public static RespClient Connect(IPEndPoint pod, string password, SslClientAuthenticationOptions? tls)
     {
-        var client = new RespClient(new IPEndPoint(address, NetworkNamespaces.Port), TimeSpan.FromSeconds(10), connectTimeout: TimeSpan.FromMilliseconds(250));
+        var client = new RespClient(pod, TimeSpan.FromSeconds(10), connectTimeout: TimeSpan.FromMilliseconds(250));
         try
         {
             if (tls is not null)

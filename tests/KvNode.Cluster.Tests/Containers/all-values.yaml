@@ -18,6 +18,7 @@ nodeAffinity:
     nodeSelectorTerms: [{ matchExpressions: [{ key: pool, operator: Exists }] }]
 tolerations: [{ key: database, operator: Exists }]
 priorityClassName: system-cluster-critical
+balancer: { enabled: true, type: NodePort, annotations: { internal: "true" } }
 service: { type: LoadBalancer, annotations: { internal: "true" } }
 serviceAccount: { annotations: { eks.amazonaws.com/role-arn: role } }
 podLabels: { team: shop }

@@ -45,6 +45,33 @@ public sealed class NewerSessionTests(NodeFixture fixture) : IClassFixture<NodeF
 
     [Theory]
     [MemberData(nameof(Servers))]
+    public void AScriptCountsSubscribers(Oracle? server)
+    {
+        const string Call = "return redis.call(unpack(ARGV))";
+        const string UntilNobodyListens = "for i = 1, 100 do if redis.call('PUBLISH', 'counted', i) == 0 then return i end end return 100";
+        using var client = Connect(server);
+        using var subscriber = Connect(server);
+        Assert.Equal(":1", client.Text("EVAL", UntilNobodyListens, 0));
+        _ = subscriber.Call("SUBSCRIBE", "counted");
+        Assert.Equal(":100", client.Text("EVAL", UntilNobodyListens, 0));
+        Assert.All(Enumerable.Range(1, 100), i => Assert.Equal(i, subscriber.Read()[2].Integer));
+
+        _ = subscriber.Call("PSUBSCRIBE", "count*");
+        _ = subscriber.Call("SSUBSCRIBE", "counted");
+        Assert.Equal(":2", client.Text("EVAL", Call, 0, "PUBLISH", "counted", "m"));
+        Assert.Equal(":1", client.Text("EVAL", Call, 0, "SPUBLISH", "counted", "m"));
+        foreach (var eval in (string[])["EVAL", "EVAL_RO"])
+        {
+            Assert.Equal(["counted", "1", "counter", "0"], client.Call(eval, Call, 0, "PUBSUB", "NUMSUB", "counted", "counter").Texts());
+            Assert.Equal(["counted", "1"], client.Call(eval, Call, 0, "PUBSUB", "SHARDNUMSUB", "counted").Texts());
+            Assert.Equal(["counted"], client.Call(eval, Call, 0, "PUBSUB", "CHANNELS", "count*").Texts());
+            Assert.Equal(["counted"], client.Call(eval, Call, 0, "PUBSUB", "SHARDCHANNELS").Texts());
+            Assert.Equal(":1", client.Text(eval, Call, 0, "PUBSUB", "NUMPAT"));
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(Servers))]
     public void APauseOfWritesBlocksWritersAndLetsReadingScriptsPass(Oracle? server)
     {
         const string Reader = "#!lua flags=no-writes\nreturn 1";

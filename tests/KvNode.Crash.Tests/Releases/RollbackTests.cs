@@ -126,6 +126,30 @@ public sealed class RollbackTests : IDisposable
         }
     }
 
+    [Fact]
+    public void AnEarlierLeaderGetsNoSubscribersAndIsNotLeftOutOfTheClientList()
+    {
+        var port = Ports.Free();
+        using var second = new NodeSlot(_release.StartMember(2, _earlier));
+        using var third = _release.StartMember(3, program: null, ["--balancer-addr", $"127.0.0.1:{port}", "--leader-wait", "60000"]);
+        using var first = _release.StartMember(1, program: null);
+        _release.AssertHasAll(third);
+        Lead(second.Current);
+        using var client = new RespClient(port, TimeSpan.FromSeconds(60));
+        using var subscriber = new RespClient(port, TimeSpan.FromSeconds(60));
+        _ = subscriber.Call("SUBSCRIBE", "news");
+        const string Publish = "return redis.call('PUBLISH', 'news', 'm')";
+        Assert.Equal(":0", client.Text("EVAL", Publish, 0));
+        Assert.Contains("not allowed from script", client.Text("EVAL_RO", "return redis.call('PUBSUB', 'NUMPAT')", 0), StringComparison.Ordinal);
+        Assert.InRange(client.Call("WAIT", 2, 100).Integer, 1, 2);
+        Waiting.Until(() => client.Text("CLIENT", "LIST").Contains("runs a release that cannot answer", StringComparison.Ordinal), "the list does not name the earlier member");
+
+        Stop(second.Current, isKilled: false);
+        second.Replace(_release.StartMember(2, program: null));
+        Waiting.Until(() => Ask(third, "EVAL", Publish, 0).ToString() == ":1", "the subscriber does not count at the new level", pauseMs: 50);
+        Waiting.Until(() => !client.Call("CLIENT", "LIST").IsError, "the members do not answer");
+    }
+
     /// <summary>Without the hold, the source would have a higher level than the target, and the move would fail.</summary>
     [Fact]
     public void HeldShardMovesSlotsToAnEarlierOneAndGoesBack()

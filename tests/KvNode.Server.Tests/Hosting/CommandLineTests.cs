@@ -209,7 +209,7 @@ public sealed class CommandLineTests
             "--addr :1 --data other --log-dir other --join a:1 --meet wait --rejoin true --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
-            "--announce b:4 --sentinel-addr :3 --sentinel-advertise a:3 --sentinel-name n " +
+            "--announce b:4 --balancer-addr :5 --sentinel-addr :3 --sentinel-advertise a:3 --sentinel-name n " +
             "--hold-cluster-level 3 --threads 63 --backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f " +
             "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
@@ -269,6 +269,8 @@ public sealed class CommandLineTests
     [InlineData("--advertise 0.0.0.0:4920", "has no host")]
     [InlineData("--join [::]:4920", "has no host")]
     [InlineData("--follower leader", "forward, try, moved")]
+    [InlineData("--balancer-addr :1 --follower try", "needs --follower forward")]
+    [InlineData("--balancer-addr :1 --meet wait", "does not work with --cluster-mode")]
     [InlineData("--leader-wait -1", "--leader-wait")]
     [InlineData("--election-timeout 1", "--election-timeout")]
     [InlineData("--log-keep 1mb", "--log-keep")]

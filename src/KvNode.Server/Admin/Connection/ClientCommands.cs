@@ -37,7 +37,7 @@ internal static class ClientCommands
     /// <param name="flags">Beyond those of all.</param>
     public static LocalCommand Row(
         string name, int arity, string syntax, string since, string summary, LocalHandler run,
-        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null) =>
+        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null) =>
         new($"CLIENT|{name}", arity, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | flags, "connection", summary, run)
         {
             Syntax = syntax,
@@ -45,6 +45,7 @@ internal static class ClientCommands
             Complexity = complexity,
             HiddenFlags = flags & CommandFlags.NoMulti,
             Tips = tips ?? [],
+            Routing = new() { RunAtBalancerPort = atBalancerPort },
         };
 
     private static CommandSpec[] Subcommands() =>
@@ -53,8 +54,8 @@ internal static class ClientCommands
         Row("GETNAME", 2, "", "2.6.9", "Returns this connection's name.", GetName),
         Row("SETNAME", 3, "connection-name", "2.6.9", "Names this connection.", SetName),
         Row("SETINFO", 4, "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Notes the name or the version of this connection's client library.", SetInfo),
-        Row("LIST", -2, ClientFilter.Syntax, "2.4.0", "Lists the connections that pass all filters. NOT- before one of ID to CAPA negates it.", List,
-            CommandFlags.Admin, OfAllConnections, ["nondeterministic_output"]),
+        Row("LIST", -2, ClientFilter.Syntax, "2.4.0", "Lists the connections that pass all filters. NOT- before one of ID to CAPA negates it.",
+            ClientRequest.Run, CommandFlags.Admin, OfAllConnections, ["nondeterministic_output"], MemberClients.RunAsync),
         new LocalCommand("CLIENT|CAPA", -3, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.AllowBusy, "connection",
             "Notes what this connection's client can do, for the filter CAPA. No reply depends on it.", NoteCapabilities)
         {
@@ -135,23 +136,4 @@ internal static class ClientCommands
     }
 
     private static void Info(ref LocalContext cx) => cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(cx.Client.Info.Describe() + "\n"));
-
-    private static void List(ref LocalContext cx)
-    {
-        if (ClientFilter.Read(ref cx, isKill: false) is not { } filter)
-        {
-            return;
-        }
-
-        var text = new StringBuilder();
-        foreach (var client in cx.Control.Clients)
-        {
-            if (filter.Includes(client))
-            {
-                _ = text.Append(client.Describe()).Append('\n');
-            }
-        }
-
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
-    }
 }

@@ -1,9 +1,7 @@
 using System.Text;
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
@@ -25,17 +23,24 @@ internal sealed class ClientFilter
     public static string Syntax => "[ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [USER username] [ADDR address] [LADDR address] "
         + "[IP ip] [NAME name] [LIB-NAME libname] [LIB-VER libver] [DB index] [FLAGS flags] [CAPA capa] [MAXAGE seconds] [IDLE seconds] [SKIPME <YES | NO>]";
 
+    /// <summary>No other connection passes. Null: any may.</summary>
+    public HashSet<long>? Ids { get; private set; }
+
+    public static ClientFilter OfId(long id, bool isClusterWide) => new() { Ids = [id], _filters = { ["ID"] = HasId([id], isClusterWide) } };
+
+    public static ClientFilter OfAddress(string address) => new() { _filters = { ["ADDR"] = client => client.RemoteAddress == address } };
+
     public bool Includes(ClientInfo client) => _filters.Values.All(filter => filter(client));
 
     /// <summary>Reads the filters behind the subcommand.</summary>
     /// <param name="isKill">CLIENT KILL leaves its own connection out by default, and has other errors for an id.</param>
     /// <returns>Null after the error has been written.</returns>
-    public static ClientFilter? Read(ref LocalContext cx, bool isKill)
+    public static ClientFilter? Read(in ClientCall cx, bool isKill)
     {
         var result = new ClientFilter();
         if (isKill)
         {
-            result._filters["SKIPME"] = OthersThan(cx.Client.Info);
+            result._filters["SKIPME"] = OthersThan(cx.Caller);
         }
 
         for (var at = 2; at < cx.Args.Count; at++)
@@ -48,7 +53,7 @@ internal sealed class ClientFilter
 
             var isNegated = name.StartsWith(Negation, StringComparison.Ordinal);
             var subject = isNegated ? name[Negation.Length..] : name;
-            if ((subject == "ID" ? ReadIds(ref cx, ref at, isKill) : ReadValue(ref cx, name, subject, cx.Args[at])) is not { } filter)
+            if ((subject == "ID" ? result.ReadIds(cx, ref at, isKill, isNegated) : ReadValue(cx, name, subject, cx.Args[at])) is not { } filter)
             {
                 return null;
             }
@@ -73,7 +78,7 @@ internal sealed class ClientFilter
     }
 
     /// <param name="at">The first id; afterwards, the last.</param>
-    private static Predicate<ClientInfo>? ReadIds(ref LocalContext cx, ref int at, bool isKill)
+    private Predicate<ClientInfo>? ReadIds(in ClientCall cx, ref int at, bool isKill, bool isNegated)
     {
         var ids = new HashSet<long>();
         while (true)
@@ -86,7 +91,8 @@ internal sealed class ClientFilter
             _ = ids.Add(id);
             if (at + 1 == cx.Args.Count || (isKill ? !CommandNumbers.TryParse(cx.Args[at + 1], out _) : NameOf(cx.Args[at + 1]) is not null))
             {
-                return client => ids.Contains(client.Id);
+                Ids = isNegated ? Ids : ids;
+                return HasId(ids, cx.IsClusterWide);
             }
 
             at++;
@@ -94,13 +100,13 @@ internal sealed class ClientFilter
     }
 
     /// <param name="subject">The filter's name without its negation.</param>
-    private static Predicate<ClientInfo>? ReadValue(ref LocalContext cx, string name, string subject, ReadOnlySpan<byte> value)
+    private static Predicate<ClientInfo>? ReadValue(in ClientCall cx, string name, string subject, ReadOnlySpan<byte> value)
     {
         var text = Encoding.UTF8.GetString(value);
         return subject switch
         {
             "TYPE" => ReadType(cx.Reply, value),
-            "USER" when cx.Node.Users.Find(value) is null => RefuseUser(cx.Reply, value),
+            "USER" when !cx.IsForwarded && cx.Node.Users.Find(value) is null => RefuseUser(cx.Reply, value),
             "USER" => client => client.User == text,
             "ADDR" => client => client.RemoteAddress == text,
             "LADDR" => client => client.LocalAddress == text,
@@ -115,13 +121,15 @@ internal sealed class ClientFilter
             "DB" => ReadDatabase(cx.Reply, name, value, cx.Node.State.Databases),
             "MAXAGE" => ReadSeconds(cx.Reply, "maxage", value, static client => client.AgeSeconds),
             "IDLE" => ReadSeconds(cx.Reply, "idle", value, static client => client.IdleSeconds),
-            _ => Ascii.EqualsIgnoreCase(value, "YES"u8) ? OthersThan(cx.Client.Info)
+            _ => Ascii.EqualsIgnoreCase(value, "YES"u8) ? OthersThan(cx.Caller)
                 : Ascii.EqualsIgnoreCase(value, "NO"u8) ? static _ => true
                 : Refuse(cx.Reply, RespError.Syntax),
         };
     }
 
-    private static Predicate<ClientInfo> OthersThan(ClientInfo caller) => client => client.Id != caller.Id;
+    private static Predicate<ClientInfo> OthersThan(long caller) => client => client.IdInCluster != caller;
+
+    private static Predicate<ClientInfo> HasId(HashSet<long> ids, bool isClusterWide) => client => ids.Contains(isClusterWide ? client.IdInCluster : client.Id);
 
     private static Predicate<ClientInfo> HasFlags(char[] letters) => client => letters.All(client.Flags().Contains);
 

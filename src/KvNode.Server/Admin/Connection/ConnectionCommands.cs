@@ -245,7 +245,7 @@ internal static class ConnectionCommands
         reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
         if (!isSentinel)
         {
-            reply.Pair("role"u8, cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
+            reply.Pair("role"u8, cx.Client.IsAtBalancerPort || cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
         }
 
         reply.Bulk("modules"u8);

@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub;
+using KvNode.Commands.Scripting.Subscribers;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
@@ -84,7 +85,10 @@ internal static class PubSubCommands
     [
         Names("PUBSUB|CHANNELS", "Lists the channels with subscribers.", "2.8.0", TopicKind.Channel),
         new LocalCommand("PUBSUB|NUMPAT", 2, Anytime, "pubsub", "Returns the number of patterns that clients listen by.",
-            (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Channels.Count(TopicKind.Pattern))),
+            (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Channels.Count(TopicKind.Pattern)))
+        {
+            RunInScript = static (_, view, reply) => reply.Integer(SubscriberRecords.Topics(view, TopicKind.Pattern).Count),
+        },
         Counts("PUBSUB|NUMSUB", "channel", "Returns the number of subscribers of channels.", "2.8.0", TopicKind.Channel),
         Names("PUBSUB|SHARDCHANNELS", "Lists the shard channels with subscribers.", "7.0.0", TopicKind.ShardChannel),
         Counts("PUBSUB|SHARDNUMSUB", "shardchannel", "Returns the number of subscribers of shard channels.", "7.0.0",
@@ -93,12 +97,13 @@ internal static class PubSubCommands
     ];
 
     private static LocalCommand Names(string name, string summary, string since, TopicKind kind) =>
-        new(name, -2, Anytime | CommandFlags.Slow, "pubsub", summary, (ref LocalContext cx) => List(ref cx, kind))
+        new(name, -2, Anytime | CommandFlags.Slow, "pubsub", summary, (ref LocalContext cx) => List(cx.Args, cx.Reply, cx.Node.Channels.NamesOf(kind), meter: null))
         {
             Syntax = "[pattern]",
             Since = since,
             Complexity = "O(N) where N is the number of channels.",
             Routing = new() { IsRepeatable = true },
+            RunInScript = (args, view, reply) => List(args, reply, [.. SubscriberRecords.Topics(view, kind).Keys], view.Meter),
         };
 
     private static LocalCommand Counts(string name, string operand, string summary, string since, TopicKind kind) =>
@@ -107,6 +112,7 @@ internal static class PubSubCommands
             Syntax = $"[{operand} [{operand} ...]]",
             Since = since,
             Complexity = "O(N) where N is the number of names.",
+            RunInScript = (args, view, reply) => CountInScript(args, view, reply, kind),
         };
 
     private delegate void TopicHandler(ref LocalContext cx, TopicKind kind);
@@ -229,30 +235,38 @@ internal static class PubSubCommands
         cx.Reply.Integer(cx.Channels.Publish(kind, cx.Args[1], cx.Args[2]));
     }
 
-    private static void List(ref LocalContext cx, TopicKind kind)
+    /// <param name="meter">Null outside of a script.</param>
+    private static void List(CommandArgs args, RespWriter reply, byte[][] names, WorkMeter? meter)
     {
-        if (cx.Args.Count > 3)
+        if (args.Count > 3)
         {
-            RespError.WrongSubcommandArity(cx.Reply, "PUBSUB"u8, cx.Args[1]);
+            RespError.WrongSubcommandArity(reply, "PUBSUB"u8, args[1]);
             return;
         }
 
-        if (cx.Args.Count == 3 && !CommandGlob.Fits(cx.Args[2], cx.Reply))
+        if (args.Count == 3 && !CommandGlob.Fits(args[2], reply))
         {
             return;
         }
 
-        var names = cx.Node.Channels.NamesOf(kind);
-        if (cx.Args.Count == 3)
+        if (args.Count == 3)
         {
-            var matcher = new KeyMatcher(cx.Args[2]);
+            var matcher = new KeyMatcher(args[2]);
+            meter?.Compute(names.Sum(name => matcher.StepsFor(name.Length)));
             names = Array.FindAll(names, name => matcher.Matches(name));
         }
 
-        cx.Reply.ArrayHeader(names.Length);
-        foreach (var name in names)
+        reply.Bulks(names);
+    }
+
+    private static void CountInScript(CommandArgs args, KeyspaceView view, RespWriter reply, TopicKind kind)
+    {
+        var registrations = SubscriberRecords.Registrations(view);
+        reply.ArrayHeader(2 * (args.Count - 2));
+        for (var i = 2; i < args.Count; i++)
         {
-            cx.Reply.Bulk(name);
+            reply.Bulk(args[i]);
+            reply.Integer(SubscriberRecords.SubscribersOf(view, registrations, kind, args[i]));
         }
     }
 

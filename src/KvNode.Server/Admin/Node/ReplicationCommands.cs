@@ -41,7 +41,8 @@ internal static class ReplicationCommands
     {
         var status = cx.Control.StatusForClients;
         var stream = cx.Node.State.Sink?.Status;
-        if (status.Role != RaftRole.Leader)
+        var isOnlyMaster = cx.Client.Info.IsAtBalancerPort;
+        if (status.Role != RaftRole.Leader && !isOnlyMaster)
         {
             var (host, port) = ClusterCommands.Split(status.LeaderAddress ?? "");
             cx.Reply.ArrayHeader(5);
@@ -53,7 +54,7 @@ internal static class ReplicationCommands
             return;
         }
 
-        var reachable = status.Members.Where(member => member.Id != status.NodeId && member.Role is not null).ToArray();
+        var reachable = status.Members.Where(member => !isOnlyMaster && member.Id != status.NodeId && member.Role is not null).ToArray();
         cx.Reply.ArrayHeader(3);
         cx.Reply.Bulk("master"u8);
         cx.Reply.Integer(stream?.End ?? (long)status.CommitIndex);
@@ -146,9 +147,9 @@ internal static class ReplicationCommands
     private static async ValueTask<int?> WaitForReplicasAsync(AsyncContext cx, long wanted, long timeout)
     {
         // Everything that this client has written is applied here: it had its reply.
-        var written = cx.Control.Status.AppliedIndex;
+        var copies = new MemberCopies(cx.Control, cx.Control.Status.AppliedIndex);
         var offset = cx.Node.State.Sink?.Status?.End ?? long.MaxValue;
-        var replicas = CountReplicas(cx.Control, written, offset);
+        var replicas = copies.Count() + cx.Node.Replicas.CountAt(offset);
         if (replicas >= wanted || cx.IsWithinTransaction)
         {
             return replicas;
@@ -159,8 +160,9 @@ internal static class ReplicationCommands
         var backoff = new Backoff(minMs: 1, maxMs: 16);
         while (replicas < wanted && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested)
         {
+            copies.AskLeader();
             await Task.Delay(backoff.Next(), wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            replicas = CountReplicas(cx.Control, written, offset);
+            replicas = copies.Count() + cx.Node.Replicas.CountAt(offset);
         }
 
         if (wait.IsError)
@@ -177,14 +179,4 @@ internal static class ReplicationCommands
 
         return replicas;
     }
-
-    /// <param name="index">The last entry of the log that they must have.</param>
-    /// <param name="offset">The same place in the stream of this node's plain Redis replicas.</param>
-    private static int CountReplicas(INodeControl node, ulong index, long offset) =>
-        CountMembers(node.Status, index) + node.Replicas.CountAt(offset);
-
-    /// <summary>The leader knows how far each node is. Another one knows only that a majority has what is committed.</summary>
-    private static int CountMembers(NodeStatus status, ulong index) => status.Role == RaftRole.Leader
-        ? status.Members.Count(member => member.Id != status.NodeId && member.Match >= index)
-        : status.Members.Count(static member => member.Voter) / 2;
 }

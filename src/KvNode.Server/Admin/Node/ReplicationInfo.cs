@@ -41,6 +41,30 @@ internal static class ReplicationInfo
             PlainReplicas(to, node, number: 0);
         }
 
+        Offsets(to, node, status);
+    }
+
+    /// <summary>For the balancer port. It lists no members, because a client that found them would pass the balancer by.</summary>
+    public static void WriteAsOnlyMaster(InfoFields to, INodeControl node)
+    {
+        to.Add("role", "master");
+        to.Add("connected_slaves", node.Replicas.All.Count);
+        PlainReplicas(to, node, number: 0);
+        Offsets(to, node, node.Status);
+    }
+
+    /// <summary>How far another member is, in the unit of <c>master_repl_offset</c>.</summary>
+    public static long OffsetOf(INodeControl node, RaftMember member)
+    {
+        var match = member.Match ?? 0;
+        return node.State.Sink?.Status is { } stream ? stream.End - (long)RaftInfo.LagOf(node.Status, match) : (long)match;
+    }
+
+    public static string HostOf(ReplicaInfo replica) => replica.Host.Length > 0 ? replica.Host : ClusterCommands.Split(replica.RemoteAddress).Host;
+
+    private static void Offsets(InfoFields to, INodeControl node, NodeStatus status)
+    {
+        var stream = node.State.Sink?.Status;
         to.Add("master_failover_state", "no-failover");
         to.Add("master_replid", ReplicaList.ReplicationId(status.ClusterId, stream?.History ?? 0, from: 0));
         to.Add("master_replid2", new string('0', 40));
@@ -63,15 +87,6 @@ internal static class ReplicationInfo
         to.Add("repl_backlog_first_byte_offset", status.FirstLogIndex);
         to.Add("repl_backlog_histlen", status.LastLog.Index + 1 - Math.Min(status.FirstLogIndex, status.LastLog.Index + 1));
     }
-
-    /// <summary>How far another member is, in the unit of <c>master_repl_offset</c>.</summary>
-    public static long OffsetOf(INodeControl node, RaftMember member)
-    {
-        var match = member.Match ?? 0;
-        return node.State.Sink?.Status is { } stream ? stream.End - (long)RaftInfo.LagOf(node.Status, match) : (long)match;
-    }
-
-    public static string HostOf(ReplicaInfo replica) => replica.Host.Length > 0 ? replica.Host : ClusterCommands.Split(replica.RemoteAddress).Host;
 
     private static void PlainReplicas(InfoFields to, INodeControl node, int number)
     {

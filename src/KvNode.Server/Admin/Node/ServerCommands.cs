@@ -46,7 +46,7 @@ internal static class ServerCommands
 
     private static void Info(ref LocalContext cx)
     {
-        var report = InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args));
+        var report = InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args), cx.Client.Info.IsAtBalancerPort);
         if (report.Contains("\nrole:", StringComparison.Ordinal))
         {
             // A leader that follows a Redis says "slave" too, and will say it again.

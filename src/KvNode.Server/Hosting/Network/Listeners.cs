@@ -7,12 +7,13 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>All addresses of a node: those for RESP and peers, <c>--sentinel-addr</c>, <c>--http</c> and <c>--sync-http</c>.</summary>
+/// <summary>All addresses of a node: those for RESP and peers, <c>--balancer-addr</c>, <c>--sentinel-addr</c>, <c>--http</c> and <c>--sync-http</c>.</summary>
 internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
 {
     private readonly List<WebListener> _webs = [];
     private RespConnection? _connections;
     private Listener? _listener;
+    private Listener? _balancer;
     private Listener? _sentinel;
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
@@ -24,6 +25,12 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(log, address);
+        }
+
+        if (options.Balancer is { } balancer)
+        {
+            _balancer = await _listener.StartBesideAsync(balancer, new RespConnection(services with { IsBalancerPort = true }, clients, log, peers: null), tls);
+            Log.ListeningForBalancer(log, _balancer.Address);
         }
 
         if (options.Sentinel.Listen is { } sentinel)
@@ -67,7 +74,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
             await web.DisposeAsync();
         }
 
-        await Task.WhenAll(_sentinel?.StopAsync() ?? Task.CompletedTask, _listener?.StopAsync() ?? Task.CompletedTask);
+        await Task.WhenAll(new[] { _sentinel, _balancer, _listener }.OfType<Listener>().Select(static listener => listener.StopAsync()));
     }
 
     private HttpGate GateOf(ListenAddress address)

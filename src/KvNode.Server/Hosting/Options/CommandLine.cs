@@ -281,6 +281,9 @@ internal sealed class CommandLine
         _ = Add<string>("--announce", "HOST:PORT", "",
             "The address that Sentinel, `ROLE`, `CLUSTER` and redirects tell clients for this node; without it, `--advertise`.", ValueParsers.Announced,
             static (options, value) => options with { Announce = value ?? "" });
+        _ = Add<ListenAddress?>("--balancer-addr", "HOST:PORT", "",
+            "Address for clients behind a TCP load balancer. There every node appears as a writable master.", ListenAddress.TryParseOptional,
+            static (options, value) => options with { Balancer = value });
         _ = Add<ListenAddress?>("--sentinel-addr", "HOST:PORT", "",
             "Address for clients of Redis Sentinel. It needs no password, shows no data and changes nothing.", ListenAddress.TryParseOptional,
             static (options, value) => options with { Sentinel = options.Sentinel with { Listen = value } });

@@ -59,13 +59,16 @@ internal sealed record NodeOptions
     /// <summary><c>--http</c>; null: no web server.</summary>
     public ListenAddress? Http { get; init; }
 
+    /// <summary><c>--balancer-addr</c>; null: none.</summary>
+    public ListenAddress? Balancer { get; init; }
+
     /// <summary><c>--sync-http</c>; null: none.</summary>
     public ListenAddress? SyncHttp { get; init; }
 
     /// <inheritdoc cref="Sessions.SessionSettings.PortsOfOneAddress"/>
     public int[] PortsOfOneAddress() =>
     [
-        .. new[] { Listen, Http, SyncHttp }.OfType<ListenAddress>().Concat(ListenToo).GroupBy(static address => address.Port)
+        .. new[] { Listen, Balancer, Http, SyncHttp }.OfType<ListenAddress>().Concat(ListenToo).GroupBy(static address => address.Port)
             .Where(static port => port.Count() == 1 && !port.First().IsEveryAddress).Select(static port => port.Key),
     ];
 
@@ -267,6 +270,16 @@ internal sealed record NodeOptions
         if (Sentinel is { Listen: null, Advertise.Length: > 0 })
         {
             return "--sentinel-advertise needs --sentinel-addr: it names that port to clients, and there is none";
+        }
+
+        if (Balancer is not null && Follower != FollowerReply.Forward)
+        {
+            return "--balancer-addr needs --follower forward: every node takes writes at that port";
+        }
+
+        if (Balancer is not null && IsClusterMode)
+        {
+            return "--balancer-addr does not work with --cluster-mode or --meet: clients of Redis Cluster choose their nodes themselves";
         }
 
         if (Rejoins && !HasJoin)

@@ -37,6 +37,7 @@ internal static class NodeSettings
         Setting("advertise", options.Advertise),
         Setting("meet", options.Meet),
         Setting("announce", options.Announce),
+        Setting("balancer-addr", options.Balancer?.ToString() ?? ""),
         Setting("sentinel-addr", options.Sentinel.Listen?.ToString() ?? ""),
         Setting("follower", options.Follower.ToString().ToLowerInvariant()),
         Setting("leader-wait", options.LeaderWaitMs),

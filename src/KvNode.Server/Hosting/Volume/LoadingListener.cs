@@ -34,6 +34,11 @@ internal sealed class LoadingListener : IAsyncDisposable
             endPoints.Add(await options.Listen.ResolveAsync());
         }
 
+        if (options.Balancer is { } balancer)
+        {
+            endPoints.Add(await balancer.ResolveAsync());
+        }
+
         var tls = material is null ? null : new TlsConnections(material, log, peers: null) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         var room = new ConnectionLimiter(OpenFiles.ClientsAllowed(options.MaxClients, OpenFiles.Max(), options.Threads));
         var listener = new LoadingListener();

@@ -138,6 +138,9 @@ public sealed partial class WriteView : KeyspaceView
         }
     }
 
+    /// <summary>The present command gives its revision back, before it writes. It must change only the system database.</summary>
+    public void ReturnRevision() => Revision -= _isRevisionHeld ? 0 : 1;
+
     /// <summary>The present command has at least this revision, and later ones have greater ones.</summary>
     public void RaiseRevision(long revision) => Revision = Math.Max(Revision, revision);
 

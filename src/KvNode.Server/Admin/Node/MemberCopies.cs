@@ -1,0 +1,67 @@
+using System.Buffers.Binary;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The number of other members that have a committed entry on disk, for one WAIT. Only the leader knows it, so a follower asks.</summary>
+/// <remarks>ON THE WIRE, little-endian: the question is <c>copies</c>, u64 index, u64 the asking member. The answer is an i32.
+/// It is empty from a node that does not lead, and from a release before 1.3.0.</remarks>
+internal sealed class MemberCopies(INodeControl node, ulong index)
+{
+    private const int NumbersBytes = 2 * sizeof(ulong);
+
+    private Task _asking = Task.CompletedTask;
+    private volatile int _told;
+
+    private static ReadOnlySpan<byte> Question => "copies"u8;
+
+    /// <returns>Null for another question.</returns>
+    public static byte[]? Answer(IConsensusEngine engine, ReadOnlySpan<byte> question)
+    {
+        if (question.Length != Question.Length + NumbersBytes || !question.StartsWith(Question))
+        {
+            return null;
+        }
+
+        if (engine.Status is not { Role: RaftRole.Leader } status)
+        {
+            return [];
+        }
+
+        var entry = BinaryPrimitives.ReadUInt64LittleEndian(question[Question.Length..]);
+        var asking = BinaryPrimitives.ReadUInt64LittleEndian(question[^sizeof(ulong)..]);
+        var answer = new byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(answer, CountAtLeader(status, entry, asking));
+        return answer;
+    }
+
+    /// <summary>Without an answer, a follower knows that a majority has the entry.</summary>
+    public int Count()
+    {
+        var status = node.Status;
+        return status.Role == RaftRole.Leader ? CountAtLeader(status, index, status.NodeId) : Math.Max(_told, status.Members.Count(static member => member.Voter) / 2);
+    }
+
+    /// <summary>It does not wait for the answer, so a silent leader delays no timeout.</summary>
+    public void AskLeader()
+    {
+        if (_asking.IsCompleted && node.Status is { Role: not RaftRole.Leader, LeaderId: not 0 } status && node.Part<IConsensusEngine>() is { } engine)
+        {
+            _asking = AskAsync(engine, status);
+        }
+    }
+
+    private static int CountAtLeader(NodeStatus status, ulong entry, ulong asking) => status.Members.Count(member => member.Id != asking && member.Match >= entry);
+
+    private async Task AskAsync(IConsensusEngine engine, NodeStatus status)
+    {
+        var question = new byte[Question.Length + NumbersBytes];
+        Question.CopyTo(question);
+        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(Question.Length), index);
+        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(^sizeof(ulong)), status.NodeId);
+        if (await engine.AskHostAsync(status.LeaderId, question) is { Length: sizeof(int) } answer)
+        {
+            _told = BinaryPrimitives.ReadInt32LittleEndian(answer);
+        }
+    }
+}

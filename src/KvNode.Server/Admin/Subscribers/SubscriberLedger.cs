@@ -1,0 +1,193 @@
+using KvNode.Commands.PubSub;
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Admin;
+
+/// <param name="Topics">By <see cref="Topic.Key"/>.</param>
+/// <param name="Unlisted">See <see cref="Commands.Scripting.Subscribers.Registration.Unlisted"/>.</param>
+internal sealed record SubscriberReport(List<(byte[] Key, int Subscribers)> Topics, int Unlisted);
+
+/// <summary>Compares this node's subscribers with those that the log has of it, and makes reports of the difference. Any thread.</summary>
+/// <param name="bytesMax">See <see cref="Limits.LoggedChannelsBytesMax"/>. Patterns have their own bound.</param>
+internal sealed class SubscriberLedger(Channels channels, long bytesMax)
+{
+    // A follower sends a report as one note. The last topic and the command's other words come on top.
+    private const int ReportBytesSoft = IPeerNotes.BytesMax - (2 * Limits.ChannelBytesMax);
+
+    private readonly Lock _lock = new();
+
+    // Invariant: the log has at least these numbers, whether or not the report in flight is applied.
+    private readonly Dictionary<byte[], int> _logged = new(KeyComparer.Instance);
+    private readonly Dictionary<byte[], int> _expected = new(KeyComparer.Instance);
+    private readonly HashSet<byte[]> _changed = new(KeyComparer.Instance);
+    private readonly HashSet<byte[]> _unlisted = new(KeyComparer.Instance);
+    private readonly Queue<byte[]> _round = new();
+    private long _bytes;
+    private int _unlistedSubscribers;
+
+    /// <summary>The log has nothing of this node.</summary>
+    public void Reset()
+    {
+        lock (_lock)
+        {
+            _logged.Clear();
+            _unlisted.Clear();
+            _round.Clear();
+            _bytes = 0;
+            _unlistedSubscribers = 0;
+            _changed.UnionWith(channels.OwnTopics());
+        }
+    }
+
+    /// <inheritdoc cref="ISubscriberLog.Note"/>
+    public bool Note(byte[] key)
+    {
+        lock (_lock)
+        {
+            var subscribers = channels.OwnSubscribersOf(key);
+            if (subscribers >= _expected.GetValueOrDefault(key))
+            {
+                _ = _expected.Remove(key);
+            }
+
+            Compare(key);
+            return subscribers <= _logged.GetValueOrDefault(key);
+        }
+    }
+
+    /// <inheritdoc cref="ISubscriberLog.Expect"/>
+    public void Expect(byte[] key)
+    {
+        lock (_lock)
+        {
+            _expected[key] = channels.OwnSubscribersOf(key) + 1;
+            Compare(key);
+        }
+    }
+
+    /// <summary>Forgets the expected subscribers that have not come, and gives free room to unlisted channels.</summary>
+    public void Sweep()
+    {
+        lock (_lock)
+        {
+            byte[][] expected = [.. _expected.Keys];
+            _expected.Clear();
+            Array.ForEach(expected, Compare);
+            var room = bytesMax - _bytes;
+            foreach (var key in _unlisted)
+            {
+                room -= BytesOf(key);
+                if (room < 0)
+                {
+                    break;
+                }
+
+                _ = _changed.Add(key);
+            }
+        }
+    }
+
+    /// <summary>The next reports have all changes until now. Later ones wait for the next round, so that this one ends.</summary>
+    public void BeginRound()
+    {
+        lock (_lock)
+        {
+            foreach (var key in _changed)
+            {
+                _round.Enqueue(key);
+            }
+
+            _changed.Clear();
+        }
+    }
+
+    /// <summary>The caller calls <see cref="Confirm"/> or <see cref="Reset"/> before it takes another one.</summary>
+    /// <returns>Null: the round is over.</returns>
+    public SubscriberReport? TakeReport()
+    {
+        lock (_lock)
+        {
+            var topics = new List<(byte[], int)>();
+            var unlistedBefore = _unlistedSubscribers;
+            var bytes = 0;
+            while (bytes < ReportBytesSoft && _round.TryDequeue(out var key))
+            {
+                var wanted = WantedOf(key);
+                if (TryList(key, wanted))
+                {
+                    topics.Add((key, wanted));
+                    bytes += BytesOf(key);
+                }
+            }
+
+            _unlistedSubscribers = _unlisted.Count == 0 ? 0 : _unlistedSubscribers;
+            return topics.Count > 0 || _unlistedSubscribers != unlistedBefore ? new SubscriberReport(topics, _unlistedSubscribers) : null;
+        }
+    }
+
+    /// <summary>The log has the report.</summary>
+    public void Confirm(SubscriberReport report)
+    {
+        lock (_lock)
+        {
+            foreach (var (key, subscribers) in report.Topics)
+            {
+                if (subscribers > 0)
+                {
+                    _logged[key] = subscribers;
+                }
+                else if (_logged.Remove(key))
+                {
+                    _bytes -= BytesOf(key);
+                }
+
+                Compare(key);
+            }
+        }
+    }
+
+    private static int BytesOf(byte[] key) => key.Length + Limits.LoggedTopicBytes;
+
+    private int WantedOf(byte[] key) => Math.Max(channels.OwnSubscribersOf(key), _expected.GetValueOrDefault(key));
+
+    // A channel that comes and goes between two rounds leaves nothing behind.
+    private void Compare(byte[] key)
+    {
+        if (WantedOf(key) != _logged.GetValueOrDefault(key) || _unlisted.Contains(key))
+        {
+            _ = _changed.Add(key);
+        }
+        else
+        {
+            _ = _changed.Remove(key);
+        }
+    }
+
+    /// <returns>False: the topic's record stays as it is.</returns>
+    private bool TryList(byte[] key, int wanted)
+    {
+        if (_logged.TryGetValue(key, out var logged))
+        {
+            _logged[key] = Math.Min(logged, wanted);
+            return wanted != logged;
+        }
+
+        _ = _unlisted.Remove(key);
+        if (wanted == 0)
+        {
+            return false;
+        }
+
+        if (_bytes + BytesOf(key) > bytesMax && (TopicKind)key[0] != TopicKind.Pattern)
+        {
+            _ = _unlisted.Add(key);
+            _unlistedSubscribers = Math.Max(_unlistedSubscribers, wanted);
+            return false;
+        }
+
+        _bytes += BytesOf(key);
+        _logged[key] = 0;
+        return true;
+    }
+}
