@@ -220,13 +220,15 @@ public static unsafe class Libc
         return (nint)memory == -1 ? null : (byte*)memory;
     }
 
-    private static byte* Map(nuint bytes, byte* at = null)
+    internal static byte* Map(nuint bytes, byte* at = null, int flags = 0)
     {
-        var memory = TryMap(bytes, MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), fd: -1, offset: 0, at);
-#pragma warning disable MA0012 // callers handle it as they handle a full heap
-        return memory is null ? throw new InsufficientMemoryException($"mmap of {bytes} bytes failed: {new Win32Exception(*ErrnoPointer()).Message}") : memory;
-#pragma warning restore MA0012
+        var memory = TryMap(bytes, flags | MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), fd: -1, offset: 0, at);
+        var error = *ErrnoPointer();
+        return memory is null ? throw OutOfMemory($"mmap of {bytes} bytes", error) : memory;
     }
+
+    /// <summary>Callers handle it as they handle a full heap.</summary>
+    internal static Exception OutOfMemory(string call, int error) => new InsufficientMemoryException($"{call} failed: {new Win32Exception(error).Message}");
 
     private static nuint RoundUp(nuint value, nuint unit) => (value + unit - 1) / unit * unit;
 

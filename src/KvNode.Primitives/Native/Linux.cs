@@ -66,6 +66,8 @@ public static class Linux
     public const int MAP_PRIVATE = 2;
     public const int MAP_FIXED = 0x10;
     public const int MAP_ANONYMOUS = 0x20;
+    public const int MAP_GROWSDOWN = 0x100;
+    public const int MAP_STACK = 0x20000;
     public const int MADV_DONTNEED = 4;
     public const int MADV_HUGEPAGE = 14;
 

@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using KvNode.Native;
 using KvNode.Scripts.Values;
 
 namespace KvNode.Scripts.Execution;
@@ -14,6 +15,7 @@ internal sealed class Fiber : IScriptHost, IDisposable
     public const int SwitchSteps = 5000;
 
     private readonly Machine _machine;
+    private readonly LargeStackThread _thread;
     private readonly SemaphoreSlim _fiberTurn = new(0);
     private readonly SemaphoreSlim _callerTurn = new(0);
     private IScriptHost _host = null!;
@@ -27,7 +29,7 @@ internal sealed class Fiber : IScriptHost, IDisposable
     public Fiber(Machine machine, int stackBytes)
     {
         _machine = machine;
-        new Thread(Run, stackBytes) { Name = "script", IsBackground = true }.Start();
+        _thread = new LargeStackThread(Run, stackBytes);
     }
 
     public bool HasEnded { get; private set; }
@@ -92,7 +94,8 @@ internal sealed class Fiber : IScriptHost, IDisposable
     public void Dispose()
     {
         _isCanceled = true;
-        Switch(_fiberTurn, _callerTurn);
+        _ = _fiberTurn.Release();
+        _thread.Join();
         _fiberTurn.Dispose();
         _callerTurn.Dispose();
     }
@@ -105,6 +108,7 @@ internal sealed class Fiber : IScriptHost, IDisposable
 
     private void Run()
     {
+        Thread.CurrentThread.Name = "script";
         _fiberTurn.Wait();
         while (!_isCanceled)
         {
@@ -115,8 +119,6 @@ internal sealed class Fiber : IScriptHost, IDisposable
                 Switch(_callerTurn, _fiberTurn);
             }
         }
-
-        _ = _callerTurn.Release();
     }
 
     private void Ask(Action request)

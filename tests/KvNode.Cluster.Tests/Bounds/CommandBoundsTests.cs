@@ -80,6 +80,14 @@ public sealed class CommandBoundsTests
         Check(rig, new Run("GETEX s PERSIST", ValueSize.LongItems, Sending.Pipelined, Observer.None));
     }
 
+    [Fact]
+    public void TheMostCoroutinesOfAScriptFitASmallNode()
+    {
+        const string Script = "for i = 1, 64 do coroutine.wrap(function() redis.call('INCR', 'n') coroutine.yield() end)() end return redis.call('GET', 'n')";
+        using var rig = new RowRig();
+        Assert.Equal("64", rig.Client.Call("EVAL", Script, 0).Text);
+    }
+
     private static Run[] Choose(List<string> lines, Random random)
     {
         Run[] runs =
