@@ -80,14 +80,41 @@ public sealed class UnseenWorkTests : IDisposable
             + "c('ZADD', 'many', 10.5, a) for i = 1, 4200 do c('ZADD', 'many', i, i) end c('ZRANK', 'many', 4000) c('ZADD', 'many', 1000.5, z)");
         _node.Store.Checkpoint();
         _ = Eval("c('ZADD', 'z', 0, 'first', 4, 'last') c('ZRANK', 'many', 4000)");
-        using var view = _node.Store.OpenView();
-        using var reply = new RespWriter();
-        var args = CommandReader.Parse(CommandArgs.Encode([.. read.Split(' ').Select(Wire.Bytes)]));
-        Assert.True(CommandTable.Default.TryFindRow(args, out var row));
-        var links = view.Layers.Disk.LinksPassed;
-        _node.Services.Executor.Read((ReadCommand)row, args, view, reply);
-        Assert.Equal(expected, Wire.Text(reply.Written).ReplaceLineEndings(" ").Trim());
-        Assert.InRange(view.Layers.Disk.LinksPassed - links, 0, 8);
+        Assert.InRange(LinksOf(read, expected), 0, 8);
+    }
+
+    [Theory]
+    [InlineData("ZRANGEBYSCORE z 0 9", "*1 $1 m")]
+    [InlineData("ZREVRANGEBYSCORE z 9 0", "*1 $1 m")]
+    [InlineData("HKEYS h", "*1 $1 m")]
+    [InlineData("SMEMBERS s", "*1 $1 m")]
+    public void OnlyOneWalkReadsADeletedLongMember(string read, string expected)
+    {
+        const string Members = "c('ZADD', 'z', 0, n) c('HSET', 'h', n, long) c('SADD', 's', n) ";
+        const string EachLong = "for _, n in ipairs({('a'):rep(1e6), ('z'):rep(1e6)}) do ";
+        _ = Eval($"local n = 'm' {Members} {EachLong} {Members} end");
+        _node.Store.Checkpoint();
+        _ = Eval($"{EachLong} c('ZREM', 'z', n) c('HDEL', 'h', n) c('SREM', 's', n) end");
+        _ = LinksOf(read, expected);
+        Assert.InRange(LinksOf(read, expected), 0, 40);
+
+        _ = Eval($"{EachLong} {Members} end");
+        Assert.Equal(":3\r\n", _client.Ask(["EVAL", "return #redis.call(unpack(ARGV))", "0", .. read.Split(' ')]));
+    }
+
+    [Fact]
+    public void AWalkFindsTheLiveNamesThatBeginLikeADeletedOne()
+    {
+        const string Lengths = "local all = {} for _, n in ipairs(c('SMEMBERS', 's')) do all[#all + 1] = #n end return table.concat(all, ' ') .. ' ' .. #c('KEYS', 'a*')";
+        _ = Eval($"for i = 2, 6 do local n = long:rep(i) {Add} end");
+        _node.Store.Checkpoint();
+        _ = Eval($"for i = 2, 6, 2 do local n = long:rep(i) {Remove} end");
+        Assert.All([Eval(Lengths), Eval(Lengths)], static reply => Assert.Equal("$11\r\n3300 5500 2\r\n", reply));
+
+        // The undo brings back what the walks have seen deleted.
+        Assert.Contains("script-memory", Eval($"c('SADD', 's', 'm') for i = 3, 5, 2 do local n = long:rep(i) {Remove} end "
+            + "c('SMEMBERS', 's') c('KEYS', 'a*') return ('x'):rep(1e9)"), StringComparison.Ordinal);
+        Assert.Equal("$11\r\n3300 5500 2\r\n", Eval(Lengths));
     }
 
     /// <summary>Each of them does work that only level 3 charges in full.</summary>
@@ -102,6 +129,18 @@ public sealed class UnseenWorkTests : IDisposable
         Assert.Equal(":1\r\n", Eval(source));
         _node.Level = ClusterLevel.Third;
         Assert.Contains(budget, Eval(source), StringComparison.Ordinal);
+    }
+
+    private long LinksOf(string read, string expected)
+    {
+        using var view = _node.Store.OpenView();
+        using var reply = new RespWriter();
+        var args = CommandReader.Parse(CommandArgs.Encode([.. read.Split(' ').Select(Wire.Bytes)]));
+        Assert.True(CommandTable.Default.TryFindRow(args, out var row));
+        var links = view.Layers.Disk.LinksPassed;
+        _node.Services.Executor.Read((ReadCommand)row, args, view, reply);
+        Assert.Equal(expected, Wire.Text(reply.Written).ReplaceLineEndings(" ").Trim());
+        return view.Layers.Disk.LinksPassed - links;
     }
 
     /// <summary>In the proportion of the defaults.</summary>

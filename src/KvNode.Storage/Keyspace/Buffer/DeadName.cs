@@ -22,6 +22,8 @@ internal struct DeadName
 
     public static int TableOf(byte[] bound) => BinaryPrimitives.ReadUInt16BigEndian(bound);
 
+    public static byte[] BoundOf(int table, ReadOnlySpan<byte> name) => [(byte)(table >> 8), (byte)table, .. name];
+
     public void Set(int table, ReadOnlySpan<byte> name)
     {
         _isCut = name.Length > WholeBytesMax;

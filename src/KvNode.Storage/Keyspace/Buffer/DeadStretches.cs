@@ -53,9 +53,12 @@ internal sealed unsafe class DeadStretches(KeyLog log)
     /// <summary>Notes that a view has no live record from one name to another, both included.</summary>
     /// <param name="moment">The view's, with the time at which the last of the records expired.</param>
     /// <param name="steps">The walk has taken so many.</param>
-    public void Learn(in DeadName first, in DeadName last, in WalkMoment moment, long steps)
+    public void Learn(in DeadName first, in DeadName last, in WalkMoment moment, long steps) => Learn(first.AtOrAbove(), last.End(), moment, steps);
+
+    /// <summary>The same for the bounds of a <see cref="Stretch"/>.</summary>
+    public void Learn(byte[] start, byte[] end, in WalkMoment moment, long steps)
     {
-        var learned = new Stretch(first.AtOrAbove(), last.End(), moment.Sequence, moment.ClockMs);
+        var learned = new Stretch(start, end, moment.Sequence, moment.ClockMs);
         lock (_gate)
         {
             if (learned.IsEmpty || (_hasAny && _checked - moment.Logged > RechecksMax))

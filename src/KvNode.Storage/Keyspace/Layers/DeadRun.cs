@@ -57,6 +57,22 @@ internal struct DeadRun(DeadStretches? stretches, int table, WalkMoment moment, 
         return true;
     }
 
+    /// <summary>A known stretch covers the range. The run that is open, or begins next, may leave out its records.</summary>
+    public bool TryCover(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    {
+        if (stretches is null || !stretches.TryFind(table, start, moment, out var stretch) || stretch.End.AsSpan(DeadName.TableBytes).SequenceCompareTo(end) < 0)
+        {
+            return false;
+        }
+
+        _expiredAtMs = Math.Max(_expiredAtMs, stretch.ClockMs);
+        return true;
+    }
+
+    /// <summary>The walk has found no live record in its whole range.</summary>
+    public readonly void LearnRange(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, long steps) =>
+        stretches?.Learn(DeadName.BoundOf(table, start), DeadName.BoundOf(table, end), moment, steps);
+
     /// <summary>The walk has come to a live record, or ends.</summary>
     public void Close()
     {

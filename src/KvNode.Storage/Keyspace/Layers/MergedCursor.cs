@@ -14,6 +14,9 @@ internal sealed class MergedCursor(
     // The same for the way through one link of a long key on the disk, and back.
     private const int StepsOfLink = 40;
 
+    // A deleted name of more than twice this length is passed by a prefix of this length.
+    private const int DeadPrefixBytes = 1024;
+
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
     private readonly BufferCursor? _flushing = flushing;
@@ -30,6 +33,7 @@ internal sealed class MergedCursor(
     private bool _flushingLive;
     private bool _diskLive;
     private bool _begun;
+    private bool _seeksDeadPrefixes = dead.Jumps;
     private Layer _current;
     private DeadRun _dead = dead;
 
@@ -266,7 +270,12 @@ internal sealed class MergedCursor(
             nearest = Layer.Flushing;
         }
 
-        _diskLive = _diskLive && !(_disk!.IsPartial && IsDiskPastEnd());
+        if (_diskLive && _disk!.IsPartial)
+        {
+            PassDeadPrefix(nearest);
+            _diskLive = _diskLive && !(_disk.IsPartial && IsDiskPastEnd());
+        }
+
         if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.KeyBeside(KeyOf(nearest)), nearest)))
         {
             _disk!.Complete();
@@ -274,6 +283,44 @@ internal sealed class MergedCursor(
         }
 
         return nearest;
+    }
+
+    /// <summary>Nobody pays for a deleted name, so only one walk reads a long one from the disk. The others pass all that begins like it.</summary>
+    private void PassDeadPrefix(Layer nearest)
+    {
+        var buffer = nearest == Layer.Top ? _top : _flushing;
+        if (!_seeksDeadPrefixes || nearest == Layer.None || buffer!.Key.Length <= 2 * DeadPrefixBytes || !buffer.IsTombstone)
+        {
+            return;
+        }
+
+        var prefix = buffer.Key[..DeadPrefixBytes];
+        if (!_disk!.KeyBeside(prefix).StartsWith(prefix) || IsDiskPastEnd() || prefix.TrimEnd(byte.MaxValue).ToArray() is not [_, ..] end)
+        {
+            return;
+        }
+
+        end[^1]++;
+        if (!_dead.TryCover(prefix, end))
+        {
+            LearnIfDead(new KeyRange { Start = prefix, End = end, HasEnd = true });
+            _seeksDeadPrefixes = _dead.TryCover(prefix, end);
+        }
+
+        if (_seeksDeadPrefixes)
+        {
+            _diskLive = _descending ? _disk.SeekBefore(prefix) : _disk.SeekAtOrAfter(end);
+        }
+    }
+
+    private void LearnIfDead(in KeyRange names)
+    {
+        using var walk = _disk!.Table == Tables.Items ? layers.ScanItems(Layout.ReadId(names.Start), names) : layers.ScanKeys(_disk.Table, names, clockMs: 0);
+        walk._seeksDeadPrefixes = false;
+        if (!walk.MoveNext())
+        {
+            walk._dead.LearnRange(names.Start, names.End, walk._stepsLost);
+        }
     }
 
     private bool ComesBefore(ReadOnlySpan<byte> key, Layer above)
