@@ -233,16 +233,16 @@ internal static partial class Log
     [LoggerMessage(2702, LogLevel.Information, "Finished an interrupted conversion of the files of release 0.1.0")]
     public static partial void ConversionFinished(ILogger logger);
 
-    [LoggerMessage(5200, LogLevel.Information, "Loading the keys of a Redis from '{Path}'. Clients get -LOADING meanwhile")]
+    [LoggerMessage(5900, LogLevel.Information, "Loading the keys of a Redis from '{Path}'. Clients get -LOADING meanwhile")]
     public static partial void LoadingRedisFiles(ILogger logger, string path);
 
-    [LoggerMessage(5201, LogLevel.Information, "Loading Redis's files: {Bytes} of {BytesInAll} bytes, {Percent} %")]
+    [LoggerMessage(5901, LogLevel.Information, "Loading Redis's files: {Bytes} of {BytesInAll} bytes, {Percent} %")]
     public static partial void RedisFilesProgress(ILogger logger, long bytes, long bytesInAll, long percent);
 
-    [LoggerMessage(5202, LogLevel.Warning, "Loading Redis's files: {Text}")]
+    [LoggerMessage(5902, LogLevel.Warning, "Loading Redis's files: {Text}")]
     public static partial void RedisFilesWarning(ILogger logger, string text);
 
-    [LoggerMessage(5203, LogLevel.Information, "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. Redis's files stay as they are, and get no later write")]
+    [LoggerMessage(5903, LogLevel.Information, "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. Redis's files stay as they are, and get no later write")]
     public static partial void LoadedRedisFiles(ILogger logger, long keys, string path, long milliseconds);
 
     [LoggerMessage(2703, LogLevel.Information, "Backups are in '{Folder}', and '{Link}' is a link to that folder")]

@@ -1,3 +1,4 @@
+using System.Net;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
 using static KvNode.Conformance.SampleKeys;
@@ -11,14 +12,14 @@ public sealed class ManyDatabasesTests : IDisposable
 
     private readonly RedisServers _servers = new();
     private readonly TempDirectory _directory = new("databases");
-    private readonly NodeProcess _node;
+    private NodeProcess? _started;
 
-    public ManyDatabasesTests() => _node = NodeProcess.Start(_directory.Sub("data"), Flag);
+    private NodeProcess Node => _started ??= NodeProcess.Start(_directory.Sub("data"), Flag);
 
     public void Dispose()
     {
         _servers.Dispose();
-        _node.Dispose();
+        _started?.Dispose();
         _directory.Dispose();
     }
 
@@ -31,22 +32,22 @@ public sealed class ManyDatabasesTests : IDisposable
             + "EVAL redis.call('SELECT',288)return(redis.call('SADD','s','m')) 0; EVAL return(redis.pcall('SELECT',300)) 0; SELECT 288; SUNIONSTORE t s; DBSIZE; "
             + "SELECT 32; DBSIZE; FLUSHALL; SELECT 288; DBSIZE";
         using var redis = _servers.Start(Oracle.Redis8, Flag).Connect(Patience);
-        using var client = _node.Connect(Patience);
+        using var client = Node.Connect(Patience);
         Assert.All(Commands.Split("; "), command => Assert.Equal(Ask(redis, command), Ask(client, command)));
     }
 
     [Fact]
     public void WaitingClientsEventsAndFeedsKnowTheirDatabase()
     {
-        using var client = _node.Connect(Patience);
-        using var waiting = _node.Connect(Patience);
-        using var listening = _node.Connect(Patience);
+        using var client = Node.Connect(Patience);
+        using var waiting = Node.Connect(Patience);
+        using var listening = Node.Connect(Patience);
         _ = Ask(listening, "CONFIG SET notify-keyspace-events Ex; PSUBSCRIBE __keyevent@*");
         _ = Ask(waiting, "SELECT 257");
         waiting.Send("BLPOP", "q", "0");
         waiting.Flush();
         Until(() => client.Text("INFO", "clients").Contains("blocked_clients:1", StringComparison.Ordinal));
-        Run(_node.Port, "SELECT 257; FEED CREATE f p:; SET p:a 1; SELECT 1; SET p:b 1; RPUSH q wrong; SELECT 257; RPUSH q right; SET e 1 PX 1");
+        Run(Node.Port, "SELECT 257; FEED CREATE f p:; SET p:a 1; SELECT 1; SET p:b 1; RPUSH q wrong; SELECT 257; RPUSH q right; SET e 1 PX 1");
         Assert.Equal("right", waiting.Read()[1].Text);
         Assert.Equal("__keyevent@257__:expired", listening.Read()[2].Text);
         Assert.Matches("^(?!.*p:b).*p:a", Ask(client, "SELECT 257; XRANGE f - +"));
@@ -58,10 +59,10 @@ public sealed class ManyDatabasesTests : IDisposable
     {
         var source = _servers.Start(Oracle.Redis8, Flag);
         Fill(source.Port, "first");
-        Run(_node.Port, $"SELECT 77; SET replaced 1; REPLICAOF 127.0.0.1 {source.Port}");
-        using var client = _node.Connect(Patience);
+        Run(Node.Port, $"SELECT 77; SET replaced 1; REPLICAOF 127.0.0.1 {source.Port}");
+        using var client = Node.Connect(Patience);
         Until(() => client.Text("EXISTS", "first") == ":1");
-        var replica = _servers.Start(Oracle.Redis8, [.. Flag, "--replicaof", "127.0.0.1", $"{_node.Port}"]);
+        var replica = _servers.Start(Oracle.Redis8, [.. Flag, "--replicaof", "127.0.0.1", $"{Node.Port}"]);
         WaitForLink(replica);
         Fill(source.Port, "second");
         Run(source.Port, "SWAPDB 20 298; SET last 1");
@@ -69,7 +70,7 @@ public sealed class ManyDatabasesTests : IDisposable
         Until(() => Do(replica, "SELECT 299", "HPEXPIRETIME second FIELDS 1 f").Contains(Far, StringComparison.Ordinal));
         _ = Program(0, "compare", Address(source), Address(replica));
 
-        _ = Program(0, "backup", $"127.0.0.1:{_node.Port}", _directory.Sub("state.bin"));
+        _ = Program(0, "backup", $"127.0.0.1:{Node.Port}", _directory.Sub("state.bin"));
         _ = Program(0, "restore", _directory.Sub("state.bin"), "--data", _directory.Sub("restored"));
         using var restored = NodeProcess.Start(_directory.Sub("restored"));
         using var member = NodeProcess.Start(_directory.Sub("member"), "--join", $"127.0.0.1:{restored.Port}");
@@ -92,9 +93,9 @@ public sealed class ManyDatabasesTests : IDisposable
     {
         var redis = _servers.Start(Oracle.Redis8, Flag);
         Fill(redis.Port, "k");
-        _ = Program(0, "sync", Address(redis), $"127.0.0.1:{_node.Port}", "--once");
-        Run(_node.Port, "SELECT 290; SLOTSINFO");
-        Assert.Equal(0, _node.Terminate());
+        _ = Program(0, "sync", Address(redis), $"127.0.0.1:{Node.Port}", "--once");
+        Run(Node.Port, "SELECT 290; SLOTSINFO");
+        Assert.Equal(0, Node.Terminate());
         using var again = NodeProcess.Start(_directory.Sub("data"), "--databases", "20");
         _ = Program(0, "compare", Address(redis), $"127.0.0.1:{again.Port}");
         using var client = again.Connect(Patience);
@@ -110,6 +111,21 @@ public sealed class ManyDatabasesTests : IDisposable
         using var held = NodeProcess.Start(_directory.Sub("held"), [.. Flag, "--hold-cluster-level", "3"]);
         using var client = held.Connect(Patience);
         Assert.Equal("-ERR DB index is out of range", client.Text("SELECT", "16"));
+    }
+
+    [Theory]
+    [InlineData("16", HttpStatusCode.ServiceUnavailable)]
+    [InlineData("21", HttpStatusCode.OK)]
+    public async Task TheDatabaseOfHttpMustExist(string databases, HttpStatusCode status)
+    {
+        var (port, cancellation) = (Ports.Free(), TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(_directory.Sub("http.json"), """{"database": 20}""", cancellation);
+        using var node = NodeProcess.Start(_directory.Sub("http"), "--databases", databases, "--http", $"127.0.0.1:{port}", "--http-config", _directory.Sub("http.json"));
+        _ = node.LogWith($"127.0.0.1:{port}");
+        using var http = new HttpClient();
+        using var answer = await http.GetAsync(new Uri($"http://127.0.0.1:{port}/SET/k/v"), cancellation);
+        using var client = node.Connect(Patience);
+        Assert.Equal((status, status == HttpStatusCode.OK), (answer.StatusCode, client.Text("INFO", "keyspace").Contains("db20:keys=1", StringComparison.Ordinal)));
     }
 
     private static void Fill(int port, string key)

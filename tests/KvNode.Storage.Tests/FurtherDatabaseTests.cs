@@ -86,7 +86,7 @@ public sealed class FurtherDatabaseTests : IDisposable
                     batch.View.Database = Last;
                     var sequence = batch.View.Sequence;
                     batch.View.ClearAll();
-                    Assert.InRange(batch.View.Sequence - sequence, 0UL, 1000UL);
+                    Assert.InRange(batch.View.Sequence - sequence, 0UL, 8UL);
                     _ = tables.Add(batch.View.Table);
                 }
 

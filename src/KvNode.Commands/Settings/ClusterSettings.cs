@@ -57,7 +57,7 @@ internal sealed record ClusterSettings
             static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Number(
             DatabasesName, StoreLimits.Databases, StoreLimits.DatabasesMax,
-            "The number of [databases](commands.md#databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
+            "The number of [databases](commands.md#types-and-databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
             static settings => settings.Databases,
             static (settings, value) => settings with { Databases = Math.Max(settings.Databases, (int)value) }) with { Level = ClusterLevel.Fourth, IsImmutable = true },
         ClusterSetting.Memory(

@@ -7,6 +7,8 @@ namespace KvNode.Protocol.Client;
 /// Each method throws <see cref="IOException"/> if the server is away, or refuses what is needed.</remarks>
 internal static class ServerDatabases
 {
+    private const int UsualDatabases = 16;
+
     /// <summary>The databases in which SCAN finds a key, in order. Database 0 is selected before and afterwards.</summary>
     public static List<int> WithKeys(RespClient server)
     {
@@ -19,6 +21,13 @@ internal static class ServerDatabases
         var (next, refusal) = (1, server.Ask("SELECT", "1"));
         for (; !refusal.IsError && next < ProtocolLimits.ProbeDatabasesMax; refusal = server.Ask("SELECT", $"{++next}"))
         {
+            if (next == UsualDatabases && server.Ask("INFO", "server", "keyspace") is var own && own.Field("kvnode_version") is not null)
+            {
+                // KvNode may have thousands, and its INFO is exact.
+                _ = server.Ask("SELECT", "0");
+                return [.. found, .. NamedIn(own.ToString()).Where(static database => database >= UsualDatabases)];
+            }
+
             found.AddRange(HasKey(server) ? [next] : []);
         }
 

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Values;

@@ -5,7 +5,6 @@ using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
-using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;
 

@@ -5,7 +5,6 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
-using KvNode.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer.ReplicaOf;

@@ -4,7 +4,6 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
-using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using KvNode.Commands.Settings;
 using KvNode.Raft;
-using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 

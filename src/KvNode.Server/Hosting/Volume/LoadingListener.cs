@@ -4,7 +4,6 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
-using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 

@@ -56,7 +56,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         else if (options.JoinList.Length > 0 || options.Meet.Length > 0)
         {
             throw new TextFileException($"'{found}' has the keys of a Redis, and it is not clear whose files count in a new cluster of several nodes. "
-                + "Start one node alone on them, without --join and --meet, and let the others join with empty directories. Or move the files away");
+                + "Start one node alone on them, without --join and --meet, and let the others join with new directories. Or move the files away");
         }
         else if (options.HasJoin || options.Wanted.Source is not null)
         {

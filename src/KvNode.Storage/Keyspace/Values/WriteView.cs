@@ -33,6 +33,9 @@ public sealed partial class WriteView : KeyspaceView
     // A database with fewer keys is emptied key by key: that costs less than a table, of which there are 64.
     private const int KeysRemovedSinglyMax = 1000;
 
+    // Further tables are plenty, and FLUSHALL may meet thousands of them.
+    private const int FurtherKeysRemovedSinglyMax = 8;
+
     // The tables from here on are kept for databases that have none yet.
     private const int SpareTablesEnd = Tables.End - (2 * StoreLimits.DatabasesMax);
 
@@ -323,11 +326,12 @@ public sealed partial class WriteView : KeyspaceView
         KeyWatcher?.Clearing(Database);
         Watcher?.Clear(Database);
         WrittenKeys?.NoteAll();
+        var singlyMax = Tables.IsFurther(Table) ? FurtherKeysRemovedSinglyMax : KeysRemovedSinglyMax;
         using var keys = Scan();
         for (var passed = 0; keys.Records.Step(); passed++)
         {
             // Without a free table, after dozens of such calls within a moment, all keys are removed one by one.
-            if (passed == KeysRemovedSinglyMax && TryReplaceTable())
+            if (passed == singlyMax && TryReplaceTable())
             {
                 return;
             }
@@ -342,7 +346,8 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Removes every key of every database.</summary>
     public void ClearAll()
     {
-        Meter.Visit(0, KeysRemovedSinglyMax);
+        var further = ListDatabases().Count - StoreLimits.Databases;
+        Meter.Visit(0, KeysRemovedSinglyMax + (further * KeysRemovedSinglyMax / StoreLimits.Databases));
         var watcher = ValueWatcher;
         watcher?.ClearAll();
         ValueWatcher = null;

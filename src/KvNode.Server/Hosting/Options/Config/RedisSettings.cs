@@ -3,7 +3,6 @@ using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Protocol;
-using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
