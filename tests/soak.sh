@@ -27,6 +27,7 @@
 #                     random doubles: the same text as from redis-server
 #   StreamStateTests  random stream commands: the same state as in redis-server
 #   ReplicaRowTests   random writes: real replicas have what the node has
+#   CollectionOrderTests   random writes: small values have the order of Redis
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
 #   SlowReadBoundTests
 #                     100 and more slow reads at once, and a cursor of 400 MB, at a node of 256 MiB; takes its own time
@@ -66,7 +67,7 @@ cd "$(dirname "$0")/.."
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests Containers.KubernetesTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
-    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
+    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"
 case ${2:-} in
@@ -143,7 +144,7 @@ for class in $classes; do
         EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests)
             project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
-        HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests) project=KvNode.Conformance ;;
+        HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests | CollectionOrderTests) project=KvNode.Conformance ;;
         StockLuaTests | PriceTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac

@@ -27,6 +27,15 @@ internal static class CommandLimits
     /// <summary>Most bytes of the keys or members that they stand for; the newest cursor always.</summary>
     public const int ScanCursorBytesMax = 64 * MiB;
 
+    /// <summary>Earlier cursors of all walks that a node remembers beside these, for a client that goes back to a page.</summary>
+    public const int PassedCursorsMax = 16 * KiB;
+
+    /// <summary>Most bytes of the keys or members that the earlier cursors stand for.</summary>
+    public const int PassedCursorBytesMax = 4 * MiB;
+
+    /// <summary>A call of an overdue scan looks at so many names beyond its COUNT at most.</summary>
+    public const int ScanExtraNamesMax = 64 * KiB;
+
     /// <summary>The longest needle of DELIF.</summary>
     public const int NeedleBytesMax = 64 * KiB;
 

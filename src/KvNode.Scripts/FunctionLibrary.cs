@@ -31,11 +31,14 @@ public readonly record struct LibraryOutcome(
 public sealed class FunctionLibrary
 {
     private readonly Closure _main;
+    private readonly ScriptEnvironment _globals;
     private readonly Dictionary<string, IRunnable> _byName = new(StringComparer.OrdinalIgnoreCase);
 
-    private FunctionLibrary(string name, Closure main, IReadOnlyList<LibraryFunction> functions, bool followsRedis70)
+    private FunctionLibrary(string name, Closure main, IReadOnlyList<LibraryFunction> functions, in ScriptSettings settings)
     {
-        FollowsRedis70 = followsRedis70;
+        FollowsRedis70 = settings.FollowsRedis70;
+        LacksJsonArrayMarks = settings.LacksJsonArrayMarks;
+        _globals = Environments.Of(settings).Functions;
         Name = name;
         Functions = functions;
         _main = main;
@@ -53,6 +56,9 @@ public sealed class FunctionLibrary
     /// registers.</summary>
     public bool FollowsRedis70 { get; }
 
+    /// <summary>The same for <see cref="ScriptSettings.LacksJsonArrayMarks"/>.</summary>
+    public bool LacksJsonArrayMarks { get; }
+
     /// <summary>The name that a source gives its library; null when its first line is wrong.</summary>
     public static string? NameOf(ReadOnlySpan<byte> source) => ReadHeader(source, out var name) is null ? name : null;
 
@@ -69,7 +75,7 @@ public sealed class FunctionLibrary
 
         try
         {
-            return Register(name, new Closure(Parser.Parse(Script.BodyOf(source), "@user_function", GlobalsOf(settings.FollowsRedis70)), []), host, settings);
+            return Register(name, new Closure(Parser.Parse(Script.BodyOf(source), "@user_function", Environments.Of(settings).Functions), []), host, settings);
         }
         catch (SyntaxException e)
         {
@@ -80,12 +86,10 @@ public sealed class FunctionLibrary
     /// <summary>One of the functions, whose name may be in any letter case; null when there is none.</summary>
     public IRunnable? Find(string function) => _byName.GetValueOrDefault(function);
 
-    private static ScriptEnvironment GlobalsOf(bool followsRedis70) => (followsRedis70 ? Environments.Redis70 : Environments.Current).Functions;
-
     private static LibraryOutcome Register(string name, Closure main, IScriptHost host, in ScriptSettings settings)
     {
         // A stored library is loaded again at later cluster levels, and must have the same functions then.
-        using var run = new ScriptRun(GlobalsOf(settings.FollowsRedis70), host, settings with { HasUnguardedMath = true }, "");
+        using var run = new ScriptRun(Environments.Of(settings).Functions, host, settings with { HasUnguardedMath = true }, "");
         var problem = run.Load(main, out var defect);
         LibraryFunction[] functions = [.. run.Machine.Functions.Select(static function =>
             new LibraryFunction(function.Name, function.Description?.Bytes, function.Flags))];
@@ -93,7 +97,7 @@ public sealed class FunctionLibrary
             : functions.Length == 0 ? "No functions registered"
             : null;
         return new LibraryOutcome(
-            problem is null ? new FunctionLibrary(name, main, functions, settings.FollowsRedis70) : null,
+            problem is null ? new FunctionLibrary(name, main, functions, settings) : null,
             problem is null ? [] : Script.ErrorOf(problem),
             run.Machine.StepsUsed,
             run.Machine.BytesUsed,
@@ -142,7 +146,7 @@ public sealed class FunctionLibrary
         public ScriptOutcome Run(
             IScriptHost host, ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments, in ScriptSettings settings)
         {
-            using var run = new ScriptRun(GlobalsOf(library.FollowsRedis70), host, settings, function.Name);
+            using var run = new ScriptRun(library._globals, host, settings, function.Name);
             return run.Execute(library._main, function.Name, keys, arguments);
         }
     }

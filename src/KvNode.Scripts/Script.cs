@@ -18,11 +18,13 @@ public sealed class Script : IRunnable
 
     // The parser looks the globals up, so other globals need another tree.
     private readonly Lazy<Closure> _mainOfRedis70;
+    private readonly Lazy<Closure> _mainOfRedis74;
 
     private Script(byte[] body, string sha1)
     {
         _main = Parse(body, Environments.Current);
         _mainOfRedis70 = new(() => Parse(body, Environments.Redis70), LazyThreadSafetyMode.PublicationOnly);
+        _mainOfRedis74 = new(() => Parse(body, Environments.Redis74), LazyThreadSafetyMode.PublicationOnly);
         Sha1 = sha1;
     }
 
@@ -74,8 +76,13 @@ public sealed class Script : IRunnable
     public ScriptOutcome Run(
         IScriptHost host, ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments, in ScriptSettings settings)
     {
-        var (globals, main) = settings.FollowsRedis70 ? (Environments.Redis70, _mainOfRedis70.Value) : (Environments.Current, _main);
-        using var run = new ScriptRun(globals.Scripts, host, settings, Sha1);
+        var main = settings switch
+        {
+            { FollowsRedis70: true } => _mainOfRedis70.Value,
+            { LacksJsonArrayMarks: true } => _mainOfRedis74.Value,
+            _ => _main,
+        };
+        using var run = new ScriptRun(Environments.Of(settings).Scripts, host, settings, Sha1);
         return run.Execute(main, keys, arguments);
     }
 

@@ -27,6 +27,9 @@ public readonly record struct ScriptSettings
     /// <summary>As at cluster level 1: doubles have 17 digits, and the globals are those of Redis 7.0. A library keeps the globals of its load.</summary>
     public bool FollowsRedis70 { get; init; }
 
+    /// <summary>As up to cluster level 3: <c>cjson</c> has no <c>decode_array_with_array_mt</c>, and ignores metatables.</summary>
+    public bool LacksJsonArrayMarks { get; init; }
+
     /// <summary>The protocol of the reply: 2 or 3.</summary>
     public int Protocol { get; init; }
 }

@@ -42,6 +42,10 @@ internal static partial class TransferLog
     [LoggerMessage(2606, LogLevel.Warning, "Some data of {Source} is left out: {Problem}")]
     public static partial void SourceSkips(ILogger logger, string source, string problem);
 
+    [LoggerMessage(2607, LogLevel.Warning,
+        "collection-order is bytes, so small hashes and sets of {Source} lose their order. To keep it, run CONFIG SET collection-order redis and copy again")]
+    public static partial void SourceOrderLost(ILogger logger, string source);
+
     [LoggerMessage(2602, LogLevel.Information, "Following {Source} again from byte {Offset} of its stream")]
     public static partial void SourceContinues(ILogger logger, string source, long offset);
 

@@ -52,6 +52,7 @@ public sealed class EqualWorkTests : IDisposable
 
             for (var round = 0; round < Rounds; round++)
             {
+                Array.ForEach(nodes, node => node.Apply([Words($"CONFIG SET collection-order {(round % 3 == 2 ? "bytes" : "redis")}")]));
                 byte[][] fill = [.. Fill(), Index, Words($"FEED {(round % 4 < 2 ? "DROP feed" : "CREATE feed  VALUES MAXLEN 50")}"), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
                 Array.ForEach(nodes, node => node.Apply(fill));
                 Assert.True(nodes[0].Machine.State.HasIndexes);
@@ -202,7 +203,7 @@ public sealed class EqualWorkTests : IDisposable
             "SPOP set 5", "SPOP set 50", "HRANDFIELD hash -4", $"ZINCRBY zset 7 {at}", $"SET k{at} v PX 20", "KEYS k*", "SCAN 0 COUNT 20",
             "COPY zset a REPLACE", "SUNIONSTORE b set", $"SETBIT text {at * 100} 1", "APPEND text x", $"HSET small {at % 200} v", $"HDEL small {at % 200}",
             "HGETALL small", $"ZADD few {at} {at % 200}", "ZPOPMIN few", "ZRANK few 7", $"HSETEX small PX {at % 50} FIELDS 1 {at % 200} v",
-            $"HPEXPIRE hash {at % 50} FIELDS 2 {at} {at + 1}", "HLEN hash",
+            $"HPEXPIRE hash {at % 50} FIELDS 2 {at} {at + 1}", "HLEN hash", "RANDOMKEY", $"SADD a {at} {at:x}", "SDIFFSTORE b a set",
             $"JSON.SET json $ [{at},[0.5]]", $"JSON.ARRAPPEND json $..* {at}", "JSON.NUMINCRBY json ..* 1", "JSON.GET json $..[?@>9]", "RENAME json a",
         ];
         return commands[random.Next(commands.Length)];

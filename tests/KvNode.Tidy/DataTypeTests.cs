@@ -26,6 +26,7 @@ public sealed partial class DataTypeTests
         "src/KvNode.Commands/Table/Values/DataType.cs",
         "src/KvNode.Commands/Table/Values/ICommandSink.cs",
         "src/KvNode.Commands/Table/Values/IItemSource.cs",
+        "src/KvNode.Commands/Table/Values/MemberOrder.cs",
     ];
 
     private static readonly string[] Collections =

@@ -2,6 +2,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Common;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
@@ -25,11 +26,21 @@ internal static class CursorCommands
 
     private static void Scan(ref ReadContext cx)
     {
-        using var walk = new ScanWalk(cx.Cursors, cx.Db);
+        using var walk = new ScanWalk(cx.Cursors, cx.Db, cx.Level);
         if (!ScanWalk.TryParseCursor(cx.Args[1], cx.Reply, out var cursor)
             || !walk.TryBegin(cx.Args, optionsAt: 2, hasTypes: true, cursor, cx.Reply))
         {
             return;
+        }
+
+        if (walk.NeedsSize)
+        {
+            if (cx.Db.IsPrompt)
+            {
+                throw new LongWalkException("a scan counts the keys");
+            }
+
+            walk.SetSize(cx.Db.Count);
         }
 
         using var keys = cx.Db.Scan(walk.Range);

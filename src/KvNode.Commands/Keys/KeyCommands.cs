@@ -29,9 +29,8 @@ internal static class KeyCommands
         },
         ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
         ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, and notes a use of them for eviction."),
-        new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, drawn at random.", Random)
+        new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.None, "generic", "Returns a key, drawn at random.", Random)
         {
-            HiddenFlags = CommandFlags.NoScript,
             Reach = new() { HasUnnamedKeys = true },
             Routing = new() { NeverRidesInBatch = true },
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
@@ -158,8 +157,16 @@ internal static class KeyCommands
 
     private static void Random(ref ReadContext cx)
     {
-        for (var draws = 0; draws < CommandLimits.HiddenDrawsMax && cx.Db.TryDrawKey(System.Random.Shared, out var key); draws++)
+        var isLogged = cx.IsInScript && cx.Db is WriteView;
+        var random = new SeededRandom(cx.Seed);
+        for (var draws = 0; draws < CommandLimits.HiddenDrawsMax; draws++)
         {
+            var isDrawn = isLogged ? SeededKeyDraw.TryDraw(cx.Db, ref random, out var key) : cx.Db.TryDrawKey(System.Random.Shared, out key);
+            if (!isDrawn)
+            {
+                break;
+            }
+
             if (!cx.Db.Hides(key))
             {
                 cx.Reply.Bulk(key);

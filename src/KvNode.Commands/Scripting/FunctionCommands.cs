@@ -147,7 +147,7 @@ internal static class FunctionCommands
     /// <summary>Null after the error has been written.</summary>
     private static IRunnable? Find(CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply)
     {
-        if (!FunctionStore.TryFind(view, args[1], out var sha1, out var name, out var followsRedis70))
+        if (!FunctionStore.TryFind(view, args[1], out var sha1, out var name, out var levelOfLoad))
         {
             reply.Error("ERR Function not found"u8);
             return null;
@@ -172,14 +172,19 @@ internal static class FunctionCommands
 
         // Only a node that has forgotten the library reads its source.
         using var paused = view.Meter.Pause();
-        var library = scripts.FindLibrary(sha1, followsRedis70) ?? scripts.Reload(FunctionStore.SourceOf(view, name), followsRedis70);
+        var library = scripts.FindLibrary(sha1, levelOfLoad) ?? scripts.Reload(FunctionStore.SourceOf(view, name), levelOfLoad);
         return library.Find(Encoding.Latin1.GetString(args[1]))!;
     }
 
     /// <summary>The limits of what a write loads.</summary>
     public static ScriptSettings BudgetOf(in WriteContext cx)
     {
-        var settings = ClusterSettings.In(cx.Db).ForScripts with { FollowsRedis70 = cx.Level < ClusterLevel.Second, HasFullPrices = cx.Level >= ClusterLevel.Third };
+        var settings = ClusterSettings.In(cx.Db).ForScripts with
+        {
+            FollowsRedis70 = cx.Level < ClusterLevel.Second,
+            HasFullPrices = cx.Level >= ClusterLevel.Third,
+            LacksJsonArrayMarks = cx.Level < ClusterLevel.Fourth,
+        };
         settings = cx.State.EntryMemory.Limit(settings);
         return cx.ScriptBudget?.Writes.Limit(settings) ?? settings;
     }

@@ -12,7 +12,7 @@ namespace KvNode.Commands.Scripting;
 /// <code>
 /// 'f' library                -> source
 /// 'm' library                -> of each function: flags 1, length 4, name, length 4 (-1: none), description
-/// 'n' function, lower case   -> SHA-1 of the source 20, cluster level of the load 1 (absent for level 1; no name begins with such a byte), library
+/// 'n' function, lower case   -> SHA-1 of the source 20, cluster level of its globals 1 (absent for level 1; no name begins with such a byte), library
 /// 'g'                        -> libraries 4, functions 4, bytes 8
 /// </code></remarks>
 internal static class FunctionStore
@@ -33,10 +33,10 @@ internal static class FunctionStore
 
     /// <summary>Finds the library of a function, whose name may be in any letter case.</summary>
     /// <param name="sha1">The name of its source.</param>
-    /// <param name="followsRedis70">See <see cref="FunctionLibrary.FollowsRedis70"/>.</param>
-    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library, out bool followsRedis70)
+    /// <param name="level">See <see cref="LevelOf"/>.</param>
+    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library, out int level)
     {
-        (sha1, library, followsRedis70) = ("", "", false);
+        (sha1, library, level) = ("", "", 0);
         if (function.Length > CommandLimits.FunctionNameBytesMax)
         {
             return false;
@@ -49,10 +49,18 @@ internal static class FunctionStore
         }
 
         sha1 = Convert.ToHexStringLower(stored[..ScriptStore.NameBytes]);
-        followsRedis70 = stored[ScriptStore.NameBytes] != ClusterLevel.Second;
-        library = Encoding.Latin1.GetString(stored[(ScriptStore.NameBytes + (followsRedis70 ? 0 : 1))..]);
+        level = stored[ScriptStore.NameBytes] is ClusterLevel.Second or ClusterLevel.Fourth ? stored[ScriptStore.NameBytes] : ClusterLevel.First;
+        library = Encoding.Latin1.GetString(stored[(ScriptStore.NameBytes + (level == ClusterLevel.First ? 0 : 1))..]);
         return true;
     }
+
+    /// <summary>The first cluster level that has the globals with which a library was loaded.</summary>
+    public static int LevelOf(FunctionLibrary library) => library switch
+    {
+        { FollowsRedis70: true } => ClusterLevel.First,
+        { LacksJsonArrayMarks: true } => ClusterLevel.Second,
+        _ => ClusterLevel.Fourth,
+    };
 
     /// <summary>The flags of a function; none if there is no such function.</summary>
     public static ScriptFlags FlagsOf(KeyspaceView view, ReadOnlySpan<byte> function)
@@ -136,7 +144,7 @@ internal static class FunctionStore
         }
 
         var record = new List<byte>();
-        byte[] level = library.FollowsRedis70 ? [] : [ClusterLevel.Second];
+        byte[] level = library.FollowsRedis70 ? [] : [(byte)LevelOf(library)];
         byte[] owner = [.. Convert.FromHexString(Script.NameOf(source)), .. level, .. Encoding.Latin1.GetBytes(library.Name)];
         foreach (var function in library.Functions)
         {

@@ -201,7 +201,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         }
 
         if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null })
-            || (isFirstLevel && FirstCommands.IsForbidden(spec)) || (spec is LocalCommand && spec.Flags.HasFlag(CommandFlags.PubSub) && !CountsSubscribers))
+            || (isFirstLevel && FirstCommands.IsForbidden(spec)) || (spec is LocalCommand && spec.Flags.HasFlag(CommandFlags.PubSub) && !CountsSubscribers)
+            || (_level < ClusterLevel.Fourth && spec.Name == "RANDOMKEY"))
         {
             return "ERR This Redis command is not allowed from script"u8;
         }
@@ -291,7 +292,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     HasWritten = true;
                     _writes!.ReclaimSince(Mark);
                     _writes.BeginInnerCommand();
-                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client };
+                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client, IsInScript = true };
                     _reply.BeginWrite();
                     write.RunAndNotify(ref writing);
                     _ = _reply.TryEndWrite();
@@ -310,6 +311,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         Seed = _random.Next() | 1,
                         State = state,
                         Level = _level,
+                        IsInScript = true,
                     };
                     read.Run(ref reading);
                     NoteRead(spec, args);

@@ -77,7 +77,7 @@ internal sealed class ScriptRunner : IFeature
 
     /// <summary>A compiled library, if this node still has it.</summary>
     /// <param name="name">The SHA-1 of the source, in lower case.</param>
-    public FunctionLibrary? FindLibrary(string name, bool followsRedis70) => _libraries.Find(CacheName(name, followsRedis70));
+    public FunctionLibrary? FindLibrary(string name, int level) => _libraries.Find(CacheName(name, level));
 
     /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
     /// counts.</summary>
@@ -97,16 +97,22 @@ internal sealed class ScriptRunner : IFeature
         error = outcome.Error;
         if (outcome.Library is { } library)
         {
-            _libraries.Add(CacheName(Script.NameOf(source), library.FollowsRedis70), library, source.Length);
+            _libraries.Add(CacheName(Script.NameOf(source), FunctionStore.LevelOf(library)), library, source.Length);
         }
 
         return outcome.Library;
     }
 
     /// <summary>Loads a library that was new once. It succeeds at every node, whatever the settings are now.</summary>
-    public FunctionLibrary Reload(ReadOnlySpan<byte> source, bool followsRedis70)
+    public FunctionLibrary Reload(ReadOnlySpan<byte> source, int level)
     {
-        var budget = new ScriptSettings { StepsMax = CommandLimits.ScriptSteps.Max, BytesMax = CommandLimits.ScriptMemoryBytes.Max, FollowsRedis70 = followsRedis70 };
+        var budget = new ScriptSettings
+        {
+            StepsMax = CommandLimits.ScriptSteps.Max,
+            BytesMax = CommandLimits.ScriptMemoryBytes.Max,
+            FollowsRedis70 = level < ClusterLevel.Second,
+            LacksJsonArrayMarks = level < ClusterLevel.Fourth,
+        };
         var library = Load(source, ref budget, out _);
         Invariant.Check(library is not null, "a library that was stored can be loaded");
         return library;
@@ -216,6 +222,7 @@ internal sealed class ScriptRunner : IFeature
             HasUnguardedMath = isFirstLevel,
             FindsGarbage = !isFirstLevel,
             FollowsRedis70 = isFirstLevel,
+            LacksJsonArrayMarks = level < ClusterLevel.Fourth,
             HasFullPrices = level >= ClusterLevel.Third,
             RandomSeed = seed,
         });
@@ -292,7 +299,7 @@ internal sealed class ScriptRunner : IFeature
         }
     }
 
-    private static byte[] CacheName(string sha1, bool followsRedis70) => Encoding.ASCII.GetBytes(followsRedis70 ? sha1 + "-7.0" : sha1);
+    private static byte[] CacheName(string sha1, int level) => Encoding.ASCII.GetBytes($"{sha1}-{level}");
 
     private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(_state.Table, _state);
 

@@ -144,7 +144,7 @@ internal sealed record ClusterSettings
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Word(
             CollectionOrderName, ["redis", "bytes"],
-            "The order in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
+            "The [order](commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
             static settings => settings.HasRedisOrder ? "redis" : "bytes",
             static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = ClusterLevel.Fourth },
         new ClusterSetting(
@@ -373,6 +373,7 @@ internal sealed record ClusterSettings
     {
         using var system = new SystemDatabase(view);
         view.SetString(Key, ToText());
+        view.KeepsOrder = HasRedisOrder;
     }
 
     public byte[] ToText()

@@ -43,6 +43,9 @@ internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter re
     /// <summary>In a script that the log has, the level of its entry: each node must give the script the same reply.</summary>
     public int Level { get; init; } = ClusterLevel.OfThisProgram;
 
+    /// <summary>A script calls the command.</summary>
+    public bool IsInScript { get; init; }
+
     /// <summary>Users, scripts and the like.</summary>
     public required ClusterState State { get; init; }
 
@@ -78,6 +81,9 @@ internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter repl
     /// <summary>The cluster level that was in force when the command was logged: a command whose meaning changed keeps the
     /// meaning of this level.</summary>
     public int Level { get; init; } = 1;
+
+    /// <inheritdoc cref="ReadContext.IsInScript"/>
+    public bool IsInScript { get; init; }
 
     /// <inheritdoc cref="ReadContext.State"/>
     public required ClusterState State { get; init; }

@@ -74,6 +74,9 @@ internal static class RdbTypes
     /// <summary>The form of Redis 7.0.</summary>
     public const byte Stream = 19;
 
+    /// <summary>A set as a listpack, since Redis 7.2.</summary>
+    public const byte PackedSet = 20;
+
     /// <summary>The form of Redis 7.2.</summary>
     public const byte StreamWithActiveTimes = 21;
 

@@ -16,6 +16,7 @@ internal static class RdbPayload
     public const int FooterBytes = sizeof(ushort) + sizeof(ulong);
 
     private const int Redis7Version = 10;
+    private const int PackedSetVersion = 11;
 
     // Of Redis 7.4. An earlier one then refuses a hash with times of fields for its version, and Valkey does too.
     private const int TimedHashVersion = 12;
@@ -57,13 +58,20 @@ internal static class RdbPayload
     public static void Close(RespWriter to, Crc64 checksum, byte type = 0)
     {
         Span<byte> footer = stackalloc byte[FooterBytes];
-        BinaryPrimitives.WriteUInt16LittleEndian(footer, (ushort)(type == RdbTypes.ValkeyTimedHash ? ValkeyVersion : RdbTypes.HasFieldTimes(type) ? TimedHashVersion : Version));
+        BinaryPrimitives.WriteUInt16LittleEndian(footer, (ushort)VersionOf(type));
         checksum.Append(footer[..sizeof(ushort)]);
         BinaryPrimitives.WriteUInt64LittleEndian(footer[sizeof(ushort)..], checksum.GetCurrentHashAsUInt64());
         to.Raw(footer);
     }
 
     public static ulong Checksum(ReadOnlySpan<byte> bytes) => Crc64.HashToUInt64(Jones, bytes);
+
+    private static int VersionOf(byte type) => type switch
+    {
+        RdbTypes.ValkeyTimedHash => ValkeyVersion,
+        RdbTypes.PackedSet => PackedSetVersion,
+        _ => RdbTypes.HasFieldTimes(type) ? TimedHashVersion : Version,
+    };
 }
 
 /// <summary>The last version of the format that a reader takes. They differ only by further types.</summary>

@@ -12,6 +12,9 @@ internal sealed class JsonSettings
 
     public bool DecodesInvalidNumbers { get; set; } = true;
 
+    /// <summary>A decoded array gets a metatable by which the encoder knows it, also when it is empty.</summary>
+    public bool MarksArrays { get; set; }
+
     public int EncodeDepthMax { get; set; } = DepthMax;
 
     public int DecodeDepthMax { get; set; } = DepthMax;

@@ -6,13 +6,14 @@ namespace KvNode.Scripts.Libraries;
 /// <summary>The globals of each kind of source, for one version of Redis.</summary>
 internal sealed class Environments
 {
-    private Environments(bool isRedis70)
+    private Environments(bool isRedis70, bool hasJsonArrayMarks)
     {
         var version = isRedis70 ? RedisVersion.OfFirstLevel : RedisVersion.Current;
         var loading = RedisLibrary.MakeTableOfLoading(version, FunctionRegistration.Register, StrictMetatable);
-        Scripts = Make(MakeGlobals(RedisLibrary.MakeTableOfScripts(version), isRedis70), null, hasKeys: true);
+        var json = JsonLibrary.Make(hasJsonArrayMarks);
+        Scripts = Make(MakeGlobals(RedisLibrary.MakeTableOfScripts(version), json, isRedis70), null, hasKeys: true);
         Functions = Make(
-            MakeGlobals(RedisLibrary.MakeTableOfFunctions(version), isRedis70), LibraryTable.Make(StrictMetatable, NamesOf(loading, isRedis70)), hasKeys: false);
+            MakeGlobals(RedisLibrary.MakeTableOfFunctions(version), json, isRedis70), LibraryTable.Make(StrictMetatable, NamesOf(loading, isRedis70)), hasKeys: false);
     }
 
     /// <summary>Reading a global that does not exist is an error. The metatable of all global tables says so.</summary>
@@ -22,16 +23,26 @@ internal sealed class Environments
         throw arguments.Machine.Error(UnknownGlobal.Problem(arguments.Machine.TextOf(name)));
     })));
 
-    public static Environments Current { get; } = new(isRedis70: false);
+    public static Environments Current { get; } = new(isRedis70: false, hasJsonArrayMarks: true);
+
+    /// <summary>See <see cref="ScriptSettings.LacksJsonArrayMarks"/>.</summary>
+    public static Environments Redis74 { get; } = new(isRedis70: false, hasJsonArrayMarks: false);
 
     /// <summary>See <see cref="ScriptSettings.FollowsRedis70"/>.</summary>
-    public static Environments Redis70 { get; } = new(isRedis70: true);
+    public static Environments Redis70 { get; } = new(isRedis70: true, hasJsonArrayMarks: false);
 
     /// <summary>For <c>EVAL</c>.</summary>
     public ScriptEnvironment Scripts { get; }
 
     /// <summary>For functions of a library.</summary>
     public ScriptEnvironment Functions { get; }
+
+    public static Environments Of(in ScriptSettings settings) => settings switch
+    {
+        { FollowsRedis70: true } => Redis70,
+        { LacksJsonArrayMarks: true } => Redis74,
+        _ => Current,
+    };
 
     /// <summary>Valkey calls the table <c>server</c>.</summary>
     private static (string, LuaValue)[] NamesOf(LuaTable redis, bool isRedis70) => isRedis70 ? [("redis", redis)] : [("redis", redis), ("server", redis)];
@@ -44,12 +55,12 @@ internal sealed class Environments
         StringMetatable = StringLibrary.Metatable,
     };
 
-    private static LuaTable MakeGlobals(LuaTable redis, bool isRedis70) => LibraryTable.Make(StrictMetatable,
+    private static LuaTable MakeGlobals(LuaTable redis, LuaTable json, bool isRedis70) => LibraryTable.Make(StrictMetatable,
     [
         .. BaseLibrary.Members,
         ("_G", true),
         ("bit", BitLibrary.Table),
-        ("cjson", JsonLibrary.Table),
+        ("cjson", json),
         ("cmsgpack", MessagePackLibrary.Table),
         ("coroutine", CoroutineLibrary.Table),
         ("math", MathLibrary.Table),

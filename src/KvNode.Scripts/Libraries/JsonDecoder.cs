@@ -88,6 +88,7 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
     {
         Descend();
         var table = LuaTable.WithArray(machine, 0);
+        table.Metatable = settings.MarksArrays ? JsonLibrary.ArrayMetatable : null;
         var token = Next();
         var isEmpty = token.Kind == TokenKind.ArrayEnd;
         for (var i = 1; !isEmpty; i++)

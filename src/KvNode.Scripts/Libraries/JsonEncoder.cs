@@ -4,7 +4,7 @@ using KvNode.Scripts.Values;
 namespace KvNode.Scripts.Libraries;
 
 /// <summary><c>cjson.encode</c></summary>
-internal ref struct JsonEncoder(Machine machine, JsonSettings settings)
+internal ref struct JsonEncoder(Machine machine, JsonSettings settings, bool hasArrayMarks)
 {
     private const int NotAnArray = -1;
 
@@ -122,8 +122,9 @@ internal ref struct JsonEncoder(Machine machine, JsonSettings settings)
         }
 
         machine.Nest(1);
-        var length = MeasureArray(table);
-        if (length > 0)
+        var isMarked = hasArrayMarks && table.Metatable is { } metatable && metatable[JsonLibrary.ArrayMark].IsTruthy;
+        var length = isMarked ? table.GetLength(machine) : MeasureArray(table);
+        if (isMarked || length > 0)
         {
             AppendArray(table, length);
         }

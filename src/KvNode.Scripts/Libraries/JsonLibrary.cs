@@ -6,16 +6,26 @@ namespace KvNode.Scripts.Libraries;
 /// <summary><c>cjson</c></summary>
 internal static class JsonLibrary
 {
-    /// <summary>The settings are those of the run.</summary>
-    public static LuaTable Table { get; } = Make(static machine => machine.Json);
+    private const string ArrayMarkName = "__is_cjson_array";
 
-    private static LuaTable Make(Func<Machine, JsonSettings> settings) => LibraryTable.Make(
+    /// <summary>A table is an array if its metatable has a true value at this key.</summary>
+    public static LuaString ArrayMark { get; } = LuaString.Of(ArrayMarkName);
+
+    public static LuaTable ArrayMetatable { get; } = LibraryTable.Make((ArrayMarkName, true));
+
+    /// <summary>The settings are those of the run.</summary>
+    /// <param name="hasArrayMarks">See <see cref="ScriptSettings.LacksJsonArrayMarks"/>.</param>
+    public static LuaTable Make(bool hasArrayMarks) => Make(static machine => machine.Json, hasArrayMarks);
+
+    private static LuaTable Make(Func<Machine, JsonSettings> settings, bool hasArrayMarks) => LibraryTable.Make(
+    [
         ("decode", Function(settings, Decode)),
+        .. hasArrayMarks ? new[] { ("decode_array_with_array_mt", Function(settings, ChooseArrayMarks)) } : [],
         ("decode_invalid_numbers", Function(settings, static (in arguments, settings) =>
             settings.DecodesInvalidNumbers = Choose(arguments, settings.DecodesInvalidNumbers))),
         ("decode_max_depth", Function(settings, static (in arguments, settings) =>
             settings.DecodeDepthMax = Number(arguments, 1, settings.DecodeDepthMax, 1, int.MaxValue))),
-        ("encode", Function(settings, Encode)),
+        ("encode", Function(settings, (in arguments, settings) => Encode(arguments, settings, hasArrayMarks))),
         ("encode_invalid_numbers", Function(settings, ChooseInvalidNumbers)),
         ("encode_keep_buffer", Function(settings, static (in arguments, settings) =>
             settings.KeepsBuffer = Choose(arguments, settings.KeepsBuffer))),
@@ -24,10 +34,11 @@ internal static class JsonLibrary
         ("encode_number_precision", Function(settings, static (in arguments, settings) =>
             settings.NumberDigits = Number(arguments, 1, settings.NumberDigits, 1, NumberFormatter.LuaDigits))),
         ("encode_sparse_array", Function(settings, ChooseSparseArrays)),
-        ("new", LibraryTable.Function(static (in arguments) => New(arguments.Machine))),
+        ("new", LibraryTable.Function((in arguments) => New(arguments.Machine, hasArrayMarks))),
         ("null", LuaValue.NullPointer),
         ("_NAME", LibraryTable.Text("cjson")),
-        ("_VERSION", LibraryTable.Text("2.1.0")));
+        ("_VERSION", LibraryTable.Text("2.1.0")),
+    ]);
 
     private delegate LuaValue SettingsCode(in Arguments arguments, JsonSettings settings);
 
@@ -35,20 +46,20 @@ internal static class JsonLibrary
         LibraryTable.Function((in arguments) => code(arguments, settings(arguments.Machine)));
 
     /// <summary>A module of the script's own, with settings of its own.</summary>
-    private static LuaTable New(Machine machine)
+    private static LuaTable New(Machine machine, bool hasArrayMarks)
     {
         const int ModuleBytes = 2000;
         const int ModuleSteps = 100;
         machine.SpendInFull(ModuleSteps);
         machine.Allocate(ModuleBytes);
         var settings = new JsonSettings();
-        return Make(_ => settings);
+        return Make(_ => settings, hasArrayMarks);
     }
 
-    private static LuaValue Encode(in Arguments arguments, JsonSettings settings)
+    private static LuaValue Encode(in Arguments arguments, JsonSettings settings, bool hasArrayMarks)
     {
         CheckCount(arguments);
-        return new JsonEncoder(arguments.Machine, settings).Encode(arguments[1]);
+        return new JsonEncoder(arguments.Machine, settings, hasArrayMarks).Encode(arguments[1]);
     }
 
     private static LuaValue Decode(in Arguments arguments, JsonSettings settings)
@@ -66,6 +77,8 @@ internal static class JsonLibrary
             throw arguments.Bad(1, "expected 1 argument");
         }
     }
+
+    private static LuaValue ChooseArrayMarks(in Arguments arguments, JsonSettings settings) => settings.MarksArrays = Choose(arguments, settings.MarksArrays);
 
     private static LuaValue ChooseInvalidNumbers(in Arguments arguments, JsonSettings settings)
     {

@@ -248,7 +248,7 @@ internal sealed class DeferredRunner(
         foreach (var member in services.Node.Status.Members)
         {
             if (member.Id != cursors.Node && ScanCursors.IsOf(cursor, member.Id)
-                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor)) is { } answer
+                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor, withProgress: services.Node.Level >= ClusterLevel.Fourth)) is { } answer
                 && cursors.TryAdopt(cursor, answer))
             {
                 return;

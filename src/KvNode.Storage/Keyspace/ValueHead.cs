@@ -33,8 +33,8 @@ public readonly record struct KeyInfo(ValueKind Kind, long Revision, long Expire
 ///                                                    | others: id 8, count 8, metadata |
 ///                                                    | if tag &amp; 0x20: count 1, metadata, items |
 /// </code>
-/// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). The tag bit 0x40 is reserved for
-/// extensions.
+/// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). With the tag bit 0x40,
+/// a length 2 and a <see cref="StoredOrder"/> follow the metadata.
 /// </remarks>
 internal static class ValueHead
 {
@@ -58,6 +58,7 @@ internal static class ValueHead
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
     private const byte InlineFlag = 0x20;
+    private const byte OrderFlag = 0x40;
     private const byte FormMask = 0xE0;
     private const int ShortBytes = 9;
     private const int IdAndCountBytes = 16;
@@ -65,7 +66,7 @@ internal static class ValueHead
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
 
     /// <summary>The value has a form that a program of level 1 cannot read.</summary>
-    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or ChunksFlag || HasItemTimes(stored);
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask & ~OrderFlag) is InlineFlag or ChunksFlag || HasItemTimes(stored);
 
     public static bool HasItemTimes(ReadOnlySpan<byte> stored) => Kind(stored) == ItemTimes.Tag;
 
@@ -116,7 +117,28 @@ internal static class ValueHead
         Payload(stored).Slice(IsInline(stored) ? 1 : IdAndCountBytes, layout.MetadataBytes);
 
     /// <summary>The entries of the items in an inline head.</summary>
-    public static ReadOnlySpan<byte> InlineEntries(ReadOnlySpan<byte> stored, ValueLayout layout) => Payload(stored)[(1 + layout.MetadataBytes)..];
+    public static ReadOnlySpan<byte> InlineEntries(ReadOnlySpan<byte> stored, ValueLayout layout) =>
+        Payload(stored)[(1 + layout.MetadataBytes + BytesOf(Order(stored, layout)))..];
+
+    /// <summary>The number of a collection's items without those that hold the times of members.</summary>
+    public static long CountWithoutTimes(ReadOnlySpan<byte> stored) => HasItemTimes(stored) ? Times(stored).Members : ItemCount(stored);
+
+    public static bool HasOrder(ReadOnlySpan<byte> stored) => (stored[0] & OrderFlag) != 0;
+
+    /// <summary>The collection's <see cref="StoredOrder"/>; empty: it has none.</summary>
+    public static ReadOnlySpan<byte> Order(ReadOnlySpan<byte> stored, ValueLayout layout)
+    {
+        if (!HasOrder(stored))
+        {
+            return default;
+        }
+
+        var rest = Payload(stored)[OrderAt(stored, layout)..];
+        return rest.Slice(sizeof(ushort), BinaryPrimitives.ReadUInt16BigEndian(rest));
+    }
+
+    /// <summary>The room that an order takes in a head.</summary>
+    public static int BytesOf(ReadOnlySpan<byte> order) => order.IsEmpty ? 0 : sizeof(ushort) + order.Length;
 
     /// <summary>Writes the head.</summary>
     /// <returns>Its length.</returns>
@@ -136,7 +158,7 @@ internal static class ValueHead
 
     /// <summary>Writes the head of a collection with its payload.</summary>
     /// <returns>The length of both.</returns>
-    public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
+    public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default)
     {
         var hasTimes = info.Kind == ItemTimes.Tag;
         var length = Write(target, hasTimes ? info with { ExpireAtMs = (info with { EndMs = ItemTimes.Read(metadata).EndMs }).AbsentAtMs } : info);
@@ -148,18 +170,18 @@ internal static class ValueHead
             _ = ItemTimes.WriteNumber(target[(length + IdAndCountBytes)..], info.ExpireAtMs);
         }
 
-        return length + IdAndCountBytes + metadata.Length;
+        return AppendOrder(target, length + IdAndCountBytes + metadata.Length, order);
     }
 
     /// <summary>Writes an inline head up to its entries.</summary>
     /// <returns>The length of that.</returns>
-    public static int WriteInline(Span<byte> target, in KeyInfo info, int count, ReadOnlySpan<byte> metadata)
+    public static int WriteInline(Span<byte> target, in KeyInfo info, int count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default)
     {
         var length = Write(target, info);
         target[0] |= InlineFlag;
         target[length] = checked((byte)count);
         metadata.CopyTo(target[(length + 1)..]);
-        return length + 1 + metadata.Length;
+        return AppendOrder(target, length + 1 + metadata.Length, order);
     }
 
     /// <summary>Gives a new head the form of a stored value, whose payload it takes over.</summary>
@@ -190,13 +212,38 @@ internal static class ValueHead
             return isSound ? null : "has a string in chunks with a wrong head";
         }
 
-        var known = (stored[0] & ~(KindMask | ExpiryFlag | InlineFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
+        var known = (stored[0] & ~(KindMask | ExpiryFlag | InlineFlag | OrderFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
         return known ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
+    }
+
+    private static int OrderAt(ReadOnlySpan<byte> stored, ValueLayout layout) => (IsInline(stored) ? 1 : IdAndCountBytes) + layout.MetadataBytes;
+
+    private static int AppendOrder(Span<byte> head, int length, ReadOnlySpan<byte> order)
+    {
+        if (!order.IsEmpty)
+        {
+            head[0] |= OrderFlag;
+            BinaryPrimitives.WriteUInt16BigEndian(head[length..], (ushort)order.Length);
+            order.CopyTo(head[(length + sizeof(ushort))..]);
+        }
+
+        return length + BytesOf(order);
     }
 
     private static bool HasRightLength(ReadOnlySpan<byte> stored, ValueLayout layout)
     {
         var payload = stored.Length - ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax);
+        if (HasOrder(stored))
+        {
+            var at = OrderAt(stored, layout);
+            if (!layout.MayHaveOrder || payload < at + sizeof(ushort))
+            {
+                return false;
+            }
+
+            payload -= sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(Payload(stored)[at..]);
+        }
+
         if (IsInline(stored))
         {
             return layout.Packing != ItemPacking.None && payload - 1 - layout.MetadataBytes is >= 0 and <= StoreLimits.InlineBytesMax;

@@ -34,6 +34,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>How a small collection keeps its items in its head.</summary>
     public ItemPacking Packing { get; init; }
 
+    /// <summary>A small collection may have a <see cref="StoredOrder"/>.</summary>
+    public bool MayHaveOrder { get; init; }
+
     /// <summary>For a type that keeps one fact in two items; else null.</summary>
     public ItemCheck? Check { get; init; }
 

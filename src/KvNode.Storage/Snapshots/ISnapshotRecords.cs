@@ -16,6 +16,9 @@ public interface ISnapshotRecords : IDisposable
     /// <summary>See <see cref="Collection.Metadata"/>.</summary>
     ReadOnlySpan<byte> Metadata => default;
 
+    /// <summary>See <see cref="Collection.Order"/>.</summary>
+    ReadOnlySpan<byte> Order => default;
+
     /// <summary>Valid until the next move.</summary>
     ReadOnlySpan<byte> ItemName => default;
 

@@ -35,6 +35,9 @@ public interface IRecordSource : IDisposable
     /// <summary>See <see cref="Collection.Metadata"/>.</summary>
     ReadOnlySpan<byte> Metadata => default;
 
+    /// <summary>See <see cref="Collection.Order"/>.</summary>
+    ReadOnlySpan<byte> Order => default;
+
     /// <summary>Goes to the key's next item; the first call goes to the first.</summary>
     bool MoveNextItem();
 
@@ -68,6 +71,8 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     public long ItemCount => ValueHead.ItemCount(_keys!.Records.Stored);
 
     public ReadOnlySpan<byte> Metadata => ValueHead.Metadata(_keys!.Records.Stored, Layout);
+
+    public ReadOnlySpan<byte> Order => ValueHead.Order(_keys!.Records.Stored, Layout);
 
     public ReadOnlySpan<byte> ItemName => _items!.Name;
 
@@ -119,8 +124,8 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 /// <remarks>A source that breaks its promises is a mistake of ours and throws: no reader would take the file.</remarks>
 internal sealed class RecordEncoder(IRecordSource source)
 {
-    // Kind, database, tag, revision, expire-at, lengths, count and metadata: they take less than this beside the key.
-    private const int HeadBytesMax = 120;
+    // Kind, database, tag, revision, expire-at, lengths, count, metadata and order: they take less than this beside the key.
+    private const int HeadBytesMax = 128 + StoredOrder.BytesMax;
 
     private readonly byte[] _previousKey = new byte[StoreLimits.KeyBytesMax];
     private byte[] _head = new byte[HeadBytesMax + StoreLimits.KeyBytesMax];
@@ -229,7 +234,8 @@ internal sealed class RecordEncoder(IRecordSource source)
 
         _head[0] = SnapshotFormat.KeyRecord;
         _headLength = 1 + DatabaseCode.Write(_head.AsSpan(1), source.Database);
-        _head[_headLength++] = (byte)((byte)info.Kind | (info.ExpireAtMs == 0 ? 0 : SnapshotFormat.ExpiryFlag));
+        var tagAt = _headLength++;
+        _head[tagAt] = (byte)((byte)info.Kind | (info.ExpireAtMs == 0 ? 0 : SnapshotFormat.ExpiryFlag));
         BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(_headLength), info.Revision);
         _headLength += sizeof(long);
         if (info.ExpireAtMs != 0)
@@ -254,6 +260,11 @@ internal sealed class RecordEncoder(IRecordSource source)
         Promise(source.Metadata.Length == layout.MetadataBytes, "a collection without its metadata");
         source.Metadata.CopyTo(_head.AsSpan(_headLength));
         _headLength += source.Metadata.Length;
+        if (!source.Order.IsEmpty)
+        {
+            _head[tagAt] |= SnapshotFormat.OrderFlag;
+            AppendBytes(source.Order);
+        }
     }
 
     private void BeginItem()

@@ -48,6 +48,9 @@ internal static class SnapshotFormat
     /// <summary>Bit of a key's tag: a time of expiry follows the revision. The low four bits are the value's kind.</summary>
     public const byte ExpiryFlag = 0x10;
 
+    /// <summary>Bit of a key's tag, from cluster level 4 on: a <see cref="StoredOrder"/> follows the metadata.</summary>
+    public const byte OrderFlag = 0x40;
+
     /// <summary>Header without sections and without its checksum.</summary>
     public const int HeaderFixedBytes = 64;
 

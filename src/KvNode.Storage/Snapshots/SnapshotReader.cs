@@ -18,6 +18,8 @@ public sealed class SnapshotReader : ISnapshotRecords
     private byte[] _key = new byte[StoreLimits.KeyBytesMax];
     private byte[] _previousKey = new byte[StoreLimits.KeyBytesMax];
     private byte[] _item = new byte[StoreLimits.KeyBytesMax];
+    private byte[] _order = new byte[StoredOrder.BytesMax];
+    private int _orderLength;
     private int _keyLength = -1;
     private int _itemLength;
     private long _itemsLeft;
@@ -59,6 +61,8 @@ public sealed class SnapshotReader : ISnapshotRecords
 
     /// <summary>See <see cref="Collection.Metadata"/>.</summary>
     public ReadOnlySpan<byte> Metadata => _metadata.AsSpan(0, Layout.MetadataBytes);
+
+    public ReadOnlySpan<byte> Order => _order.AsSpan(0, _orderLength);
 
     /// <inheritdoc cref="IRecordSource.ItemName"/>
     public ReadOnlySpan<byte> ItemName => _item.AsSpan(0, _itemLength);
@@ -162,12 +166,13 @@ public sealed class SnapshotReader : ISnapshotRecords
         var code = ReadByte();
         var database = code == DatabaseCode.Further ? DatabaseCode.Read([code, ReadByte(), ReadByte()]) : DatabaseCode.Read([code]);
         var tag = ReadByte();
-        var kind = (ValueKind)(tag & ~SnapshotFormat.ExpiryFlag);
+        var kind = (ValueKind)(tag & ~(SnapshotFormat.ExpiryFlag | SnapshotFormat.OrderFlag));
+        var hasOrder = (tag & SnapshotFormat.OrderFlag) != 0;
         var revision = (long)_input.ReadUInt64("a record");
         var expires = (tag & SnapshotFormat.ExpiryFlag) != 0;
         var expireAt = expires ? (long)_input.ReadUInt64("a record") : 0;
         if (database < 0 || (int)kind >= ValueHead.Tags || revision < 0 ||
-            expireAt < 0 || expires != (expireAt != 0))
+            expireAt < 0 || expires != (expireAt != 0) || (hasOrder && _layouts.Find(kind) is not { MayHaveOrder: true }))
         {
             throw new SnapshotFormatException($"corrupt: a key with impossible numbers at byte {at} of the content");
         }
@@ -177,6 +182,7 @@ public sealed class SnapshotReader : ISnapshotRecords
         ReadName(at, database, _input.ReadUInt32("a key"));
         Info = new KeyInfo(kind, revision, expireAt);
         ItemCount = 0;
+        _orderLength = 0;
         ValueLength = 0;
         if (kind == ValueKind.String)
         {
@@ -191,6 +197,19 @@ public sealed class SnapshotReader : ISnapshotRecords
         }
 
         _input.ReadExactly(_metadata.AsSpan(0, Layout.MetadataBytes), "a collection");
+        if (hasOrder)
+        {
+            ReadOrder(at);
+        }
+    }
+
+    private void ReadOrder(long at)
+    {
+        _orderLength = ReadBytes(ref _order, _input.ReadUInt32("an order"), StoredOrder.BytesMax, "an order");
+        if (!StoredOrder.IsSound(Order, Info.Kind == ItemTimes.Tag ? ItemTimes.Read(Metadata).Members : ItemCount))
+        {
+            throw new SnapshotFormatException($"corrupt: an order that does not fit its members at byte {at} of the content");
+        }
     }
 
     private void ReadName(long at, int database, uint length)

@@ -396,11 +396,11 @@ public sealed class StoreInstall : IDisposable
             hasItem = TryReadItem(reader, out value);
         }
 
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + StoreLimits.InlineBytesMax];
-        Reserve(writer, reader.Key.Length + inline.Bytes.Length);
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(reader.Order) + StoreLimits.InlineBytesMax];
+        Reserve(writer, reader.Key.Length + reader.Order.Length + inline.Bytes.Length);
         if (!hasItem && mayBeInline && inline.AgreesWith(reader.Metadata))
         {
-            var length = ValueHead.WriteInline(head, reader.Info, inline.Items == reader.ItemCount ? inline.Items : throw Contradiction(reader), reader.Metadata);
+            var length = ValueHead.WriteInline(head, reader.Info, inline.Items == reader.ItemCount ? inline.Items : throw Contradiction(reader), reader.Metadata, reader.Order);
             inline.Bytes.CopyTo(head[length..]);
             PutKey(writer, table, reader.Key, head[..(length + inline.Bytes.Length)]);
             return;
@@ -408,7 +408,7 @@ public sealed class StoreInstall : IDisposable
 
         // Ids and names ascend, so the table of items is filled from front to back.
         var id = _nextCollectionId++;
-        PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
+        PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata, reader.Order)]);
         var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), 0L);
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {

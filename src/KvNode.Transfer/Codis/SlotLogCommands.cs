@@ -102,6 +102,7 @@ internal static class SlotLogCommands
         }
 
         using var index = new SlotIndex(cx.Db);
+        walk.SetSize(index.CountOf(slot));
         using var keys = index.Scan(slot, walk.Range.Start);
         while (keys.MoveNext() && walk.TryVisit(keys.Entry))
         {

@@ -164,6 +164,11 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         _isReplica = true;
         if (isFullSync)
         {
+            if (!settings.HasRedisOrder)
+            {
+                TransferLog.SourceOrderLost(_log, source.Address);
+            }
+
             Copy(connection, log, skipped, id, offset);
         }
         else

@@ -79,7 +79,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         return _bytes + checksum.Length;
     }
 
-    /// <summary>Writes the commands that make the values of newer types, the times of fields, and the functions.</summary>
+    /// <summary>Writes the commands that make the values of newer types, the times of fields, the order of some sets, and the functions.</summary>
     /// <remarks>With <see cref="Slots"/> they begin with a <see cref="SlotNote"/>, and name each hidden key by a DEL.</remarks>
     /// <returns>Their bytes.</returns>
     public long WriteCommands()
@@ -102,7 +102,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
                 {
                     commands.Remove(database, keys.Key);
                 }
-                else if (part == CopyParts.NewerKeys)
+                else if (part == CopyParts.NewerKeys || (keys.HasOrder && DataType.Of(keys.Info.Kind).LosesOrderInFile(view, keys.Key)))
                 {
                     commands.SetWhole(view, keys.Key);
                 }

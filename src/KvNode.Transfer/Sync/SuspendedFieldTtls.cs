@@ -46,7 +46,9 @@ internal static class SuspendedFieldTtls
             var times = fields.Length > 0 ? await server.FieldTimesAsync(key, fields) : [];
             var held = fields.Zip(times).Where(static field => field.Second is >= Shift and < Shift + HeldMax)
                 .GroupBy(static field => field.Second - Shift, static field => field.First);
-            _ = await Task.WhenAll(held.Select(same => server.AskAsync(key, ["HPEXPIREAT", key, $"{same.Key}", "FIELDS", $"{same.Count()}", .. same])));
+
+            // Each field goes before the others of its time, so the reverse keeps their order.
+            _ = await Task.WhenAll(held.Select(same => server.AskAsync(key, ["HPEXPIREAT", key, $"{same.Key}", "FIELDS", $"{same.Count()}", .. same.Reverse()])));
         }
     }
 }

@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
@@ -78,13 +79,20 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var connection = progress.WhileBusy(() => addresses.Connect(out _));
         var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
         var info = connection.Ask("INFO");
+        var isRedis = info.Field("kvnode_version") is null;
+        if (!isRedis && !progress.HasNamedOrder && connection.Ask("CONFIG", "GET", ClusterSettings.CollectionOrderName).Texts().Contains("bytes"))
+        {
+            progress.HasNamedOrder = true;
+            progress.Say("the target has collection-order bytes, so small hashes and sets lose their order. To keep it, set collection-order redis there before the copy");
+        }
+
         return ClusterNodes.IsMember(info) == true
             ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
             : new ServerTarget(addresses, key, refusals, progress)
             {
                 HasFieldTimes = hasFieldTimes,
                 HasNewestStreams = hasNewestStreams,
-                IsRedis = info.Field("kvnode_version") is null,
+                IsRedis = isRedis,
             };
     }
 

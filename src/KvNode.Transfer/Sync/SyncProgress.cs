@@ -98,6 +98,9 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     /// <summary>Single keys are being copied anew, see <see cref="SyncRepairs"/>.</summary>
     public bool IsRepairing { get; set; }
 
+    /// <summary>It has said that the target does not keep the order of members.</summary>
+    public bool HasNamedOrder { get; set; }
+
     /// <summary>The stream begins at <see cref="Offset"/>.</summary>
     /// <param name="hasUnknownBacklog">The target then counts as late until it has caught up after the first seconds.</param>
     public void BeginStream(bool hasUnknownBacklog)

@@ -82,7 +82,7 @@ public sealed class CommandCursorTests
         Assert.InRange(calls, 4, 50);
     }
 
-    /// <summary>A client may lose a reply and ask again; older cursors than that are forgotten.</summary>
+    /// <summary>A client may lose a reply and ask again.</summary>
     [Fact]
     public void ACursorCanBeUsedTwice()
     {
@@ -92,6 +92,90 @@ public sealed class CommandCursorTests
         var (second, keys) = Call(runner, $"SCAN {first}");
         Assert.Equal(keys, Call(runner, $"SCAN {first}").Keys);
         Assert.Equal("20", Call(runner, $"SCAN {second}").Keys[0]);
+    }
+
+    [Fact]
+    public void EachEarlierCursorGivesItsPageAgain()
+    {
+        using var runner = new CommandRunner();
+        runner.Store.PutMany(Enumerable.Range(0, 1000).Select(static i => ($"{i:000}", "v")));
+        var pages = new List<(string Cursor, string[] Keys)> { Call(runner, "SCAN 0") };
+        while (pages[^1].Cursor != "0")
+        {
+            pages.Add(Call(runner, $"SCAN {pages[^1].Cursor}"));
+        }
+
+        Assert.Equal(100, pages.Count);
+        Assert.All(pages.Zip(pages.Skip(1)), pair => Assert.Equal(pair.Second.Keys, Call(runner, $"SCAN {pair.First.Cursor}").Keys));
+    }
+
+    [Fact]
+    public void ALongWalkPushesOutOnlyEarlierCursors()
+    {
+        var cursors = new ScanCursors();
+        var (idle, first) = (cursors.Remember(0, []), cursors.Remember(0, []));
+        _ = Enumerable.Range(0, CommandLimits.ScanCursorsMax).Aggregate(first, (cursor, _) => cursors.Remember(cursor, [], new ScanProgress(1, 0)));
+        Assert.Equal((true, false), (cursors.TryFind(idle, out _), cursors.TryFind(first, out _)));
+    }
+
+    /// <summary>The ids are not the last names, and each call goes to another node.</summary>
+    [Theory]
+    [InlineData("SCAN", "MSET", "# v")]
+    [InlineData("HSCAN k", "HSET k", "# v")]
+    [InlineData("SSCAN k", "SADD k", "#")]
+    [InlineData("ZSCAN k", "ZADD k", "1 #")]
+    [InlineData("EVAL return(redis.call('SCAN',ARGV[1])) 0", "MSET", "# v")]
+    public void AWalkEndsThoughIdsRiseFasterThanItGoes(string scan, string add, string item)
+    {
+        using var runner = new CommandRunner();
+        Add(0, 1000);
+        Add(999_999, 1);
+        var (seen, cursor) = (new HashSet<string>(StringComparer.Ordinal), 0UL);
+        for (var calls = 0; calls == 0 || cursor != 0; calls++)
+        {
+            Assert.InRange(calls, 0, 300);
+            var (next, names) = Call(runner, $"{scan} {cursor}");
+            seen.UnionWith(names);
+            cursor = ulong.Parse(next, CultureInfo.InvariantCulture);
+            var answer = runner.Cursors.Answer(ScanCursors.Ask(cursor, withProgress: true));
+            runner.Cursors = new ScanCursors();
+            _ = runner.Cursors.TryAdopt(cursor, answer);
+            Add(1000 + (12 * calls), 12);
+        }
+
+        Assert.Empty(Enumerable.Range(0, 1000).Append(999_999).Select(static id => $"id{id:D6}").Except(seen));
+
+        void Add(int first, int count) => runner.Run($"{add} {string.Join(' ', Enumerable.Range(first, count).Select(id => item.Replace("#", $"id{id:D6}", StringComparison.Ordinal)))}");
+    }
+
+    [Theory]
+    [InlineData("HSET", "# #", 512, 64, true)]
+    [InlineData("HSET", "# #", 513, 4, false)]
+    [InlineData("HSET", "# #", 72, 65, false)]
+    [InlineData("SADD", "1#", 512, 4, true)]
+    [InlineData("SADD", "#", 128, 64, true)]
+    [InlineData("SADD", "#", 129, 4, false)]
+    [InlineData("ZADD", "1 #", 128, 64, true)]
+    [InlineData("ZADD", "1 #", 129, 4, false)]
+    [InlineData("ZADD", "1 #", 72, 65, false)]
+    public void OnlyACompactValueComesAtOnce(string add, string item, int count, int length, bool isWhole)
+    {
+        using var runner = new CommandRunner();
+        _ = runner.Run($"{add} k {string.Join(' ', Enumerable.Range(0, count).Select(i => item.Replace("#", $"{i}".PadLeft(length, '0'), StringComparison.Ordinal)))}");
+        Assert.Equal((isWhole ? count : 20) * item.Split(' ').Length, Call(runner, $"{add[0]}SCAN k 0 COUNT 20").Keys.Length);
+    }
+
+    [Fact]
+    public void AScriptDrawsEachKeyFromLevel4On()
+    {
+        const string Script = "local seen, n = {}, 0 for i = 1, 20000 do local k = redis.call('RANDOMKEY') "
+            + "if not seen[k] then seen[k], n = true, n + 1 end if n == 123 then break end end return n";
+        using var runner = new CommandRunner();
+        runner.Store.PutMany(Enumerable.Range(0, 40).SelectMany(static i => new[] { ($"user:{i}", "v"), ($"use{i}", "v"), ($"\u00ff\u00ff{i}", "v") }));
+        runner.Store.PutMany([("", "v"), ("user", "v"), ("\u00ff", "v")]);
+        Assert.Equal(":123\r\n", runner.Run(Wire.Bytes("EVAL"), Wire.Bytes(Script), Wire.Bytes("0")));
+        runner.Level = ClusterLevel.Third;
+        Assert.Contains("not allowed from script", runner.Run("EVAL redis.call('RANDOMKEY') 0"), StringComparison.Ordinal);
     }
 
     [Fact]

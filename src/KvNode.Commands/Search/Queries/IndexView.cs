@@ -167,7 +167,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         }
 
         var (all, bytes) = (new List<(string Name, Value Value)>(), 0L);
-        using var fields = document.Hash.Scan();
+        using var fields = document.Hash.ScanInOrder();
         while (fields.MoveNext())
         {
             all.Add((fields.Name.ToText(), ValueOf(fields.Value, isNumber: false)));

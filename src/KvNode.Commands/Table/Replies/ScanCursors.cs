@@ -19,51 +19,58 @@ internal sealed class ScanCursors(ulong? first = null)
     private const ulong NodeMask = (1UL << NodeBits) - 1;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<ulong, LinkedListNode<Position>> _positions = [];
-    private readonly LinkedList<Position> _oldestFirst = [];
 
-    // The next position takes its place: so many new objects, each of which lives for long, would keep the garbage collector busy.
-    private LinkedListNode<Position>? _forgotten;
+    // The last two cursors of each walk, and the earlier ones. They are apart, so that a long walk does not push out the other walks.
+    private readonly Positions _latest = new(CommandLimits.ScanCursorsMax, CommandLimits.ScanCursorBytesMax);
+    private readonly Positions _passed = new(CommandLimits.PassedCursorsMax, CommandLimits.PassedCursorBytesMax);
 
     private ulong _counter = first ?? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
-    private long _bytes;
 
     /// <summary>The id of the node that gives them out.</summary>
     public ulong Node { get; set; }
 
     /// <summary>No cursor was given out or adopted. Only for a table that one thread has for itself.</summary>
-    public bool IsUnused => _positions.Count == 0;
+    public bool IsUnused => _latest.Newest is null;
+
+    private static ReadOnlySpan<byte> ProgressQuestion => "scan progress"u8;
 
     /// <summary>Makes an unused table count from another number on.</summary>
     public void Restart(ulong counter) => _counter = counter;
 
     /// <param name="next">The first key or field that the walk has not seen.</param>
     /// <returns>False when this node does not know the cursor.</returns>
-    public bool TryFind(ulong cursor, out byte[] next)
+    public bool TryFind(ulong cursor, out byte[] next) => TryFind(cursor, out next, out _);
+
+    /// <inheritdoc cref="TryFind(ulong, out byte[])"/>
+    public bool TryFind(ulong cursor, out byte[] next, out ScanProgress progress)
     {
+        (next, progress) = ([], default);
         if (cursor == 0)
         {
-            next = [];
             return true;
         }
 
         lock (_gate)
         {
-            var isKnown = _positions.TryGetValue(cursor, out var position);
-            next = isKnown ? position!.Value.Next : [];
-            return isKnown;
+            if ((_latest.Find(cursor) ?? _passed.Find(cursor)) is not { } position)
+            {
+                return false;
+            }
+
+            (next, progress) = (position.Next, position.Progress);
+            return true;
         }
     }
 
     /// <summary>The newest cursors with which a walk may go on, and where; so many at most.</summary>
-    public List<(ulong Cursor, byte[] Next)> Newest(int most)
+    public List<(ulong Cursor, byte[] Next, ScanProgress Progress)> Newest(int most)
     {
-        var newest = new List<(ulong, byte[])>();
+        var newest = new List<(ulong, byte[], ScanProgress)>();
         lock (_gate)
         {
-            for (var at = _oldestFirst.Last; at is not null && newest.Count < most; at = at.Previous)
+            for (var at = _latest.Newest; at is not null && newest.Count < most; at = at.Previous)
             {
-                newest.Add((at.Value.Cursor, at.Value.Next));
+                newest.Add((at.Value.Cursor, at.Value.Next, at.Value.Progress));
             }
         }
 
@@ -78,40 +85,50 @@ internal sealed class ScanCursors(ulong? first = null)
     public static bool IsOf(ulong cursor, ulong node) => ((cursor >> CounterBits) & NodeMask) == (node & NodeMask);
 
     /// <summary>The question to the node that gave out a cursor.</summary>
-    public static byte[] Ask(ulong cursor)
+    /// <param name="withProgress">A node of release 1.2.0 answers this question with nothing.</param>
+    public static byte[] Ask(ulong cursor, bool withProgress = false)
     {
         var question = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(question, cursor);
-        return question;
+        return withProgress ? [.. ProgressQuestion, .. question] : question;
     }
 
-    /// <summary>Answers another node. ON THE WIRE: the cursor, and the key or field at which its walk goes on; nothing for an
-    /// unknown cursor.</summary>
-    public byte[] Answer(ReadOnlySpan<byte> question) =>
-        question.Length == sizeof(ulong) && TryFind(BinaryPrimitives.ReadUInt64LittleEndian(question), out var next)
-            ? [.. question, .. next]
-            : [];
+    /// <summary>Answers another node. ON THE WIRE: the question, the progress if it is wanted, and the key or field at which the walk goes on.
+    /// An unknown cursor gets nothing.</summary>
+    public byte[] Answer(ReadOnlySpan<byte> question)
+    {
+        var withProgress = question.StartsWith(ProgressQuestion);
+        var cursor = withProgress ? question[ProgressQuestion.Length..] : question;
+        if (cursor.Length != sizeof(ulong) || !TryFind(BinaryPrimitives.ReadUInt64LittleEndian(cursor), out var next, out var progress))
+        {
+            return [];
+        }
+
+        return withProgress ? [.. question, .. progress.Encode(), .. next] : [.. question, .. next];
+    }
 
     /// <summary>Takes such an answer. The cursor is then known here too.</summary>
     /// <returns>False when the other node does not know the cursor either.</returns>
     public bool TryAdopt(ulong cursor, ReadOnlySpan<byte> answer)
     {
-        if (answer.Length < sizeof(ulong) || BinaryPrimitives.ReadUInt64LittleEndian(answer) != cursor)
+        var withProgress = answer.StartsWith(ProgressQuestion);
+        var question = Ask(cursor, withProgress);
+        var nextAt = question.Length + (withProgress ? ScanProgress.Bytes : 0);
+        if (answer.Length < nextAt || !answer.StartsWith(question))
         {
             return false;
         }
 
-        Adopt(cursor, answer[sizeof(ulong)..].ToArray());
+        Adopt(cursor, answer[nextAt..].ToArray(), withProgress ? ScanProgress.Read(answer[question.Length..]) : default);
         return true;
     }
 
     /// <summary>Takes a cursor that somebody else gave out.</summary>
-    public void Adopt(ulong cursor, byte[] next)
+    public void Adopt(ulong cursor, byte[] next, ScanProgress progress)
     {
         lock (_gate)
         {
-            Forget(cursor);
-            Add(new Position(cursor, Before: 0, next));
+            _latest.Add(new Position(cursor, Before: 0, next, progress));
         }
     }
 
@@ -121,24 +138,28 @@ internal sealed class ScanCursors(ulong? first = null)
     /// <summary>Gives out the cursor with which a walk goes on.</summary>
     /// <param name="cursor">The one that the walk came with.</param>
     /// <param name="next">The first key or field that the walk has not seen.</param>
-    public ulong Remember(ulong cursor, byte[] next)
+    /// <param name="progress">Null, as in a script below cluster level 4: the walk has only its last two cursors.</param>
+    public ulong Remember(ulong cursor, byte[] next, ScanProgress? progress = null)
     {
         lock (_gate)
         {
             var interruptions = InterruptionsOf(cursor);
-            if (_positions.TryGetValue(cursor, out var used))
+            if (_latest.Find(cursor) is { } used)
             {
-                // A client that loses the reply asks with the same cursor again. The one before it is of no more use.
-                Forget(used.Value.Before);
+                // A client that loses the reply asks with the same cursor again. Few go back to the one before it.
+                if (_latest.Remove(used.Before) is { } passed && progress is not null && passed.Next.Length <= CommandLimits.PassedCursorBytesMax)
+                {
+                    _passed.Add(passed);
+                }
             }
-            else if (cursor != 0)
+            else if (cursor != 0 && _passed.Find(cursor) is null)
             {
                 interruptions++;
             }
 
             _counter = Math.Max(1, (_counter + 1) & CounterMask);
             var given = ((((ulong)interruptions << NodeBits) | (Node & NodeMask)) << CounterBits) | _counter;
-            Add(new Position(given, cursor, next));
+            _latest.Add(new Position(given, cursor, next, progress ?? default));
             return given;
         }
     }
@@ -147,30 +168,49 @@ internal sealed class ScanCursors(ulong? first = null)
     private static int InterruptionsOf(ulong cursor) =>
         cursor >> (CounterBits + NodeBits) is <= InterruptionsMax and var interruptions ? (int)interruptions : 0;
 
-    private void Add(Position position)
-    {
-        var added = _forgotten ?? new LinkedListNode<Position>(position);
-        _forgotten = null;
-        added.Value = position;
-        _oldestFirst.AddLast(added);
-        _positions[position.Cursor] = added;
-        _bytes += position.Next.Length;
-        while (_positions.Count > CommandLimits.ScanCursorsMax || (_bytes > CommandLimits.ScanCursorBytesMax && _positions.Count > 1))
-        {
-            Forget(_oldestFirst.First!.Value.Cursor);
-        }
-    }
-
-    private void Forget(ulong cursor)
-    {
-        if (_positions.Remove(cursor, out var position))
-        {
-            _bytes -= position.Value.Next.Length;
-            _oldestFirst.Remove(position);
-            _forgotten = position;
-        }
-    }
-
     /// <param name="Before">The cursor that the walk came with when it got this one.</param>
-    private readonly record struct Position(ulong Cursor, ulong Before, byte[] Next);
+    private readonly record struct Position(ulong Cursor, ulong Before, byte[] Next, ScanProgress Progress);
+
+    /// <summary>Positions by their cursors. Beyond its bounds it forgets the oldest, but never the newest.</summary>
+    private sealed class Positions(int countMax, int bytesMax)
+    {
+        private readonly Dictionary<ulong, LinkedListNode<Position>> _byCursor = [];
+        private readonly LinkedList<Position> _oldestFirst = [];
+
+        // The next position takes its place: so many new objects, each of which lives for long, would keep the garbage collector busy.
+        private LinkedListNode<Position>? _forgotten;
+        private long _bytes;
+
+        public LinkedListNode<Position>? Newest => _oldestFirst.Last;
+
+        public Position? Find(ulong cursor) => _byCursor.GetValueOrDefault(cursor)?.Value;
+
+        public void Add(Position position)
+        {
+            _ = Remove(position.Cursor);
+            var added = _forgotten ?? new LinkedListNode<Position>(position);
+            _forgotten = null;
+            added.Value = position;
+            _oldestFirst.AddLast(added);
+            _byCursor[position.Cursor] = added;
+            _bytes += position.Next.Length;
+            while (_byCursor.Count > countMax || (_bytes > bytesMax && _byCursor.Count > 1))
+            {
+                _ = Remove(_oldestFirst.First!.Value.Cursor);
+            }
+        }
+
+        public Position? Remove(ulong cursor)
+        {
+            if (!_byCursor.Remove(cursor, out var node))
+            {
+                return null;
+            }
+
+            _bytes -= node.Value.Next.Length;
+            _oldestFirst.Remove(node);
+            _forgotten = node;
+            return node.Value;
+        }
+    }
 }

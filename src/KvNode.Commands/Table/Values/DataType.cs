@@ -72,13 +72,30 @@ internal abstract class DataType
         var items = new StoredItems(this, db, key);
         try
         {
-            Rewrite(key, ref items, sink);
+            using var listed = items.List();
+            if (listed is null)
+            {
+                Rewrite(key, ref items, sink);
+            }
+            else
+            {
+                RewriteInOrder(key, listed, sink);
+            }
         }
         finally
         {
             items.Dispose();
         }
     }
+
+    /// <summary>The same for a value with an order, which the commands repeat. A type that <see cref="ValueLayout.MayHaveOrder"/> overrides it.</summary>
+    public virtual void RewriteInOrder(ReadOnlySpan<byte> key, ListedMembers members, ICommandSink sink) => throw new NotSupportedException("the type has no order");
+
+    /// <summary>A server that reads the codec's first encoding would give the value another order.</summary>
+    public virtual bool LosesOrderInFile(KeyspaceView db, ReadOnlySpan<byte> key) => false;
+
+    /// <inheritdoc cref="MemberOrder.List(KeyspaceView, ReadOnlySpan{byte}, in ItemsOfKey)"/>
+    public virtual ListedMembers? ListInOrder(KeyspaceView db, ReadOnlySpan<byte> key, in ItemsOfKey items) => MemberOrder.List(db, key, items);
 
     /// <summary>Writes the commands that give the members of a key their times, for a server that has the members. A type that
     /// <see cref="ValueLayout.IsReportedWhole"/> writes its value here.</summary>
@@ -88,5 +105,9 @@ internal abstract class DataType
     }
 
     /// <summary>Walks all items of one kind, for a copy of the whole value.</summary>
-    public virtual ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind) => new Collection(db, key, Layout.Tag).Scan(kind, default);
+    public virtual ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind)
+    {
+        var items = new Collection(db, key, Layout.Tag);
+        return kind == Collection.Member ? MemberOrder.Scan(items) : items.Scan(kind, default);
+    }
 }

@@ -50,6 +50,9 @@ internal ref struct StoredItems(DataType type, KeyspaceView db, ReadOnlySpan<byt
 
     public int ValueLength { get; private set; }
 
+    /// <inheritdoc cref="MemberOrder.List(in Collection)"/>
+    public readonly ListedMembers? List() => MemberOrder.List(_head);
+
     public bool MoveNext()
     {
         while (_cursor?.MoveNext() != true)

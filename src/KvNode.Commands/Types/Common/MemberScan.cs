@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -7,7 +8,7 @@ namespace KvNode.Commands.Types.Common;
 /// <summary>HSCAN and its like: a walk over fields or members in many short calls.</summary>
 internal static class MemberScan
 {
-    // So many fields or members Redis returns at once, whatever COUNT says.
+    // No collection with more items is compact in Redis. Below cluster level 4, a script gets so many at once, whatever their length.
     private const int SmallCollectionItems = 512;
 
     /// <param name="writeValue">Null: members have no values.</param>
@@ -25,7 +26,7 @@ internal static class MemberScan
 
     private static void Scan(ref ReadContext cx, ValueKind tag, ValueWriter? writeValue, string? namesOnlyWord)
     {
-        using var walk = new ScanWalk(cx.Cursors, cx.Db) { NamesOnlyWord = namesOnlyWord };
+        using var walk = new ScanWalk(cx.Cursors, cx.Db, cx.Level) { NamesOnlyWord = namesOnlyWord };
         if (!ScanWalk.TryParseCursor(cx.Args[2], cx.Reply, out var cursor))
         {
             return;
@@ -44,8 +45,7 @@ internal static class MemberScan
             return;
         }
 
-        walk.CountAtLeast(items.CountWithoutTimes <= SmallCollectionItems ? items.CountWithoutTimes : 0);
-        using var names = items.Members(walk.Range);
+        using var names = Open(cx, walk, items, isFirstCall: cursor == 0);
         while (names.Step() && walk.TryVisit(names.Name))
         {
             if (names.IsLive && walk.Matches(names.Name))
@@ -59,5 +59,36 @@ internal static class MemberScan
         }
 
         walk.Answer(cx.Reply);
+    }
+
+    /// <summary>Redis returns a compact value at once, whatever COUNT says.</summary>
+    private static ItemCursor Open(in ReadContext cx, ScanWalk walk, in ItemsOfKey items, bool isFirstCall)
+    {
+        var isSmall = items.Exists && items.CountWithoutTimes <= SmallCollectionItems;
+        if (cx.Level < ClusterLevel.Fourth)
+        {
+            walk.CountAtLeast(isSmall ? items.CountWithoutTimes : 0);
+            return items.Members(walk.Range);
+        }
+
+        var type = DataType.Of(items.Kind);
+        if (isSmall && isFirstCall)
+        {
+            if (type.ListInOrder(cx.Db, cx.Args[1], items) is { } listed)
+            {
+                walk.TakeAll();
+                return listed.Walk();
+            }
+
+            var encoding = type.Encoding(cx.Db, cx.Args[1]);
+            if (encoding.StartsWith("listpack"u8) || encoding.SequenceEqual("intset"u8))
+            {
+                walk.TakeAll();
+            }
+        }
+
+        // A sorted set has two items for a member.
+        walk.SetSize(type.Layout.Packing == ItemPacking.ByValue ? items.Count / 2 : items.CountWithoutTimes);
+        return items.Members(walk.Range);
     }
 }

@@ -91,6 +91,11 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
             return DrawsByName.Answer(ref cx, order.Count, count, writeValue);
         }
 
+        if (count >= order.Count && TryAnswerAllInOrder(cx, writeValue))
+        {
+            return null;
+        }
+
         var (hasValues, reply) = (writeValue is not null, cx.Reply);
         var stored = cx.Level < ClusterLevel.Third ? null : order.WithDueMembers(Math.Abs(count ?? 1));
         if (count > GatheredMax)
@@ -177,6 +182,36 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 
     /// <summary>The ascending ranks of the items that <see cref="Draw"/> finds, if several different ones are wanted.</summary>
     public IEnumerable<long> RanksOf(long wanted, ulong seed) => DifferentRanks(order.Count, wanted, new SeededRandom(seed).Next());
+
+    /// <summary>Redis draws nothing if all members are wanted. It lists a sorted set from the greatest score down.</summary>
+    private bool TryAnswerAllInOrder(in ReadContext cx, ValueWriter? writeValue)
+    {
+        if (!MemberOrder.IsOn(cx.Db))
+        {
+            return false;
+        }
+
+        var items = cx.Db.ItemsOf(cx.Args[1]);
+        using var members = DataType.Of(items.Kind).ListInOrder(cx.Db, cx.Args[1], items);
+        if (members is null)
+        {
+            return false;
+        }
+
+        if (valueBytes > 0)
+        {
+            members.Reverse(members.Count);
+        }
+
+        MemberReply.WriteHeader(cx.Reply, members.Count, writeValue is not null);
+        for (var place = 0; place < members.Count; place++)
+        {
+            MemberReply.WriteName(cx.Reply, members.NameAt(place), writeValue is not null);
+            writeValue?.Invoke(cx.Reply, members.ValueAt(place));
+        }
+
+        return true;
+    }
 
     /// <summary>Writes many different items, and passes at most one at a step.</summary>
     /// <param name="wanted">At most as many as there are.</param>

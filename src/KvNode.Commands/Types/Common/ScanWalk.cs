@@ -10,8 +10,8 @@ namespace KvNode.Commands.Types.Common;
 
 /// <summary>One call of SCAN or HSCAN: where it begins, how far it goes, and what it has found.</summary>
 /// <remarks>A call looks at COUNT keys or fields, as in Redis, but never at more than <see cref="StretchBytes"/> allow: it runs on the
-/// thread that serves all clients. One thread at a time.</remarks>
-internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDisposable
+/// thread that serves all clients. Only a scan that is overdue (<see cref="ScanProgress"/>) goes further. One thread at a time.</remarks>
+internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level = ClusterLevel.OfThisProgram) : IDisposable
 {
     /// <summary>Bytes of keys that a walk visits before it lets others run. The longest pattern takes 15 ns a byte.</summary>
     public const int StretchBytes = 128 * 1024;
@@ -36,6 +36,11 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     private int _visitedBytes;
     private int _elements;
     private ulong _next;
+    private ScanProgress _progress;
+    private bool _takesAll;
+
+    // Names that this call has met, deleted ones too.
+    private int _steps;
 
     // Of the name that was visited last: its length, and its bytes if it is longer than a key.
     private int _lastLength;
@@ -49,6 +54,9 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
 
     /// <summary>The client has given that option.</summary>
     public bool IsNamesOnly { get; private set; }
+
+    /// <summary>The caller must call <see cref="SetSize"/> before the walk.</summary>
+    public bool NeedsSize => _progress.NeedsSize;
 
     /// <summary>Reads a cursor as Redis does. Redis 7.0 also takes an empty or a negative one. False after the error has been written.</summary>
     public static bool TryParseCursor(ReadOnlySpan<byte> text, RespWriter reply, out ulong cursor)
@@ -92,7 +100,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
         }
 
         _cursor = cursor;
-        if (cursors.TryFind(cursor, out var next) || ScriptCursors.TryAdopt(view, cursor, cursors, out next))
+        if (cursors.TryFind(cursor, out var next, out _progress) || ScriptCursors.TryAdopt(view, cursor, cursors, out next, out _progress))
         {
             _start = next.AsSpan().SequenceCompareTo(_start) > 0 ? next : _start;
         }
@@ -107,15 +115,26 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     /// <summary>The call looks at so many keys or fields, if it may.</summary>
     public void CountAtLeast(long count) => _count = Math.Max(_count, count);
 
+    /// <summary>The collection is small, and this call returns all of it.</summary>
+    public void TakeAll() => _takesAll = true;
+
+    /// <summary>The database or the collection has so many names now.</summary>
+    public void SetSize(long names) => _progress = NeedsSize ? _progress.WithSize(names) : _progress;
+
     /// <summary>True if this call still looks at a key or field. If not, the next call begins with it.</summary>
     public bool TryVisit(ReadOnlySpan<byte> name)
     {
-        if (_visited >= _count || _visitedBytes >= StretchBytes || _found.Length >= DrainBytes)
+        var extra = _progress.ExtraNames;
+        var isFull = _visited - extra >= _count || _visitedBytes >= StretchBytes + (extra * VisitBytes) || _found.Length >= DrainBytes + (extra * VisitBytes);
+        if (isFull && !_takesAll)
         {
-            _next = cursors.Remember(_cursor, PositionOf(name));
+            // Deleted names count as far as they have kept the call from reaching its COUNT.
+            var progress = _progress with { Visited = _progress.Visited + Math.Min(_steps - extra, _count) + extra };
+            _next = cursors.Remember(_cursor, PositionOf(name), level >= ClusterLevel.Fourth ? progress : null);
             return false;
         }
 
+        _steps++;
         _visitedBytes += VisitBytes + name.Length;
         _lastLength = name.Length;
         if (name.Length > StoreLimits.KeyBytesMax)

@@ -8,7 +8,7 @@ namespace KvNode.Commands.Types.Common;
 /// <summary>The cursors that scripts in the log gave out last. A script may return its cursor, and the next script or client goes on with
 /// it, at any node.</summary>
 /// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>, big-endian: 'c', place 2 -> cursor 8, the first key or field that the walk
-/// has not seen.</remarks>
+/// has not seen. From cluster level 4 on, the cursor has its highest bit set, and a <see cref="ScanProgress"/> follows it.</remarks>
 internal static class ScriptCursors
 {
     // A walk whose place was taken by others begins anew.
@@ -19,6 +19,8 @@ internal static class ScriptCursors
 
     // A script counts its cursors from here on. So two scripts do not give out the same.
     private const int CursorBits = 14;
+
+    private const ulong ProgressFlag = 1UL << 63;
 
     /// <summary>Cursors for a script that every node runs at this place of the log.</summary>
     /// <param name="last">The cursors of an earlier script. They serve again unless that script has used them.</param>
@@ -35,34 +37,42 @@ internal static class ScriptCursors
     }
 
     /// <summary>Finds a cursor of a script, which is known to the others from then on.</summary>
-    public static bool TryAdopt(KeyspaceView view, ulong cursor, ScanCursors others, out byte[] next)
+    public static bool TryAdopt(KeyspaceView view, ulong cursor, ScanCursors others, out byte[] next, out ScanProgress progress)
     {
         using var system = new SystemDatabase(view);
-        var isKnown = view.TryGetRecord(KeyOf(cursor), out var stored) && BinaryPrimitives.ReadUInt64BigEndian(stored) == cursor;
-        next = isKnown ? stored[sizeof(ulong)..].ToArray() : [];
-        if (isKnown)
+        (next, progress) = ([], default);
+        if (!view.TryGetRecord(KeyOf(cursor), out var stored) || (BinaryPrimitives.ReadUInt64BigEndian(stored) & ~ProgressFlag) != cursor)
         {
-            others.Adopt(cursor, next);
+            return false;
         }
 
-        return isKnown;
+        var rest = stored[sizeof(ulong)..];
+        if (BinaryPrimitives.ReadUInt64BigEndian(stored) != cursor)
+        {
+            progress = ScanProgress.Read(rest);
+            rest = rest[ScanProgress.Bytes..];
+        }
+
+        next = rest.ToArray();
+        others.Adopt(cursor, next, progress);
+        return true;
     }
 
     /// <summary>Keeps the cursors that the script gave out last.</summary>
     public static void Keep(WriteView view, ScanCursors cursors)
     {
         using var system = new SystemDatabase(view);
-        foreach (var (cursor, next) in cursors.Newest(KeptMax))
+        foreach (var (cursor, next, progress) in cursors.Newest(KeptMax))
         {
-            if (next.Length > StoreLimits.ValueBytesMax - sizeof(ulong))
+            var encoded = progress == default ? [] : progress.Encode();
+            if (next.Length > StoreLimits.ValueBytesMax - sizeof(ulong) - encoded.Length)
             {
                 // No string can hold it, so the walk begins anew.
                 continue;
             }
 
-            var stored = new byte[sizeof(ulong) + next.Length];
-            BinaryPrimitives.WriteUInt64BigEndian(stored, cursor);
-            next.CopyTo(stored, sizeof(ulong));
+            byte[] stored = [.. new byte[sizeof(ulong)], .. encoded, .. next];
+            BinaryPrimitives.WriteUInt64BigEndian(stored, encoded.Length == 0 ? cursor : cursor | ProgressFlag);
             view.SetString(KeyOf(cursor), stored);
         }
     }

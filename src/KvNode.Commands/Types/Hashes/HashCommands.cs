@@ -33,11 +33,11 @@ internal static class HashCommands
         Read("HEXISTS", 3, "key field", "Tells whether a hash has a field.", Exists, KeyAccess.ReadOnly),
         Read("HLEN", 2, "key", "Returns the number of fields.", Length, KeyAccess.ReadOnly),
         Read("HSTRLEN", 3, "key field", "Returns the length of a field's value in bytes.", LengthOfValue, KeyAccess.ReadOnly, since: "3.2.0"),
-        ReadAll("HGETALL", "Returns all fields and their values, in the order of the fields' bytes.",
+        ReadAll("HGETALL", "Returns all fields and their values.",
             static (ref cx) => Begin(ref cx, hasNames: true, hasValues: true)),
-        ReadAll("HKEYS", "Returns all fields, in the order of their bytes.",
+        ReadAll("HKEYS", "Returns all fields.",
             static (ref cx) => Begin(ref cx, hasNames: true, hasValues: false)),
-        ReadAll("HVALS", "Returns all values, in the order of the fields' bytes.",
+        ReadAll("HVALS", "Returns all values.",
             static (ref cx) => Begin(ref cx, hasNames: false, hasValues: true)),
         new ReadCommand("HRANDFIELD", -2, KeySpec.At(1), CommandFlags.None, "hash", "Returns fields of a hash, drawn at random.", Draw)
         {
@@ -254,7 +254,7 @@ internal static class HashCommands
             cx.Reply.ArrayHeader(hash.Count);
         }
 
-        return LongReplies.Write(cx.Reply, hash.Scan(), hasNames, hasValues);
+        return LongReplies.Write(cx.Reply, hash.ScanInOrder(), hasNames, hasValues);
     }
 
     private static long EstimateDraw(CommandArgs args, KeyspaceView db)

@@ -13,10 +13,10 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     public const ValueKind Tag = (ValueKind)1;
 
     // Redis's hash-max-listpack-entries and hash-max-listpack-value.
-    private const int PackedFieldsMax = 512;
-    private const int PackedBytesMax = 64;
+    public const int PackedFieldsMax = 512;
+    public const int PackedBytesMax = 64;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName, MayHaveOrder = true };
 
     public override ReadOnlySpan<byte> Name => "hash"u8;
 
@@ -54,6 +54,14 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     public static ReadOnlySpan<byte> SetCommand(ICommandSink sink) => sink.Dialect == CommandDialect.Oldest ? "HMSET"u8 : "HSET"u8;
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll(SetCommand(sink), key, ref items, sink);
+
+    public override void RewriteInOrder(ReadOnlySpan<byte> key, ListedMembers members, ICommandSink sink)
+    {
+        for (var place = 0; place < members.Count; place++)
+        {
+            sink.Add(SetCommand(sink), key, members.NameAt(place), members.ValueAt(place), members.Count);
+        }
+    }
 
     protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
     {

@@ -11,6 +11,7 @@ namespace KvNode.Commands.Types.Hashes;
 internal ref struct HashValue : IMemberValue
 {
     private Collection _items;
+    private OrderDraft _order;
 
     // The times have changed since the hash was opened.
     private bool _isUnsettled;
@@ -47,7 +48,8 @@ internal ref struct HashValue : IMemberValue
 
     /// <summary>Gives a time to a field that is there, or deletes the field if that time is past.</summary>
     /// <param name="expireAtMs">1 to <see cref="ItemTimes.TimeMsMax"/>.</param>
-    public void ExpireAt(scoped ReadOnlySpan<byte> field, long expireAtMs)
+    /// <param name="keepsPlace">By default the field goes before the others of its time, as in Redis.</param>
+    public void ExpireAt(scoped ReadOnlySpan<byte> field, long expireAtMs, bool keepsPlace = false)
     {
         if (IsDue(expireAtMs))
         {
@@ -56,6 +58,11 @@ internal ref struct HashValue : IMemberValue
         }
 
         _ = DropTime(field, TimeOf(field));
+        if (!keepsPlace)
+        {
+            _order.Move(_items, field, toFront: true);
+        }
+
         FieldTimes.Add(ref _items, field, expireAtMs);
         _isUnsettled = true;
         TellTime(field);
@@ -69,6 +76,7 @@ internal ref struct HashValue : IMemberValue
         if (hadTime)
         {
             TellValue(field, value);
+            TellLastPlace(field, value);
         }
 
         return hadTime;
@@ -77,6 +85,7 @@ internal ref struct HashValue : IMemberValue
     /// <returns>True when there was such a field.</returns>
     public bool Remove(scoped ReadOnlySpan<byte> field)
     {
+        _order.Remove(_items, field);
         if (!_items.DeleteMember("HDEL"u8, field))
         {
             return false;
@@ -95,6 +104,7 @@ internal ref struct HashValue : IMemberValue
         while (budget > 0 && due.MoveNext())
         {
             var field = due.Name[sizeof(long)..];
+            _order.Remove(_items, field);
             _items.DeleteKnown(Collection.Member, field);
             _items.Changes?.Add("HDEL"u8, _items.Key, field);
             _ = NoteRemoved(field, ItemTimes.ReadNumber(due.Name));
@@ -108,6 +118,12 @@ internal ref struct HashValue : IMemberValue
     /// <summary>Walks fields in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange fields = default) => _items.Scan(Collection.Member, fields);
 
+    /// <inheritdoc cref="MemberOrder.Scan"/>
+    public readonly ItemCursor ScanInOrder() => MemberOrder.Scan(_items);
+
+    /// <inheritdoc cref="MemberOrder.List(in Collection)"/>
+    public readonly ListedMembers? List() => MemberOrder.List(_items);
+
     public void Dispose()
     {
         if (_isUnsettled)
@@ -116,19 +132,42 @@ internal ref struct HashValue : IMemberValue
             FieldTimes.Settle(ref _items);
         }
 
-        _items.Save();
+        _order.Save(ref _items);
     }
 
     private bool Put(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value, bool keepsTime)
     {
-        var isNew = _items.Put(Collection.Member, field, value);
+        if (!Exists)
+        {
+            _order.Begin(ref _items, isByNumber: false);
+        }
+
+        var isNew = _items.Order.IsEmpty ? _items.Put(Collection.Member, field, value) : PutInOrder(field, value);
         TellValue(field, value);
-        return _items.HasTimes ? NoteStored(field, isNew, keepsTime) : isNew;
+        return _items.HasTimes ? NoteStored(field, value, isNew, keepsTime) : isNew;
+    }
+
+    /// <summary>The hash loses its order where Redis makes a hash table of it.</summary>
+    private bool PutInOrder(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    {
+        var isNew = !_items.Contains(field);
+        var fields = _items.HasTimes ? _items.Times.Members : _items.Items;
+        if (Math.Max(field.Length, value.Length) > HashType.PackedBytesMax || (isNew && fields == HashType.PackedFieldsMax))
+        {
+            _items.Order = default;
+        }
+        else if (isNew)
+        {
+            _order.Add(_items, field);
+        }
+
+        _items.Put(Collection.Member, field, value, isNew);
+        return isNew;
     }
 
     /// <param name="isNew">No field of this name was stored.</param>
     /// <returns>True when no client could see one.</returns>
-    private bool NoteStored(scoped ReadOnlySpan<byte> field, bool isNew, bool keepsTime)
+    private bool NoteStored(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value, bool isNew, bool keepsTime)
     {
         if (isNew)
         {
@@ -144,7 +183,12 @@ internal ref struct HashValue : IMemberValue
             return false;
         }
 
-        return IsDue(DropTime(field, timeMs));
+        if (DropTime(field, timeMs) != 0)
+        {
+            TellLastPlace(field, value);
+        }
+
+        return IsDue(timeMs);
     }
 
     private long NoteRemoved(scoped ReadOnlySpan<byte> field, long timeMs)
@@ -160,6 +204,7 @@ internal ref struct HashValue : IMemberValue
     {
         if (timeMs != 0)
         {
+            _order.Move(_items, field, toFront: false);
             FieldTimes.Remove(ref _items, field, timeMs);
             _isUnsettled = true;
         }
@@ -174,6 +219,16 @@ internal ref struct HashValue : IMemberValue
         if (_items.Changes is { } changes)
         {
             changes.Add(HashType.SetCommand(changes), _items.Key, field, value);
+        }
+    }
+
+    /// <summary>A field has lost its time, and follows the others that have none. A replica gets times late, so HSET alone may leave the field in its place.</summary>
+    private readonly void TellLastPlace(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    {
+        if (!_items.Order.IsEmpty && _items.Times.Members - _items.Times.Timed > 1)
+        {
+            _items.Changes?.Add("HDEL"u8, _items.Key, field);
+            TellValue(field, value);
         }
     }
 

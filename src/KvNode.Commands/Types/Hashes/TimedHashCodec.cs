@@ -21,7 +21,7 @@ internal sealed class TimedHashCodec : IRdbCodec
         var hash = db.Hash(key);
         var leastMs = Math.Max(new Collection(db, key, ItemTimes.Tag).Times.FirstMs, db.ClockMs + 1);
         RdbTimedFields.WriteHead(to, leastMs, hash.Count);
-        using var fields = hash.Scan();
+        using var fields = hash.List() is { } listed ? WalkForLoad(listed) : hash.Scan();
         while (fields.MoveNext())
         {
             RdbTimedFields.Write(to, leastMs, fields.Name, fields.Value, hash.TimeOf(fields.Name));
@@ -50,7 +50,8 @@ internal sealed class TimedHashCodec : IRdbCodec
             // A source deletes its due fields itself, and the key must be there for its next piece.
             if (fields.TimeMs != 0)
             {
-                hash.ExpireAt(fields.Name, Math.Clamp(fields.TimeMs, rules.IsFromSource ? db.ClockMs + 1 : 1, ItemTimes.TimeMsMax));
+                var timeMs = Math.Clamp(fields.TimeMs, rules.IsFromSource ? db.ClockMs + 1 : 1, ItemTimes.TimeMsMax);
+                hash.ExpireAt(fields.Name, timeMs, keepsPlace: bytes[0] == RdbTypes.PackedTimedHash);
             }
         }
 
@@ -76,9 +77,24 @@ internal sealed class TimedHashCodec : IRdbCodec
 
         using var again = new RdbTimedFields(bytes);
         using var times = new FieldTimeWriter(key, sink);
+        var reversed = new Stack<(byte[] Name, long TimeMs)>();
         while (again.MoveNext())
         {
-            times.Add(again.Name, Math.Min(again.TimeMs, ItemTimes.TimeMsMax));
+            var timeMs = Math.Min(again.TimeMs, ItemTimes.TimeMsMax);
+            if (bytes[0] == RdbTypes.PackedTimedHash && reversed.Count < HashType.PackedFieldsMax)
+            {
+                // This form has the fields in their order, and HPEXPIREAT puts each before the others of its time.
+                reversed.Push((again.Name.ToArray(), timeMs));
+            }
+            else
+            {
+                times.Add(again.Name, timeMs);
+            }
+        }
+
+        foreach (var (name, timeMs) in reversed)
+        {
+            times.Add(name, timeMs);
         }
 
         times.End();
@@ -96,5 +112,18 @@ internal sealed class TimedHashCodec : IRdbCodec
         }
 
         return fields.IsComplete ? sum : null;
+    }
+
+    /// <summary>A server that loads a field puts it before the others of its time. So the fields with a time go in reverse.</summary>
+    private static ItemCursor WalkForLoad(ListedMembers fields)
+    {
+        var timed = 0;
+        while (timed < fields.Count && fields.TimeAt(timed) != 0)
+        {
+            timed++;
+        }
+
+        fields.Reverse(timed);
+        return fields.Walk();
     }
 }

@@ -12,6 +12,7 @@ internal sealed class TimedHashType : DataType
         PlainTag = HashType.Tag,
         MetadataBytes = ItemTimes.MetadataBytes,
         ItemKinds = ItemTimes.Kinds,
+        MayHaveOrder = true,
         Check = new ItemCheck(Fingerprint, static id => $"hash {id} has times of fields that contradict each other"),
     };
 
@@ -56,8 +57,27 @@ internal sealed class TimedHashType : DataType
         times.End();
     }
 
+    public override void RewriteInOrder(ReadOnlySpan<byte> key, ListedMembers members, ICommandSink sink)
+    {
+        Of(HashType.Tag).RewriteInOrder(key, members, sink);
+        if (!sink.TryPutOffTimes(key))
+        {
+            WriteTimesInOrder(key, members, changed: null, sink);
+        }
+    }
+
     public override void RewriteTimes(KeyspaceView db, ReadOnlySpan<byte> key, IReadOnlyList<byte[]>? members, ICommandSink sink)
     {
+        using (db.Meter.Pause())
+        {
+            using var listed = db.Hash(key).List();
+            if (listed is not null)
+            {
+                WriteTimesInOrder(key, listed, members, sink);
+                return;
+            }
+        }
+
         using var times = new FieldTimeWriter(key, sink);
         if (members is null)
         {
@@ -73,6 +93,25 @@ internal sealed class TimedHashType : DataType
             foreach (var field in members)
             {
                 times.Add(field, hash.TimeOf(field));
+            }
+        }
+
+        times.End();
+    }
+
+    /// <summary>HPEXPIREAT puts a field before the others of its time. So the fields go in reverse, and a changed one takes those before it along.</summary>
+    /// <param name="changed">Null: all.</param>
+    private static void WriteTimesInOrder(ReadOnlySpan<byte> key, ListedMembers fields, IReadOnlyList<byte[]>? changed, ICommandSink sink)
+    {
+        var names = changed is null ? null : new SortedSet<byte[]>(changed, KeyComparer.Instance);
+        var writtenMs = 0L;
+        using var times = new FieldTimeWriter(key, sink);
+        for (var place = fields.Count - 1; place >= 0; place--)
+        {
+            if (fields.TimeAt(place) == writtenMs || names is null || names.Contains(fields.NameAt(place).ToArray()))
+            {
+                writtenMs = fields.TimeAt(place);
+                times.Add(fields.NameAt(place), writtenMs);
             }
         }
 

@@ -8,7 +8,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Sets;
 
-/// <summary>Unions, intersections and differences of sets. The members come in the order of their bytes.</summary>
+/// <summary>Unions, intersections and differences of sets.</summary>
 internal static class SetAlgebraCommands
 {
     private const int CountAt = 1;
@@ -70,7 +70,7 @@ internal static class SetAlgebraCommands
 
     private static void Answer(ref ReadContext cx, SetOperation operation)
     {
-        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets))
+        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets) || TryAnswerInOrder(cx, operation, sets))
         {
             return;
         }
@@ -90,7 +90,7 @@ internal static class SetAlgebraCommands
     /// <summary>The number of members stands before them. So it counts them first, and walks over the sets again.</summary>
     private static IEnumerator<Pause>? Begin(ref ReadContext cx, SetOperation operation)
     {
-        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets))
+        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets) || TryAnswerInOrder(cx, operation, sets))
         {
             return null;
         }
@@ -98,6 +98,18 @@ internal static class SetAlgebraCommands
         using var members = new SetWalk(operation, sets, cx.Db.Meter);
         cx.Reply.SetHeader(members.Count());
         return Write(cx.Reply, new SetWalk(operation, sets, cx.Db.Meter));
+    }
+
+    private static bool TryAnswerInOrder(in ReadContext cx, SetOperation operation, ItemsOfKey[] sets)
+    {
+        if (new ListedSets(cx.Db, cx.Args, sets).Combine(operation) is not { } members)
+        {
+            return false;
+        }
+
+        cx.Reply.SetHeader(members.Count);
+        LongReplies.Write(cx.Reply, members.Walk(), hasNames: true, hasValues: false)?.WriteAll();
+        return true;
     }
 
     private static IEnumerator<Pause> Write(RespWriter reply, SetWalk members)
@@ -123,6 +135,13 @@ internal static class SetAlgebraCommands
             return;
         }
 
+        using var listed = new ListedSets(cx.Db, cx.Args, sets).Combine(operation);
+        if (listed is not null)
+        {
+            StoreInOrder(cx, listed);
+            return;
+        }
+
         // The target may be one of the sets: they go on to show what they were.
         using var members = new SetWalk(operation, sets, cx.Db.Meter);
         _ = cx.Db.Remove(cx.Args[1]);
@@ -131,6 +150,19 @@ internal static class SetAlgebraCommands
         while (members.MoveNext())
         {
             _ = target.Add(members.Current);
+        }
+
+        cx.Reply.Integer(target.Count);
+    }
+
+    private static void StoreInOrder(in WriteContext cx, ListedMembers members)
+    {
+        _ = cx.Db.Remove(cx.Args[1]);
+        using var target = cx.Db.Set(cx.Args[1]);
+        var sortsNumbers = members.IsByNumber || ListedSets.IsMadeByAdding(members);
+        for (var place = 0; place < members.Count; place++)
+        {
+            _ = target.Add(members.NameAt(place), sortsNumbers);
         }
 
         cx.Reply.Integer(target.Count);

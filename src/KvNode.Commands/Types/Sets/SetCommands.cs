@@ -38,7 +38,7 @@ internal static class SetCommands
         Read("SMISMEMBER", -3, "key member [member ...]", "Tells of each member whether a set has it.",
             CommandFlags.Fast, KeyAccess.ReadOnly | KeyAccess.Access, AreMembers, since: "6.2.0"),
         Read("SCARD", 2, "key", "Returns the number of members.", CommandFlags.Fast, KeyAccess.ReadOnly, Count),
-        new ReadCommand("SMEMBERS", 2, KeySpec.At(1), CommandFlags.None, "set", "Returns all members, in the order of their bytes.", Members)
+        new ReadCommand("SMEMBERS", 2, KeySpec.At(1), CommandFlags.None, "set", "Returns all members.", Members)
         {
             Syntax = "key",
             Complexity = "O(N) where N is the number of members.",
@@ -106,6 +106,7 @@ internal static class SetCommands
             return;
         }
 
+        using var all = wanted >= set.Count ? set.List() : null;
         var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.NowMs << 20);
         var drawn = cx.Level < ClusterLevel.Second
             ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
@@ -126,7 +127,7 @@ internal static class SetCommands
         cx.Reply.SetHeader(drawn.Count);
         for (var i = 0; i < drawn.Count; i++)
         {
-            cx.Reply.Bulk(drawn[i]);
+            cx.Reply.Bulk(all is null ? drawn[i] : all.NameAt(i));
         }
     }
 
@@ -190,7 +191,7 @@ internal static class SetCommands
         }
 
         cx.Reply.SetHeader(set.Count);
-        return LongReplies.Write(cx.Reply, set.Scan(), hasNames: true, hasValues: false);
+        return LongReplies.Write(cx.Reply, set.ScanInOrder(), hasNames: true, hasValues: false);
     }
 
     private static long EstimateDraw(CommandArgs args, KeyspaceView db)

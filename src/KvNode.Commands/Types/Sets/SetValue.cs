@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Sets;
@@ -10,6 +11,7 @@ namespace KvNode.Commands.Types.Sets;
 internal ref struct SetValue : IMemberValue
 {
     private Collection _items;
+    private OrderDraft _order;
 
     public SetValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, SetType.Tag);
 
@@ -21,28 +23,49 @@ internal ref struct SetValue : IMemberValue
 
     public readonly RandomItems Draws => new(_items.OrderOf(Collection.Member, Count));
 
-    public readonly bool Contains(ReadOnlySpan<byte> member) => _items.TryGet(Collection.Member, member, out _);
+    public readonly bool Contains(ReadOnlySpan<byte> member) => _items.Contains(member);
 
+    /// <param name="sortsNumbers">False: a new set lists even integers in the order of insertion.</param>
     /// <returns>True when the member is new.</returns>
-    public bool Add(scoped ReadOnlySpan<byte> member)
+    public bool Add(scoped ReadOnlySpan<byte> member, bool sortsNumbers = true)
     {
         if (Contains(member))
         {
             return false;
         }
 
+        var isFirst = !Exists;
+        if (isFirst)
+        {
+            _order.Begin(ref _items, sortsNumbers);
+        }
+
+        if (!_items.Order.IsEmpty)
+        {
+            AddToOrder(member);
+        }
+
         _items.Put(Collection.Member, member, default, isNew: true);
+        if (isFirst && !sortsNumbers && !_items.Order.IsEmpty && _items.Changes is { } changes)
+        {
+            SetType.BeginUnsorted(changes, _items.Key, member);
+        }
+
         _items.Changes?.Add("SADD"u8, _items.Key, member);
         return true;
     }
 
     /// <returns>True when it was a member.</returns>
-    public bool Remove(scoped ReadOnlySpan<byte> member) => _items.DeleteMember("SREM"u8, member);
+    public bool Remove(scoped ReadOnlySpan<byte> member)
+    {
+        _order.Remove(_items, member);
+        return _items.DeleteMember("SREM"u8, member);
+    }
 
     /// <param name="areNeighbors">The members ascend, and the set has none between them.</param>
     public void Remove(MemberList members, bool areNeighbors)
     {
-        using var run = areNeighbors ? _items.BeginRun(Collection.Member) : default;
+        using var run = areNeighbors && _items.Order.IsEmpty ? _items.BeginRun(Collection.Member) : default;
         for (var i = 0; i < members.Count; i++)
         {
             _ = Remove(members[i]);
@@ -90,7 +113,32 @@ internal ref struct SetValue : IMemberValue
     /// <summary>Walks members in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange members = default) => _items.Scan(Collection.Member, members);
 
-    public void Dispose() => _items.Save();
+    /// <inheritdoc cref="MemberOrder.Scan"/>
+    public readonly ItemCursor ScanInOrder() => MemberOrder.Scan(_items);
+
+    /// <inheritdoc cref="MemberOrder.List(in Collection)"/>
+    public readonly ListedMembers? List() => MemberOrder.List(_items);
+
+    public void Dispose() => _order.Save(ref _items);
+
+    /// <summary>The set loses its order where Redis makes a hash table of it.</summary>
+    private void AddToOrder(scoped ReadOnlySpan<byte> member)
+    {
+        var isByNumber = StoredOrder.IsByNumber(_items.Order);
+        var staysByNumber = isByNumber && CommandNumbers.TryParse(member, out _);
+        if (Count >= (staysByNumber ? SetType.PackedNumbersMax : SetType.PackedMembersMax) || member.Length > SetType.PackedBytesMax)
+        {
+            _items.Order = default;
+            return;
+        }
+
+        if (isByNumber && !staysByNumber)
+        {
+            _order.EndNumbers(ref _items);
+        }
+
+        _order.Add(_items, member);
+    }
 
     /// <summary>Moves the cursor to each member, and tells whether it has one of the ascending ranks.</summary>
     private static IEnumerable<bool> Walk(ItemCursor members, IEnumerable<long> ranks)

@@ -59,6 +59,31 @@ internal sealed class SortedSetType() : PlainType(
         return count <= PackedMembersMax ? "listpack"u8 : "skiplist"u8;
     }
 
+    /// <summary>The scores give the order, so none is stored.</summary>
+    public override ListedMembers? ListInOrder(KeyspaceView db, ReadOnlySpan<byte> key, in ItemsOfKey items)
+    {
+        if (items.Count > 2 * PackedMembersMax || !MemberOrder.IsOn(db))
+        {
+            return null;
+        }
+
+        var listed = ListedMembers.Rent();
+        using var members = items.Members();
+        while (members.MoveNext())
+        {
+            if (members.Name.Length > PackedBytesMax)
+            {
+                listed.Dispose();
+                return null;
+            }
+
+            listed.Append(members.Name, members.Value);
+        }
+
+        listed.SortByValue();
+        return listed;
+    }
+
     public override long CountOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.SortedSet(key).Count;
 
     /// <inheritdoc cref="ICommandSink.BeginItem"/>

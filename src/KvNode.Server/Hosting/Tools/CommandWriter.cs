@@ -158,7 +158,12 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         Select(record.Database);
         var (type, items) = (DataType.Of(record.Info.Kind), this);
         (_kinds, _hasString) = (type.Layout.ItemKinds, record.Info.Kind == ValueKind.String);
-        if (plan is null)
+        if (!record.Order.IsEmpty)
+        {
+            using var members = MemberOrder.List(record, items);
+            type.RewriteInOrder(key, members, this);
+        }
+        else if (plan is null)
         {
             type.Rewrite(key, ref items, this);
         }

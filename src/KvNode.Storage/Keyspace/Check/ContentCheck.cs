@@ -89,6 +89,11 @@ internal sealed class ContentCheck(
                 findings.Add($"key {KeyText.Show(cursor.Key)} has items that are malformed, out of order, or not as many as it says");
             }
 
+            if (ValueHead.HasOrder(stored) && !StoredOrder.IsSound(ValueHead.Order(stored, layouts[ValueHead.Kind(stored)]), ValueHead.CountWithoutTimes(stored)))
+            {
+                findings.Add($"key {KeyText.Show(cursor.Key)} has an order that does not fit its members");
+            }
+
             if (id != 0 && layouts[ValueHead.Kind(stored)].Check is { } check)
             {
                 _sums[id] = (check, 0);

@@ -65,6 +65,7 @@ public ref struct Collection
             Items = ValueHead.ItemCount(stored);
             _inline = ValueHead.IsInline(stored) ? new InlineItems(_layout, stored) : default;
             ValueHead.Metadata(stored, _layout).CopyTo(_metadata);
+            Order = ValueHead.Order(stored, _layout);
         }
     }
 
@@ -104,6 +105,9 @@ public ref struct Collection
     /// <summary>The bytes that the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
     [UnscopedRef]
     public Span<byte> Metadata => _metadata[.._layout.MetadataBytes];
+
+    /// <summary>Its <see cref="StoredOrder"/>; empty: it has none. The type makes it fit the members before <see cref="Save"/>. No walk follows it.</summary>
+    public ReadOnlySpan<byte> Order { get; set; }
 
     private readonly IItemWatcher? ItemWatcher => _layout.ReportsItems ? Writer().Watcher as IItemWatcher : null;
 
@@ -216,6 +220,9 @@ public ref struct Collection
         value = _inline.Draft is null || value.IsEmpty ? value : _view.Layers.Top.Writer.Keep(value);
         return isFound;
     }
+
+    /// <summary>A member of this name is stored, due or not.</summary>
+    public readonly bool Contains(scoped ReadOnlySpan<byte> member) => TryGet(_view, _id, _inline, Member, member, out _);
 
     /// <summary>Reads an item for code that also takes strings. It is empty where there is none.</summary>
     public readonly StringValue StringOf(byte kind, scoped ReadOnlySpan<byte> member) => TryGet(kind, member, out var value) ? new StringValue(value) : default;
@@ -352,6 +359,20 @@ public ref struct Collection
     public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) =>
         kind == Member && HasDueMembers ? ScanLive(_view, _id, members) : Scan(_view, _id, LastingItems(), kind, members);
 
+    /// <summary>Copies all stored members, due ones too, and arranges them by the <see cref="Order"/>. Their times do not count yet.</summary>
+    public readonly ListedMembers ListMembers(bool withValues)
+    {
+        var listed = ListedMembers.Rent();
+        using var members = Scan(_view, _id, _inline, Member, default);
+        while (members.MoveNext())
+        {
+            listed.Append(members.Name, withValues ? members.Value : default);
+        }
+
+        listed.Arrange(Order);
+        return listed;
+    }
+
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>
     /// <param name="count">Items of this kind.</param>
     public readonly ItemOrder OrderOf(byte kind, long count) =>
@@ -377,12 +398,12 @@ public ref struct Collection
         _info = _info with { Revision = writer.Revision };
         if (_inline.IsPresent && _inline.AgreesWith(Metadata))
         {
-            writer.PutHead(_key, _info, ref _inline, Metadata, isAmended: _hasExisted);
+            writer.PutHead(_key, _info, ref _inline, Metadata, Order, isAmended: _hasExisted);
         }
         else
         {
             MoveToRecords(writer);
-            writer.PutHead(_key, _info, _id, Items, Metadata, isAmended: _hasExisted);
+            writer.PutHead(_key, _info, _id, Items, Metadata, Order, isAmended: _hasExisted);
         }
 
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
@@ -403,7 +424,7 @@ public ref struct Collection
     {
         Invariant.Check(_id != 0, "a change that nobody notices is of a collection in records");
         _isChanged = false;
-        Writer().StoreHead(_key, _info, _id, Items, Metadata);
+        Writer().StoreHead(_key, _info, _id, Items, Metadata, Order);
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
     }
 
@@ -476,6 +497,7 @@ public ref struct Collection
         _ = writer.RemoveSilently(_key);
         writer.Drafts.Return(_inline.Draft);
         (_id, _inline) = (0, default);
+        Order = default;
         _indexedMs = _indexedMs == 0 ? 0 : writer.NoteItemTimes(writer.Table, _key, expireAtMs: 0, default, _indexedMs);
     }
 

@@ -9,6 +9,8 @@ public sealed class ItemCursor : IDisposable
     private readonly LayerStack? _layers;
     private readonly InlineCursor? _inline;
     private readonly KeyspaceView? _view;
+    private readonly ListedMembers? _listed;
+    private int _place = -1;
     private WorkMeter? _meter;
     private long _stepsLost;
 
@@ -26,18 +28,24 @@ public sealed class ItemCursor : IDisposable
         _layers = layers;
     }
 
+    internal ItemCursor(ListedMembers listed) => _listed = listed;
+
     private ItemCursor(KeyspaceView view) => (_view, _inline) = (view, new InlineCursor());
 
     internal static ItemCursor Empty { get; } = new(null, 0, null);
 
     /// <summary>The field or member. Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Name => _inline is null ? _records!.Key[_prefixBytes..] : _inline.Name;
+    public ReadOnlySpan<byte> Name => _records is null ? NameInMemory : _records.Key[_prefixBytes..];
 
     /// <summary>Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Value => _inline is null ? _records!.Stored : _inline.Value;
+    public ReadOnlySpan<byte> Value => _records is null ? ValueInMemory : _records.Stored;
 
     /// <summary>The whole walk is known to be short, so it needs no pause. Nodes differ in this.</summary>
     public bool IsShort => _records is null;
+
+    private ReadOnlySpan<byte> NameInMemory => _inline is null ? _listed!.NameAt(_place) : _inline.Name;
+
+    private ReadOnlySpan<byte> ValueInMemory => _inline is null ? _listed!.ValueAt(_place) : _inline.Value;
 
     /// <summary>Opens a walk over inline items of a kind.</summary>
     internal static ItemCursor Over(KeyspaceView view, in InlineItems items, byte kind, scoped in KeyRange names)
@@ -97,18 +105,18 @@ public sealed class ItemCursor : IDisposable
             ReadQuota.Current?.Spend(WorkMeter.VisitPrice);
         }
 
-        return false;
+        return _listed is not null && ++_place < _listed.Count;
     }
 
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
     public bool Step()
     {
-        if (_inline is not null || _layers is { IsWriting: true })
+        if (_records is null || _layers is { IsWriting: true })
         {
             return MoveNext();
         }
 
-        var isKnown = _records is not null && _records.Step();
+        var isKnown = _records.Step();
         if (isKnown && IsLive)
         {
             Charge();
@@ -118,11 +126,13 @@ public sealed class ItemCursor : IDisposable
     }
 
     /// <summary>The item exists.</summary>
-    public bool IsLive => _inline is not null || (_records!.IsLive && (_due is null || !_due.Contains(Name)));
+    public bool IsLive => _records is null || (_records.IsLive && (_due is null || !_due.Contains(Name)));
 
     public void Dispose()
     {
         _stepsLost = 0;
+        _place = -1;
+        _listed?.Dispose();
         _records?.Dispose();
         _due?.Times.Dispose();
         if (_inline is not null)

@@ -20,7 +20,8 @@ public readonly struct ItemsOfKey
             _id = ValueHead.CollectionId(stored);
             _inline = ValueHead.IsInline(stored) ? new InlineItems(view.Layouts[Kind], stored) : default;
             Count = ValueHead.ItemCount(stored);
-            CountWithoutTimes = ValueHead.HasItemTimes(stored) ? ValueHead.Times(stored).Members : Count;
+            CountWithoutTimes = ValueHead.CountWithoutTimes(stored);
+            HasOrder = ValueHead.HasOrder(stored);
             _hasDueMembers = view.HasDueItems(stored);
         }
     }
@@ -35,6 +36,9 @@ public readonly struct ItemsOfKey
 
     /// <summary>The same without the items that hold the times of members.</summary>
     public long CountWithoutTimes { get; }
+
+    /// <summary>See <see cref="Collection.Order"/>.</summary>
+    public bool HasOrder { get; }
 
     /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
     public ItemCursor Scan() =>

@@ -23,6 +23,9 @@ public sealed class KeyCursor : IDisposable
     /// <summary>Empty for other kinds than strings. Valid until the next call on this cursor.</summary>
     public StringValue Value => StringValue.Of(_view.Layers, _records.Stored);
 
+    /// <summary>See <see cref="Collection.Order"/>.</summary>
+    public bool HasOrder => ValueHead.HasOrder(_records.StoredHead);
+
     internal MergedCursor Records => _records;
 
     /// <summary>Goes to the next key in the walk's direction; false at the end. The first call goes to the first.</summary>

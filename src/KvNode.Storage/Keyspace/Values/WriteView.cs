@@ -63,6 +63,9 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>The cluster is at level 2 or higher, so values may take forms that a program of level 1 cannot read. No result depends on it.</summary>
     public bool UsesSecondLevelForms { get; set; }
 
+    /// <summary>The commands remember here whether new collections get a <see cref="StoredOrder"/>. It is null in a new batch and after an undo.</summary>
+    public bool? KeepsOrder { get; set; }
+
     /// <summary>Hears of the collections that are written; null: nobody wants to know.</summary>
     public IWrittenKeys? WrittenKeys { get; set; }
 
@@ -434,7 +437,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         scoped var payload = ValueHead.Payload(stored);
-        Span<byte> copy = stackalloc byte[ValueHead.CollectionBytesMax];
+        Span<byte> copy = stackalloc byte[payload.Length];
         if (ValueHead.IsInline(stored))
         {
             Collection.CountCopy(this, new InlineItems(Layouts[ValueHead.Kind(stored)], stored));
@@ -443,7 +446,7 @@ public sealed partial class WriteView : KeyspaceView
         {
             payload.CopyTo(copy);
             ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored)));
-            payload = copy[..payload.Length];
+            payload = copy;
         }
 
         PutStored(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs, payload);
@@ -486,6 +489,7 @@ public sealed partial class WriteView : KeyspaceView
         TablesTaken = mark.TablesTaken;
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
+        KeepsOrder = null;
         ValueWatcher?.UndoTo(mark.Watched);
     }
 
@@ -547,10 +551,11 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="like">The new value has the type and the form of this one.</param>
     private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload, bool isAmended = false)
     {
-        // The payload of a collection depends on its form.
-        Meter.Write(key.Length);
+        // The rest of a collection's payload depends on its form.
+        var order = ValueHead.Order(like, Layouts[ValueHead.Kind(like)]);
+        Meter.Write(key.Length + order.Length);
         BeginPut(database, key, isAmended);
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(order)];
         var (info, table) = (new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs), TableOf(database));
         var length = ValueHead.Write(head, info);
         ValueHead.CopyForm(head, like);
@@ -558,7 +563,7 @@ public sealed partial class WriteView : KeyspaceView
         {
             // Its head and its payload both depend on the key's time.
             var metadata = ValueHead.Metadata(like, Layouts[info.Kind]);
-            length = ValueHead.Write(head, info, Layout.ReadId(payload), ValueHead.ItemCount(like), metadata);
+            length = ValueHead.Write(head, info, Layout.ReadId(payload), ValueHead.ItemCount(like), metadata, order);
             payload = default;
             _ = NoteItemTimes(table, key, expireAtMs, ItemTimes.Read(metadata), indexedMs: 0);
         }
@@ -700,19 +705,19 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Writes a collection's head: over the one before if that is of this batch, as a busy collection needs no more
     /// than one for each batch.</summary>
-    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, bool isAmended = false)
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default, bool isAmended = false)
     {
         Meter.Write(key.Length);
         BeginPut(Database, key, isAmended);
-        StoreHead(key, info, id, count, metadata);
+        StoreHead(key, info, id, count, metadata, order);
         WrittenKeys?.Note(Database, key);
     }
 
     /// <summary>The same, but it tells no watcher and charges nothing.</summary>
-    internal void StoreHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
+    internal void StoreHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order)
     {
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
-        var length = ValueHead.Write(head, info, id, count, metadata);
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(order)];
+        var length = ValueHead.Write(head, info, id, count, metadata, order);
         if (!TryOverwrite(Table, key, head[..length]))
         {
             PutKey(Table, key, head[..length]);
@@ -720,12 +725,12 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>Writes the head of a collection with its items. The items go on with the copy that is stored.</summary>
-    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ref InlineItems items, ReadOnlySpan<byte> metadata, bool isAmended = false)
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ref InlineItems items, ReadOnlySpan<byte> metadata, ReadOnlySpan<byte> order = default, bool isAmended = false)
     {
         Meter.Write(key.Length);
         BeginPut(Database, key, isAmended);
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
-        var length = ValueHead.WriteInline(head, info, items.Items, metadata);
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + ValueHead.BytesOf(order)];
+        var length = ValueHead.WriteInline(head, info, items.Items, metadata, order);
         PutKey(Table, key, head[..length], items.Bytes);
         Drafts.Return(items.Draft);
         items.MoveTo(Layers.Top.Writer.LastValue[length..]);
@@ -739,6 +744,7 @@ public sealed partial class WriteView : KeyspaceView
         TablesTaken = tablesTaken;
         Sizes = Layers.Top.Sizes is null ? null : _sizes;
         UsesSecondLevelForms = false;
+        KeepsOrder = null;
         _published = state.Sequence;
         Revision = state.Revision;
         Drafts.BeginBatch(Revision);

@@ -104,7 +104,7 @@ internal static class SortCommands
             return null;
         }
 
-        return SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply.BytesMax, cx.Reply) is not { } elements ? null
+        return SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.IsInScript, cx.Reply.BytesMax, cx.Reply) is not { } elements ? null
             : Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Level, cx.Reply);
     }
 
@@ -120,7 +120,7 @@ internal static class SortCommands
         var values = new MemberList(ProtocolLimits.ReplyBytesMax, cx.Db.Meter);
         try
         {
-            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Level, bytesMax, cx.Reply) is not { } elements)
+            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.IsInScript, bytesMax, cx.Reply) is not { } elements)
             {
                 return;
             }

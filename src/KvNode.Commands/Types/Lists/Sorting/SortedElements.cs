@@ -49,7 +49,7 @@ internal sealed class SortedElements
 
     /// <param name="bytesMax">See <see cref="MemberList"/>.</param>
     /// <returns>Null after the error.</returns>
-    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, int level, int bytesMax, RespWriter reply)
+    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, int level, bool isInScript, int bytesMax, RespWriter reply)
     {
         if (!db.TryGetInfo(args[1], out var info))
         {
@@ -65,7 +65,10 @@ internal sealed class SortedElements
         var by = options.ByAt > 0 && !options.KeepsOrder ? args[options.ByAt] : default;
         var elements = new MemberList(bytesMax, db.Meter);
         var texts = options.IsAlpha && !by.IsEmpty ? new MemberList(bytesMax, db.Meter) : null;
-        using var items = type.Scan(db, args[1]);
+
+        // Redis sorts a set for a script and for STORE, also if it is told not to.
+        var isByName = ownOrder == OwnOrder.None && options.KeepsOrder && (isInScript || options.StoreAt > 0) && MemberOrder.IsOn(db);
+        using var items = isByName ? db.ItemsOf(args[1]).Members() : type.Scan(db, args[1]);
         while (items.MoveNext())
         {
             var element = type.Parts == ItemParts.Value ? items.Value : items.Name;
@@ -83,7 +86,7 @@ internal sealed class SortedElements
             elements.Add(element, score);
         }
 
-        return new SortedElements(elements, texts, ownOrder, options);
+        return new SortedElements(elements, texts, isByName ? OwnOrder.Items : ownOrder, options);
     }
 
     /// <summary>As C reads a number: blanks may stand before it, and no text is 0.</summary>

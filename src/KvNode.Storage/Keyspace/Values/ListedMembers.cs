@@ -1,0 +1,182 @@
+using System.Buffers.Text;
+using System.Runtime.InteropServices;
+
+namespace KvNode.Storage;
+
+/// <summary>A copy of the members of a small collection, each at a place of a list. One thread at a time; dispose once.</summary>
+/// <remarks>A thread uses its last list again, so a read allocates nothing. Spans are valid until the next change.</remarks>
+public sealed class ListedMembers : IDisposable
+{
+    [ThreadStatic]
+    private static ListedMembers? s_spare;
+
+    // Invariant: the names of the members ascend. Each place holds the rank of a member.
+    private readonly List<Member> _members = [];
+    private readonly List<int> _places = [];
+    private readonly List<byte> _bytes = [];
+    private readonly List<Int128> _sortKeys = [];
+    private readonly byte[] _order = new byte[StoredOrder.BytesMax];
+    private ItemCursor? _cursor;
+
+    private ListedMembers()
+    {
+    }
+
+    public int Count => _places.Count;
+
+    /// <summary>Redis would keep the members as integers, in ascending order.</summary>
+    public bool IsByNumber { get; set; }
+
+    /// <summary>An empty list.</summary>
+    public static ListedMembers Rent()
+    {
+        var list = s_spare ?? new ListedMembers();
+        s_spare = null;
+        return list;
+    }
+
+    public ReadOnlySpan<byte> NameAt(int place) => NameOf(_places[place]);
+
+    public ReadOnlySpan<byte> ValueAt(int place)
+    {
+        var member = _members[_places[place]];
+        return CollectionsMarshal.AsSpan(_bytes).Slice(member.At + member.NameBytes, member.ValueBytes);
+    }
+
+    /// <returns>0: the member has no time.</returns>
+    public long TimeAt(int place) => _members[_places[place]].TimeMs;
+
+    /// <summary>Gives the last place to a member whose name is greater than all others.</summary>
+    public void Append(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) => Insert(_members.Count, name, value);
+
+    /// <summary>Gives the last place to a member, unless it has one.</summary>
+    public void Add(ReadOnlySpan<byte> name)
+    {
+        if (!TryFind(name, out var rank))
+        {
+            ShiftRanks(rank, 1);
+            Insert(rank, name, value: default);
+        }
+    }
+
+    public void Remove(ReadOnlySpan<byte> name)
+    {
+        if (TryFind(name, out var rank))
+        {
+            _members.RemoveAt(rank);
+            _ = _places.Remove(rank);
+            ShiftRanks(rank, -1);
+        }
+    }
+
+    /// <summary>Gives the first or the last place to a member, if it has one.</summary>
+    public void Move(ReadOnlySpan<byte> name, bool toFront)
+    {
+        if (TryFind(name, out var rank) && _places.Remove(rank))
+        {
+            _places.Insert(toFront ? 0 : Count, rank);
+        }
+    }
+
+    public void Reverse(int count) => _places.Reverse(0, count);
+
+    /// <summary>Brings all members of a collection into its <see cref="StoredOrder"/>, apart from their times.</summary>
+    public void Arrange(ReadOnlySpan<byte> order)
+    {
+        IsByNumber = StoredOrder.IsByNumber(order);
+        if (IsByNumber)
+        {
+            SortByNumber(Count);
+            return;
+        }
+
+        for (var place = 0; place < Count; place++)
+        {
+            _places[place] = StoredOrder.RankAt(order, place);
+        }
+    }
+
+    /// <summary>The <see cref="StoredOrder"/> of the present places.</summary>
+    public ReadOnlySpan<byte> ToOrder() => StoredOrder.Write(_order, CollectionsMarshal.AsSpan(_places));
+
+    /// <summary>Sorts the first members, which are integers.</summary>
+    public void SortByNumber(int count) => Sort(count, static (list, place) => Utf8Parser.TryParse(list.NameAt(place), out long number, out _) ? number : 0);
+
+    /// <summary>Sorts the members by their values, which are unsigned big-endian numbers of 8 bytes.</summary>
+    public void SortByValue() => Sort(Count, static (list, place) => ItemTimes.ReadNumber(list.ValueAt(place)) ^ long.MinValue);
+
+    /// <summary>Brings the members with a time to the front, the earliest first.</summary>
+    public void SortByTime() => Sort(Count, static (list, place) => list.TimeAt(place) is not 0 and var timeMs ? timeMs : long.MaxValue);
+
+    public void SetTime(ReadOnlySpan<byte> name, long timeMs)
+    {
+        if (TryFind(name, out var rank))
+        {
+            _members[rank] = _members[rank] with { TimeMs = timeMs };
+        }
+    }
+
+    /// <summary>Opens a walk over the places. The cursor disposes the list.</summary>
+    public ItemCursor Walk() => _cursor ??= new ItemCursor(this);
+
+    public void Dispose()
+    {
+        _members.Clear();
+        _places.Clear();
+        _bytes.Clear();
+        IsByNumber = false;
+        s_spare = this;
+    }
+
+    private ReadOnlySpan<byte> NameOf(int rank) => CollectionsMarshal.AsSpan(_bytes).Slice(_members[rank].At, _members[rank].NameBytes);
+
+    private void Insert(int rank, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        _members.Insert(rank, new Member(_bytes.Count, name.Length, value.Length, TimeMs: 0));
+        _places.Add(rank);
+        _bytes.AddRange(name);
+        _bytes.AddRange(value);
+    }
+
+    private void ShiftRanks(int first, int change)
+    {
+        foreach (ref var rank in CollectionsMarshal.AsSpan(_places))
+        {
+            rank += rank >= first ? change : 0;
+        }
+    }
+
+    /// <param name="rank">Of the first member that is not less.</param>
+    private bool TryFind(ReadOnlySpan<byte> name, out int rank)
+    {
+        rank = 0;
+        for (var end = _members.Count; rank < end;)
+        {
+            var middle = (rank + end) / 2;
+            if (NameOf(middle).SequenceCompareTo(name) < 0)
+            {
+                rank = middle + 1;
+            }
+            else
+            {
+                end = middle;
+            }
+        }
+
+        return rank < _members.Count && NameOf(rank).SequenceEqual(name);
+    }
+
+    /// <summary>A stable sort of the first places.</summary>
+    private void Sort(int count, Func<ListedMembers, int, long> keyAt)
+    {
+        _sortKeys.Clear();
+        for (var place = 0; place < count; place++)
+        {
+            _sortKeys.Add(((Int128)keyAt(this, place) << 32) + place);
+        }
+
+        CollectionsMarshal.AsSpan(_sortKeys).Sort(CollectionsMarshal.AsSpan(_places)[..count]);
+    }
+
+    private readonly record struct Member(int At, int NameBytes, int ValueBytes, long TimeMs);
+}
