@@ -331,7 +331,7 @@ public sealed class KvStateMachineTests : IDisposable
                 Transaction([], ["SET", "a"]),
                 Transaction([], ["NOSUCH", "a"]),
                 Transaction([], ["PING"]),
-                Transaction([], ["SELECT", "16"], ["SET", "a", "1"]),
+                Transaction([], ["SELECT", "16384"], ["SET", "a", "1"]),
                 Transaction([], ["GET", "a"], ["SELECT", "1"]),
                 Transaction([], ["EXEC", "\u0000\u0000\u0000\u0000"]),
                 Transaction([], ["MULTI"]),

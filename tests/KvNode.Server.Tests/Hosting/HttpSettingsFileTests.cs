@@ -98,7 +98,7 @@ public sealed class HttpSettingsFileTests : IDisposable
     [InlineData("""{"http_port":"99999999999"}""", "webdis.json")]
     [InlineData("""{"default_root":null}""", "null")]
     [InlineData("""{"http_max_request_size":-1}""", "-1")]
-    [InlineData("""{"database":99}""", "99")]
+    [InlineData("""{"database":16384}""", "16384")]
     [InlineData("""{"origins":["x.example"]}""", "x.example")]
     [InlineData("""{"acl":[{"ip":"x"}]}""", "webdis.json")]
     [InlineData("""{"acl":[{"disable":["GET"]}]}""", "'disable'")]
