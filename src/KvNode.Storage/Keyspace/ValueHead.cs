@@ -65,8 +65,8 @@ internal static class ValueHead
 
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
 
-    /// <summary>The value has a form that a program of level 1 cannot read.</summary>
-    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask & ~OrderFlag) is InlineFlag or ChunksFlag || HasItemTimes(stored);
+    /// <summary>The value has a form that came with level 2. A head with an order needs no mark, because older programs refuse its cluster level.</summary>
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or ChunksFlag || HasItemTimes(stored);
 
     public static bool HasItemTimes(ReadOnlySpan<byte> stored) => Kind(stored) == ItemTimes.Tag;
 
