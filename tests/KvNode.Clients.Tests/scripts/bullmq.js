@@ -24,7 +24,8 @@ async function everyday() {
     return job.name === 'parent' ? Object.values(await job.getChildrenValues()) : job.data;
   }, { ...options(node), autorun: false });
   const queue = new Queue('everyday', options(node));
-  const events = new QueueEvents('everyday', options(node));
+  // By default it reads from `$`, and misses a job that ends before its first read or during a reconnect.
+  const events = new QueueEvents('everyday', { ...options(node), lastEventId: '0-0' });
   const flow = new FlowProducer(options(node));
   await events.waitUntilReady();
 
