@@ -62,6 +62,8 @@ public sealed class RedisVolumeTests : IDisposable
             _ = node.LogWith("Loaded 2 keys");
             using var client = node.Connect(Patience);
             Assert.Equal("redis", client.Call("CONFIG", "GET", "collection-order")[1].Text);
+            _ = client.Call("SELECT", "20");
+            Assert.Equal("name city age", string.Join(' ', client.Call("HKEYS", "session").Texts()));
             Run(node.Port, "LPOP queue; SAVE");
             node.Kill9();
         }
