@@ -114,7 +114,7 @@ copy_units() { # directory
 
 make_tarball() { # version
     local name=kvnode-$1-linux-$(uname -m)
-    local entries tree=$new/$name
+    local tree=$new/$name
     mkdir "$tree"
     cp "$new/kvnode" "$packaging/kvnode.default" "$tree"
     copy_units "$tree"
@@ -123,9 +123,8 @@ make_tarball() { # version
     copy_deploy "$tree" ..
     write_licences >"$tree/LICENSE"
     unlink_sources "$tree"
-    # In reverse order the program comes before its link in image/, so that tar can extract it alone.
-    mapfile -t entries < <(cd "$new" && printf '%s\n' "$name"/* | sort --reverse)
-    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 "${entries[@]}"
+    # A hard link would fail under --one-top-level, or when somebody extracts only the program.
+    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 --hard-dereference "$name"
     rm -r "$tree"
 }
 
