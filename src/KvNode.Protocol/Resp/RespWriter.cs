@@ -381,7 +381,10 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
             }
         }
 
-        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(PresentBytesMax, ProtocolLimits.PooledBufferBytesMax), Array.MaxLength));
+        // A last small step would need two buffers of almost the greatest size.
+        var most = Math.Min(Math.Max(PresentBytesMax, ProtocolLimits.PooledBufferBytesMax), Array.MaxLength);
+        var doubled = Math.Max(firstBytes, (long)_buffer.Length * 2);
+        var wanted = doubled > most / 4 * 3 ? most : doubled;
         var capacity = Math.Max(wanted, (long)_length + bytes);
 
         // The connection takes a copy.
