@@ -26,7 +26,7 @@ public sealed partial class NativeConstantTests
     private static readonly string[] OwnNumbers =
     [
         "EventsMax", "HugePageBytes", "NanosecondsPerMillisecond", "ProcessIdBytesMax", "UnacknowledgedMilliseconds", "KeepAliveSeconds",
-        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey",
+        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey", "AttributeWords",
     ];
 
     /// <summary>LMDB's structures, and their fields in the order of ours.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 using static KvNode.Native.Linux;
 
@@ -32,7 +33,8 @@ public sealed unsafe class LargeStackThread
         _stackBytes = (nuint)stackBytes;
         _stack = Libc.Map(_stackBytes, flags: MAP_GROWSDOWN | MAP_STACK);
         var attributes = stackalloc long[AttributeWords];
-        Invariant.Check(InitPointer(attributes) == 0 && SetStackPointer(attributes, _stack, _stackBytes) == 0, "a mapping can be a thread's stack");
+        Require(InitPointer(attributes));
+        Require(SetStackPointer(attributes, _stack, _stackBytes));
         var handle = GCHandle.Alloc(run);
         nuint thread;
         var error = CreatePointer(&thread, attributes, &Run, GCHandle.ToIntPtr(handle));
@@ -50,8 +52,16 @@ public sealed unsafe class LargeStackThread
     /// <summary>Waits for its end, and frees its stack.</summary>
     public void Join()
     {
-        Invariant.Check(JoinPointer(_thread, null) == 0, "a thread is joined once");
+        Require(JoinPointer(_thread, null));
         Libc.UnmapMemory(_stack, _stackBytes);
+    }
+
+    private static void Require(int error)
+    {
+        if (error != 0)
+        {
+            throw new Win32Exception(error);
+        }
     }
 
     [UnmanagedCallersOnly]

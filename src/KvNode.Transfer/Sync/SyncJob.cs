@@ -80,7 +80,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
         var info = connection.Ask("INFO");
         var isRedis = info.Field("kvnode_version") is null;
-        if (!isRedis && !progress.HasNamedOrder && connection.Ask("CONFIG", "GET", ClusterSettings.CollectionOrderName).Texts().Contains("bytes"))
+        if (!isRedis && !progress.HasNamedOrder && connection.Ask("CONFIG", "GET", ClusterSettings.CollectionOrderName).Texts().Contains("bytes", StringComparer.Ordinal))
         {
             progress.HasNamedOrder = true;
             progress.Say("the target has collection-order bytes, so small hashes and sets lose their order. To keep it, set collection-order redis there before the copy");

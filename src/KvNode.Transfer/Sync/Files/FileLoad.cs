@@ -102,9 +102,9 @@ internal sealed class FileLoad : IDisposable
                 EndBatchIfFull(input.Taken);
             }
         }
-        catch (Exception e) when (part.ExplainDump(e, input.Taken) is { } explained)
+        catch (Exception e) when (FilePart.IsDumpFault(e))
         {
-            throw explained;
+            throw part.ExplainDump(e, input.Taken);
         }
 
         if (file.ModuleNotes.Count > 0)

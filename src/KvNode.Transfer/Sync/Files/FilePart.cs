@@ -62,13 +62,14 @@ internal sealed class FilePart : IDisposable
         return count > 0 || offset == Length ? count : throw new IOException($"{Name} has become shorter while it was read");
     });
 
-    /// <summary>Adds the file's name to a failure of reading its dump; null: the failure is another one.</summary>
-    public Exception? ExplainDump(Exception e, long offset) => e switch
+    public static bool IsDumpFault(Exception e) => e is EndOfStreamException or RdbFormatException or ReplyTooLargeException;
+
+    /// <summary>Adds the file's name to a failure that <see cref="IsDumpFault"/>.</summary>
+    public Exception ExplainDump(Exception e, long offset) => e switch
     {
         EndOfStreamException => new EndOfStreamException($"{Name} is truncated: it ends within its dump", e),
-        RdbFormatException => new InvalidDataException($"the keys of {Name}, near offset {offset}: {e.Message}", e),
         ReplyTooLargeException => new InvalidDataException($"the keys of {Name}, near offset {offset}: a value is too long", e),
-        _ => null,
+        _ => new InvalidDataException($"the keys of {Name}, near offset {offset}: {e.Message}", e),
     };
 
     /// <summary>Reads a few bytes; fewer at the end.</summary>

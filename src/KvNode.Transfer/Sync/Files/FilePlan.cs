@@ -127,9 +127,9 @@ internal sealed class FilePlan
                 }
             }
         }
-        catch (Exception e) when (part.ExplainDump(e, input.Taken) is { } explained)
+        catch (Exception e) when (FilePart.IsDumpFault(e))
         {
-            throw explained;
+            throw part.ExplainDump(e, input.Taken);
         }
 
         var hasEndMark = part.Length - input.Taken == EndMarkBytes && !part.Read(input.Taken, EndMarkBytes).AsSpan().ContainsAnyExcept(HexDigits);
