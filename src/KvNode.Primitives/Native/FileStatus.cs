@@ -10,6 +10,9 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
     private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
         (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
 
+    private static readonly delegate* unmanaged<uint, uint, ulong> MakeDevicePointer =
+        (delegate* unmanaged<uint, uint, ulong>)Libc.Export("gnu_dev_makedev");
+
     /// <returns>Null: the system refused, and errno says why.</returns>
     public static FileStatus? Of(string path, bool followsLink = true) =>
         Read(AT_FDCWD, Encoding.UTF8.GetBytes(path + '\0'), followsLink ? 0 : AT_SYMLINK_NOFOLLOW);
@@ -29,14 +32,11 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
         }
 
         return new FileStatus(
-            MakeDevice(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
+            MakeDevicePointer(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
             *(ulong*)(status + offsetof_statx__stx_ino),
             *(uint*)(status + offsetof_statx__stx_uid),
             *(uint*)(status + offsetof_statx__stx_gid),
             *(uint*)(status + offsetof_statx__stx_nlink),
             (*(ushort*)(status + offsetof_statx__stx_mode) & S_IFMT) == S_IFREG);
     }
-
-    /// <summary>makedev(3) for the kernel's numbers, which have 12 and 20 bits.</summary>
-    private static ulong MakeDevice(ulong major, ulong minor) => (minor >> 8 << 20) | (major << 8) | (minor & 0xff);
 }
