@@ -12,7 +12,6 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 port=$((32000 + RANDOM % 768))
 work=$(mktemp -d)
 node=
-volume=()
 export BUILDAH_ISOLATION=chroot BUILDAH_FORMAT=docker
 
 finish() {
@@ -28,7 +27,7 @@ expect() { # what expected found
     [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
 }
 
-inside() { buildah run "${volume[@]}" --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
+inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
 
 health() { inside "$check" >/dev/null && echo healthy || echo unhealthy; }
 
@@ -93,10 +92,9 @@ expect "a node with flags" healthy "$(health)"
 stop_node
 
 container=$(buildah from --pull-never kvnode-redis)
-mkdir "$work/volume"
-volume=(--volume "$work/volume:/data")
+inside chown 0:0 /data
 start_node
-expect "the owner of root's volume, and of the node's files" "999 999" "$(stat --format %u "$work"/volume{,/lmdb} | xargs)"
+expect "the owner of root's volume, and of the node's files" "999 999" "$(inside stat --format %u /data /data/lmdb | xargs)"
 expect "the order of the image for Redis's users" "collection-order redis" "$(inside docker-entrypoint.sh kvnode cli CONFIG GET collection-order | xargs)"
 stop_node
 
