@@ -16,8 +16,8 @@ internal sealed class Fiber : IScriptHost, IDisposable
 
     private readonly Machine _machine;
     private readonly LargeStackThread _thread;
-    private readonly SemaphoreSlim _fiberTurn = new(0);
-    private readonly SemaphoreSlim _callerTurn = new(0);
+    private readonly Turn _fiberTurn = new();
+    private readonly Turn _callerTurn = new();
     private IScriptHost _host = null!;
     private Fiber _outermost = null!;
     private Fiber _asker = null!;
@@ -94,15 +94,13 @@ internal sealed class Fiber : IScriptHost, IDisposable
     public void Dispose()
     {
         _isCanceled = true;
-        _ = _fiberTurn.Release();
+        _fiberTurn.Give();
         _thread.Join();
-        _fiberTurn.Dispose();
-        _callerTurn.Dispose();
     }
 
-    private static void Switch(SemaphoreSlim to, SemaphoreSlim from)
+    private static void Switch(Turn to, Turn from)
     {
-        _ = to.Release();
+        to.Give();
         from.Wait();
     }
 
@@ -155,5 +153,36 @@ internal sealed class Fiber : IScriptHost, IDisposable
         }
 
         ExceptionDispatchInfo.Throw(failure);
+    }
+
+    /// <summary>A binary semaphore for one waiting thread. SemaphoreSlim yields before it sleeps, which costs a time slice on a busy machine.</summary>
+    private sealed class Turn
+    {
+        // About 10 µs.
+        private const int SpinsMax = 250;
+
+        private readonly Native.Signal _signal = new();
+        private volatile bool _isGiven;
+
+        public void Give()
+        {
+            _isGiven = true;
+            _signal.Set();
+        }
+
+        public void Wait()
+        {
+            for (var spins = 0; spins < SpinsMax && !_isGiven; spins++)
+            {
+                Thread.SpinWait(1);
+            }
+
+            for (_signal.Reset(); !_isGiven; _signal.Reset())
+            {
+                _signal.Wait(Timeout.Infinite);
+            }
+
+            _isGiven = false;
+        }
     }
 }
