@@ -25,9 +25,10 @@ internal static class KvNodeHost
             Log.UnknownVariables(log, string.Join(", ", unknownVariables));
         }
 
-        if (options.IgnoredSettings.Length > 0)
+        string[] ignored = [.. options.IgnoredSettings.Except(options.RedisFiles.SettingsInUse(options.DataDirectory), StringComparer.Ordinal)];
+        if (ignored.Length > 0)
         {
-            Log.IgnoredSettings(log, string.Join(", ", options.IgnoredSettings));
+            Log.IgnoredSettings(log, string.Join(", ", ignored));
         }
 
         foreach (var warning in options.Warnings)

@@ -40,6 +40,18 @@ public sealed class RedisVolumeTests : IDisposable
     public void AnUnclearCaseIsRefusedWithItsRemedy(string settings, string files, string remedy) =>
         Assert.Contains(remedy, Assert.Throws<TextFileException>(() => Choose(settings, files)).Message, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("dump.rdb", "dump.rdb", true)]
+    [InlineData("dump.rdb", "appendonlydir", false)]
+    [InlineData(Manifest, "appendonlydir", true)]
+    [InlineData(Manifest, "appendonly", false)]
+    public void ANodeKnowsWhichFilesItHasNotLoaded(string loaded, string found, bool isCovered)
+    {
+        _folder.Write(loaded, "REDIS");
+        var files = new LoadedFiles(_folder.Path);
+        Assert.Equal(isCovered, files.Covers([files.Describe(_folder.Sub(loaded))], _folder.Sub(found)));
+    }
+
     private string? Choose(string settings, string files)
     {
         Array.ForEach(files.Split(' '), file => _folder.Write(file, "REDIS"));

@@ -43,6 +43,10 @@ internal sealed class LoadedFiles(string directory)
         return null;
     }
 
+    /// <summary>This file has a line, or a file of this directory has.</summary>
+    public bool Covers(string[] lines, string path) =>
+        Array.Exists(lines, line => $"{line.Split(' ', 4)[^1]}/".StartsWith($"{Path.GetRelativePath(directory, path)}/", StringComparison.Ordinal));
+
     public void Save(string[] lines)
     {
         using var file = File.Create(NotePath);

@@ -42,6 +42,11 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         if (noted.Length > 0 && (options.HasJoin || target.FindNodeData() is not null))
         {
             RequireUnchanged(noted);
+            if (found is not null && !_loaded.Covers(noted, found))
+            {
+                Warn(found, "it has loaded other files, and Redis may have run since");
+            }
+
             return null;
         }
 

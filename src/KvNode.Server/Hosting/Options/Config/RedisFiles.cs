@@ -53,6 +53,10 @@ internal sealed record RedisFiles
         return options;
     }
 
+    /// <summary>These settings have an effect only in a directory that has files of a Redis.</summary>
+    public string[] SettingsInUse(string directory) =>
+        FindAny(directory) is null ? [] : ["aof-load-truncated", "appendonly", "dbfilename", "appendfilename", "appenddirname"];
+
     /// <summary>Any file or directory of such a name; null: there is none.</summary>
     public string? FindAny(string directory)
     {
