@@ -103,14 +103,18 @@ public sealed partial class BalancerPortTests : IDisposable
         var unreachable = AtBalancerPort(followers[1]).Call("CLIENT", "ID").Text;
         var silence = $"member {followers[1].Advertised} does not answer";
         followers[1].Pause();
-        Assert.Equal($"-ERR the list would be incomplete: {silence}", admin.Text("CLIENT", "LIST"));
         Assert.Equal("+OK", admin.Text("SET", "key", 1));
         Assert.Equal(":1", admin.Text("WAIT", 2, 200));
 
         followers[1].Kill9();
+        Assert.True(SpinWait.SpinUntil(() => admin.Call("CLIENT", "LIST").Text.Contains($"id={reachable} ", StringComparison.Ordinal), TimeSpan.FromMinutes(1)));
         Assert.StartsWith($"-UNKNOWN {silence}", admin.Text("CLIENT", "UNBLOCK", unreachable), StringComparison.Ordinal);
         Assert.StartsWith($"-UNKNOWN {silence}", admin.Text("CLIENT", "KILL", "TYPE", "pubsub"), StringComparison.Ordinal);
         Assert.Equal(":1", admin.Text("CLIENT", "KILL", "ID", reachable));
+
+        // This node may be the one that is cut off.
+        leader.Kill9();
+        Assert.StartsWith("-ERR the list would be incomplete: member", admin.Text("CLIENT", "LIST"), StringComparison.Ordinal);
     }
 
     private static long[] IdsIn(RespValue list)

@@ -463,7 +463,8 @@ internal sealed class Node : IAsyncDisposable
     }
 
     private byte[]? AnswerMember(ReadOnlySpan<byte> question) =>
-        _addresses.Answer(question) ?? _startup.AnswerMember(question) ?? MemberCopies.Answer(_engine, question) ?? MemberClients.Answer(_control, question);
+        _addresses.Answer(question) ?? _startup.AnswerMember(question) ?? MemberCopies.Answer(_engine, question)
+        ?? MemberClients.Answer(_control, question) ?? LeaderLinks.Answer(_engine, question);
 
     private void OnStranded()
     {

@@ -8,7 +8,8 @@ using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>Runs a <see cref="ClientRequest"/> at all members that it may concern. It fails unless each of them answers.</summary>
+/// <summary>Runs a <see cref="ClientRequest"/> at all members that it may concern. It fails unless each of them answers, but a list
+/// leaves out a member that the leader has lost too.</summary>
 /// <remarks>ON THE WIRE, little-endian. A release before 1.3.0 answers nothing.
 /// <code>
 /// question         = "connections" i64 caller, i64 first id, the command
@@ -113,6 +114,11 @@ internal static class MemberClients
             cx.Gone.ThrowIfCancellationRequested();
             byte[] question = [.. Question, .. Encode(cx.Client.Id, Encode(number, command))];
             var answer = await engine.AskHostAsync(member.Id, question);
+            if (answer is null && action == ClientAction.List && await LeaderLinks.IsLostAsync(engine, member.Id))
+            {
+                return default;
+            }
+
             if (answer is not { Length: >= sizeof(long) })
             {
                 var reason = answer is null ? "does not answer" : "runs a release that cannot answer";
