@@ -68,6 +68,19 @@ public sealed class LifecycleTests : IDisposable
     }
 
     [Fact]
+    public void AStopClosesABlockedClientWithoutAReply()
+    {
+        using var node = NodeProcess.Start(Data);
+        using var worker = node.Connect();
+        using var other = node.Connect();
+        worker.Send("BLPOP", "jobs", "0");
+        worker.Flush();
+        Assert.True(SpinWait.SpinUntil(() => other.Call("INFO", "clients").Text.Contains("\nblocked_clients:1\r", StringComparison.Ordinal), TimeSpan.FromMinutes(1)));
+        Assert.Equal(ExitCodes.Success, node.Terminate());
+        Assert.Empty(worker.ReadToEnd());
+    }
+
+    [Fact]
     public void SigtermUnderLoadExitsZeroAndLosesNoAnsweredWrite()
     {
         Seeds.Run(nameof(SigtermUnderLoadExitsZeroAndLosesNoAnsweredWrite), random =>

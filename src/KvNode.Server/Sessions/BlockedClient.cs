@@ -67,8 +67,8 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             connection.Timer.LeaveOut(Stopwatch.GetElapsedTime(began));
         }
 
-        // A worker looks for another node when its connection ends. Many workers would end by the error.
-        var isSentAway = OutcomeError.IsUnavailable(reply);
+        // A worker looks for another node when its connection ends. Many workers would end by the error, or by a timeout that they have not set.
+        var isSentAway = OutcomeError.IsUnavailable(reply) || (connection.IsEnding && WaitingClients.IsNothing(reply));
         if (isSentAway || (client.Info.Ended.IsCancellationRequested && WaitingClients.IsNothing(reply)))
         {
             connection.CloseAfterReply();

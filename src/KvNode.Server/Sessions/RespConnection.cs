@@ -258,9 +258,9 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
         var caller = Unmapped(source.Address);
         return IPAddress.IsLoopback(Unmapped(target.Address)) ? IPAddress.IsLoopback(caller) : caller.Equals(IPAddress.Loopback) || caller.Equals(IPAddress.IPv6Loopback);
-
-        static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
     }
+
+    private static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
 
     private static async Task RefuseAsync(ConnectionContext connection, byte[] error)
     {
@@ -276,6 +276,10 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         }
     }
 
-    private static string Text(EndPoint? endPoint) =>
-        endPoint is UnixDomainSocketEndPoint socket ? $"{socket}:0" : endPoint?.ToString() ?? "?:0";
+    private static string Text(EndPoint? endPoint) => endPoint switch
+    {
+        UnixDomainSocketEndPoint socket => $"{socket}:0",
+        IPEndPoint internet => new IPEndPoint(Unmapped(internet.Address), internet.Port).ToString(),
+        _ => endPoint?.ToString() ?? "?:0",
+    };
 }
