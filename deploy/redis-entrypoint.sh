@@ -8,6 +8,8 @@ drop_root() {
     local owner as_owner
     owner=$(stat --format %u:%g /data)
     [[ $owner != 0:* ]] || owner=999:999
+    # The entry point of Redis leaves the group root on a bind mount.
+    [[ $owner != *:0 ]] || owner=${owner%:*}:999
     as_owner=(setpriv --reuid "${owner%:*}" --regid "${owner#*:}" --clear-groups --no-new-privs)
     if ! "${as_owner[@]}" true 2>/dev/null; then
         echo "kvnode: the node stays root, because the container may not change its user. Give it the user $owner" >&2

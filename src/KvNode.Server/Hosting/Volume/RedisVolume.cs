@@ -136,7 +136,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         if (_loaded.FindChanged(noted) is { } changed)
         {
             throw new TextFileException($"'{changed}' has changed since this node loaded it, so Redis may have newer keys. "
-                + $"To go on with the node's own data, delete '{_loaded.NotePath}'. "
+                + $"To go on with the node's own data, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
                 + $"To load Redis's files again, move everything else out of '{Path.GetFullPath(options.DataDirectory)}', and empty a separate --log-dir");
         }
     }
