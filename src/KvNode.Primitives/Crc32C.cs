@@ -2,6 +2,7 @@ using System.IO.Hashing;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace KvNode;
 
@@ -14,52 +15,106 @@ public static class Crc32C
     [ThreadStatic]
     private static Crc32? t_joined;
 
+    /// <summary>The native program checks the CPU at each call of <see cref="BitOperations"/>, which takes longer than the step. So it is checked once.</summary>
+    private interface IStep
+    {
+        static abstract uint Add(uint crc, ulong data);
+
+        static abstract uint Add(uint crc, uint data);
+
+        static abstract uint Add(uint crc, ushort data);
+
+        static abstract uint Add(uint crc, byte data);
+    }
+
     /// <summary>A checksum to append to, piece by piece.</summary>
     public static Crc32 Begin() => new(Crc32ParameterSet.Crc32C);
 
     public static uint Of(ReadOnlySpan<byte> bytes) =>
-        bytes.Length < LongBytes ? ~Append(uint.MaxValue, bytes) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
+        bytes.Length < LongBytes ? OfShort(bytes, default) : Crc32.HashToUInt32(Crc32ParameterSet.Crc32C, bytes);
 
     /// <summary>Of two pieces as if they were one.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static uint Of(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
         first.Length + second.Length < LongBytes ? OfShort(first, second) : OfLong(first, second);
 
-    private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) => ~Append(Append(uint.MaxValue, first), second);
+    /// <summary>Of each quarter of the words. The CPU works on all four at once.</summary>
+    public static void OfQuarters(ReadOnlySpan<ulong> words, Span<uint> crcs)
+    {
+        if (Sse42.X64.IsSupported)
+        {
+            OfQuarters<X64Step>(words, crcs);
+        }
+        else
+        {
+            OfQuarters<AnyStep>(words, crcs);
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static void OfQuarters<TStep>(ReadOnlySpan<ulong> words, Span<uint> crcs)
+        where TStep : struct, IStep
+    {
+        nint quarter = words.Length / 4;
+        ref var next = ref MemoryMarshal.GetReference(words);
+        uint first = uint.MaxValue, second = uint.MaxValue, third = uint.MaxValue, fourth = uint.MaxValue;
+        for (var left = quarter; left > 0; left--)
+        {
+            first = TStep.Add(first, next);
+            second = TStep.Add(second, Unsafe.Add(ref next, quarter));
+            third = TStep.Add(third, Unsafe.Add(ref next, 2 * quarter));
+            fourth = TStep.Add(fourth, Unsafe.Add(ref next, 3 * quarter));
+            next = ref Unsafe.Add(ref next, 1);
+        }
+
+        crcs[0] = ~first;
+        crcs[1] = ~second;
+        crcs[2] = ~third;
+        crcs[3] = ~fourth;
+    }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint Append(uint crc, ReadOnlySpan<byte> bytes)
+    private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
+        Sse42.X64.IsSupported ? OfShort<X64Step>(first, second) : OfShort<AnyStep>(first, second);
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static uint OfShort<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+        where TStep : struct, IStep => ~Append<TStep>(Append<TStep>(uint.MaxValue, first), second);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static uint Append<TStep>(uint crc, ReadOnlySpan<byte> bytes)
+        where TStep : struct, IStep
     {
         ref var next = ref MemoryMarshal.GetReference(bytes);
         var left = bytes.Length;
         for (; left >= 4 * sizeof(ulong); left -= 4 * sizeof(ulong))
         {
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref next));
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, sizeof(ulong))));
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 2 * sizeof(ulong))));
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 3 * sizeof(ulong))));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref next));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, sizeof(ulong))));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 2 * sizeof(ulong))));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref next, 3 * sizeof(ulong))));
             next = ref Unsafe.Add(ref next, 4 * sizeof(ulong));
         }
 
         for (; left >= sizeof(ulong); left -= sizeof(ulong))
         {
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ulong>(ref next));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ulong>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(ulong));
         }
 
         if ((left & sizeof(uint)) != 0)
         {
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<uint>(ref next));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<uint>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(uint));
         }
 
         if ((left & sizeof(ushort)) != 0)
         {
-            crc = BitOperations.Crc32C(crc, Unsafe.ReadUnaligned<ushort>(ref next));
+            crc = TStep.Add(crc, Unsafe.ReadUnaligned<ushort>(ref next));
             next = ref Unsafe.Add(ref next, sizeof(ushort));
         }
 
-        return (left & 1) == 0 ? crc : BitOperations.Crc32C(crc, next);
+        return (left & 1) == 0 ? crc : TStep.Add(crc, next);
     }
 
     private static uint OfLong(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
@@ -69,5 +124,27 @@ public static class Crc32C
         joined.Append(first);
         joined.Append(second);
         return joined.GetCurrentHashAsUInt32();
+    }
+
+    private readonly struct X64Step : IStep
+    {
+        public static uint Add(uint crc, ulong data) => (uint)Sse42.X64.Crc32(crc, data);
+
+        public static uint Add(uint crc, uint data) => Sse42.Crc32(crc, data);
+
+        public static uint Add(uint crc, ushort data) => Sse42.Crc32(crc, data);
+
+        public static uint Add(uint crc, byte data) => Sse42.Crc32(crc, data);
+    }
+
+    private readonly struct AnyStep : IStep
+    {
+        public static uint Add(uint crc, ulong data) => BitOperations.Crc32C(crc, data);
+
+        public static uint Add(uint crc, uint data) => BitOperations.Crc32C(crc, data);
+
+        public static uint Add(uint crc, ushort data) => BitOperations.Crc32C(crc, data);
+
+        public static uint Add(uint crc, byte data) => BitOperations.Crc32C(crc, data);
     }
 }

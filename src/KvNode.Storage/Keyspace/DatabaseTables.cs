@@ -33,7 +33,8 @@ internal sealed class DatabaseTables
         return code >= 0 ? DatabaseCode.Read([(byte)code]) : _owners.GetValueOrDefault(table, -1);
     }
 
-    public bool Contains(int table) => OwnerOf(table) >= 0;
+    /// <summary>A flush asks for each key, and most keys are of database 0.</summary>
+    public bool Contains(int table) => table == _first[0] || OwnerOf(table) >= 0;
 
     /// <summary>The databases of clients that have a table, in order; or those whose database aside has one.</summary>
     public List<int> List(bool isAside = false)

@@ -57,6 +57,7 @@ internal static class KeyHash
         return hash ^ (hash >> 32);
     }
 
+    [MethodImpl(MethodImplOptions.NoInlining)]
     private static ulong Long(ReadOnlySpan<byte> key, ulong state)
     {
         ref var start = ref MemoryMarshal.GetReference(key);
