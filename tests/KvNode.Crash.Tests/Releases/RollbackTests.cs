@@ -132,8 +132,8 @@ public sealed class RollbackTests : IDisposable
         var port = Ports.Free();
         using var second = new NodeSlot(_release.StartMember(2, _earlier));
         using var third = _release.StartMember(3, program: null, ["--balancer-addr", $"127.0.0.1:{port}", "--leader-wait", "60000"]);
-        using var first = _release.StartMember(1, program: null);
         _release.AssertHasAll(third);
+        using var first = _release.StartMember(1, program: null);
         Lead(second.Current);
         using var client = new RespClient(port, TimeSpan.FromSeconds(60));
         using var subscriber = new RespClient(port, TimeSpan.FromSeconds(60));
