@@ -1,8 +1,6 @@
 using System.IO.Hashing;
-using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using System.Runtime.Intrinsics.X86;
 
 namespace KvNode;
 
@@ -14,18 +12,6 @@ public static class Crc32C
 
     [ThreadStatic]
     private static Crc32? t_joined;
-
-    /// <summary>The native program checks the CPU at each call of <see cref="BitOperations"/>, which takes longer than the step. So it is checked once.</summary>
-    private interface IStep
-    {
-        static abstract uint Add(uint crc, ulong data);
-
-        static abstract uint Add(uint crc, uint data);
-
-        static abstract uint Add(uint crc, ushort data);
-
-        static abstract uint Add(uint crc, byte data);
-    }
 
     /// <summary>A checksum to append to, piece by piece.</summary>
     public static Crc32 Begin() => new(Crc32ParameterSet.Crc32C);
@@ -41,19 +27,19 @@ public static class Crc32C
     /// <summary>Of each quarter of the words. The CPU works on all four at once.</summary>
     public static void OfQuarters(ReadOnlySpan<ulong> words, Span<uint> crcs)
     {
-        if (Sse42.X64.IsSupported)
+        if (X64CrcStep.IsSupported)
         {
-            OfQuarters<X64Step>(words, crcs);
+            OfQuarters<X64CrcStep>(words, crcs);
         }
         else
         {
-            OfQuarters<AnyStep>(words, crcs);
+            OfQuarters<AnyCrcStep>(words, crcs);
         }
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static void OfQuarters<TStep>(ReadOnlySpan<ulong> words, Span<uint> crcs)
-        where TStep : struct, IStep
+        where TStep : struct, ICrcStep
     {
         nint quarter = words.Length / 4;
         ref var next = ref MemoryMarshal.GetReference(words);
@@ -75,15 +61,15 @@ public static class Crc32C
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint OfShort(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) =>
-        Sse42.X64.IsSupported ? OfShort<X64Step>(first, second) : OfShort<AnyStep>(first, second);
+        X64CrcStep.IsSupported ? OfShort<X64CrcStep>(first, second) : OfShort<AnyCrcStep>(first, second);
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static uint OfShort<TStep>(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-        where TStep : struct, IStep => ~Append<TStep>(Append<TStep>(uint.MaxValue, first), second);
+        where TStep : struct, ICrcStep => ~Append<TStep>(Append<TStep>(uint.MaxValue, first), second);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint Append<TStep>(uint crc, ReadOnlySpan<byte> bytes)
-        where TStep : struct, IStep
+        where TStep : struct, ICrcStep
     {
         ref var next = ref MemoryMarshal.GetReference(bytes);
         var left = bytes.Length;
@@ -124,27 +110,5 @@ public static class Crc32C
         joined.Append(first);
         joined.Append(second);
         return joined.GetCurrentHashAsUInt32();
-    }
-
-    private readonly struct X64Step : IStep
-    {
-        public static uint Add(uint crc, ulong data) => (uint)Sse42.X64.Crc32(crc, data);
-
-        public static uint Add(uint crc, uint data) => Sse42.Crc32(crc, data);
-
-        public static uint Add(uint crc, ushort data) => Sse42.Crc32(crc, data);
-
-        public static uint Add(uint crc, byte data) => Sse42.Crc32(crc, data);
-    }
-
-    private readonly struct AnyStep : IStep
-    {
-        public static uint Add(uint crc, ulong data) => BitOperations.Crc32C(crc, data);
-
-        public static uint Add(uint crc, uint data) => BitOperations.Crc32C(crc, data);
-
-        public static uint Add(uint crc, ushort data) => BitOperations.Crc32C(crc, data);
-
-        public static uint Add(uint crc, byte data) => BitOperations.Crc32C(crc, data);
     }
 }
