@@ -1,16 +1,22 @@
 #!/usr/bin/env bash
-# Measures the release program, and writes all tables and the picture of docs/performance.md: bench/figures.sh
+# Measures the release program, and writes all tables and the picture of docs/performance.md: bench/figures.sh [part...]
 #
-# It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
+# It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
+# With names, it measures and writes only these parts: values cost counts feed search latency large etcd cache shards failover disk restart
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
+#   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
 set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
+all_parts="values cost counts feed search latency large etcd cache shards failover disk restart"
+parts=${*:-$all_parts}
+
 measure() { # part [variable=value...] command...
+    [[ " $parts " = *" $1 "* ]] || return 0
     [ ! -f "$outputs/$1.md" ] || return 0
     say "measuring $1, $((SECONDS / 60)) minutes from the start"
     env "${@:2}" >"$outputs/$1.new" || die 70 "the part $1 failed"
@@ -29,6 +35,8 @@ measure_all() {
     measure cache REPS=1 SETS=500000 bench/cache.sh
     measure shards bench/shards.sh move
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
+    measure disk bench/disk.sh "${DISK_ROWS:-full 128mb 10m-100b 10m-1kb setex zadd hset three}"
+    measure restart bench/disk.sh restart restart-1gb empty
 }
 
 # table part number [columns [pattern]]: one table of a part's output, without the rows that match the pattern. Columns count from 1.
@@ -61,27 +69,46 @@ setup() {
     printf '| machine | %s CPUs (%s), %s |\n' "$(nproc)" "$(cpu_model)" "$(findmnt -no FSTYPE --target "${TMPDIR:-/tmp}")"
 }
 
+write_part() { # part
+    case $1 in
+        values)
+            table values 1 | sed -E 's/, [0-9.]+ s\/M//g; s/p99 //g' | place throughput
+            table values 1 | awk -f bench/ratios.awk >docs/ratios.svg
+            ;;
+        cost) table cost 1 | place cpu ;;
+        counts | search | disk) table "$1" 1 | place "$1" ;;
+        etcd) table etcd 1 "1 7" | place etcd ;;
+        latency) table latency 2 "1 2 3 5 7" | place latency ;;
+        failover) table failover 1 "1 2 3 5" | place failover ;;
+        large)
+            table large 1 "1 2 3" "flushes|failed requests . 0 . 0 |worst|(GET|100|APPEND|-9): peak|(100|APPEND): KiB" |
+                sed -E '/requests a second/s/\.[0-9]+//g' | place large
+            ;;
+        cache)
+            table cache 1 "1 2 4 6" | place eviction
+            table cache 2 "1 2 3 4 5" | place hits
+            ;;
+        feed)
+            table feed 1 "1 3 4" "no feed" | place feed
+            table feed 2 "1 2 4 5" XADD | place delay
+            ;;
+        shards) table shards 1 "1 2 4 7" | place resharding ;;
+        restart)
+            table restart 1 "1 2 4 6" | place restart
+            table restart 2 | place empty
+            ;;
+    esac
+}
+
 write_page() {
+    local part
     cp docs/performance.md "$page"
-    setup | place setup
-    table values 1 | sed -E 's/, [0-9.]+ s\/M//g; s/p99 //g' | place throughput
-    table cost 1 | place cpu
-    table counts 1 | place counts
-    table etcd 1 "1 7" | place etcd
-    table latency 2 "1 2 3 5" | place latency
-    table failover 1 "1 2 3 5" | place failover
-    table large 1 "1 2 3" "flushes|failed requests . 0 . 0 |worst|(GET|100|APPEND|-9): peak|(100|APPEND): KiB" |
-        sed -E '/requests a second/s/\.[0-9]+//g' | place large
-    table cache 1 "1 2 4 6" | place eviction
-    table cache 2 "1 2 3 4 5" | place hits
-    table feed 1 "1 3 4" "no feed" | place feed
-    table feed 2 "1 2 4 5" XADD | place delay
-    table search 1 | place search
-    table shards 1 "1 2 4 7" | place resharding
-    table values 1 | awk -f bench/ratios.awk >docs/ratios.svg
+    [ "$parts" != "$all_parts" ] || setup | place setup
+    for part in $parts; do write_part "$part"; done
     cp "$page" docs/performance.md
 }
 
+for part in $parts; do [[ " $all_parts " = *" $part "* ]] || die 64 "'$part' is none of: $all_parts"; done
 need_test_tools
 need_oracle KVROCKS kvrocks 2.14 || true
 need_oracle ETCD etcd 3.4 || true

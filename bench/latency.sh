@@ -8,13 +8,14 @@
 #
 #   SERVERS="redis valkey kvnode cluster"   cluster is three nodes on one disk; also baseline, a second KvNode program
 #   KVNODE= BASELINE= REDIS=redis-server VALKEY=valkey-server   the programs; without KVNODE the script builds it
-#   KVNODE_FLAGS=     more flags for each node
+#   KVNODE_FLAGS="--write-buffer 32mb"   flags for each node; this buffer fills in a few seconds
 #   DATA=             directory in which the loaded keys stay for the next run
 #   TIMELINES=        directory that gets p99 and the worst latency of each 250 ms, a file for each row
 #   PLOT=artifacts/latency.svg   the plot of kvnode beside valkey
 #   KEYS=1000000 VALUE_BYTES=1000 CLIENTS=50 RATE=10000 WRITE_PERCENT=50
 #   RUNS=1            visits of each server, in turns: a disk that stalls by itself decides a single run
 #   WARM_SECONDS=2 STEADY_SECONDS=60
+#   FLUSHES=2         a steady row goes on, and RAFTSNAPSHOT is repeated, until so many flushes have ended
 #   PATIENCE_SECONDS=900   longest wait for a start or a job
 set -euo pipefail
 VALUE_BYTES=${VALUE_BYTES:-1000}
@@ -29,9 +30,11 @@ KEYS=${KEYS:-1000000}
 CLIENTS=${CLIENTS:-50}
 RATE=${RATE:-10000}
 WRITE_PERCENT=${WRITE_PERCENT:-50}
+KVNODE_FLAGS=${KVNODE_FLAGS---write-buffer 32mb}
 RUNS=${RUNS:-1}
 WARM_SECONDS=${WARM_SECONDS:-2}
 STEADY_SECONDS=${STEADY_SECONDS:-60}
+FLUSHES=${FLUSHES:-$((WRITE_PERCENT ? 2 : 0))}
 . bench/stores.sh
 
 declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
@@ -64,6 +67,18 @@ compact() {
     info_is "$leader" persistence store_compact_last_status ok || give_up "RAFT COMPACT failed"
 }
 
+has_flushed() { [ $(($(flushes) - flushed)) -ge "$FLUSHES" ]; }
+
+await_flushes() {
+    sleep $((STEADY_SECONDS > 2 ? STEADY_SECONDS - 2 : 0))
+    await "$FLUSHES flushes" has_flushed
+}
+
+take_snapshots() {
+    take_snapshot
+    has_flushed
+}
+
 # A job gets a second of load before and after it.
 row() { # part [job...]
     local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed slow ratio=''
@@ -91,18 +106,20 @@ row() { # part [job...]
 
 # The rows of all runs together.
 summary() {
-    printf '\n| %s runs | requests above 20 ms, of a million | median p50 ms | median p99.9 ms | p99.9 of each run | worst ms |\n' "$RUNS"
-    echo "| --- | --- | --- | --- | --- | --- |"
+    printf '\n| %s runs | requests above 20 ms, of a million | median p50 ms | median p99.9 ms | p99.9 of each run | worst ms | flushes |\n' "$RUNS"
+    echo "| --- | --- | --- | --- | --- | --- | --- |"
     awk -F ' *[|] *' -v rate="$RATE" '
         { if (!n[$2]++) names[++count] = $2; seconds[$2] += $3; slow[$2] += $6; p50[$2, n[$2]] = $7; tail[$2, n[$2]] = $9
-          each[$2] = each[$2] (n[$2] > 1 ? ", " : "") sprintf("%.0f", $9); if ($10 > worst[$2]) worst[$2] = $10 }
+          each[$2] = each[$2] (n[$2] > 1 ? ", " : "") sprintf("%.0f", $9); if ($10 > worst[$2]) worst[$2] = $10; if ($4 != "") flushes[$2] += $4 }
         END { for (i = 1; i <= count; i++) { name = names[i]
-            printf "| %s | %.0f | %.1f | %.0f | %s | %.0f |\n", name, slow[name] * 1e6 / rate / seconds[name], median(p50, name), median(tail, name), each[name], worst[name] } }'"$awk_median" "$work/rows"
+            printf "| %s | %.0f | %.1f | %.0f | %s | %.0f | %s |\n", name, slow[name] * 1e6 / rate / seconds[name], median(p50, name), median(tail, name),
+                each[name], worst[name], flushes[name] } }'"$awk_median" "$work/rows"
 }
 
 run_jobs() {
+    if has "$parts" steady; then row steady await_flushes; fi
     if has "$parts" snapshot; then
-        row snapshot take_snapshot
+        row snapshot await "$FLUSHES flushes" take_snapshots
         remove_snapshots
     fi
     if has "$parts" join; then
@@ -141,8 +158,7 @@ for _ in $(seq "$RUNS"); do
         has "$SERVERS" $server || continue
         is_kvnode $server || has "$parts" steady || continue
         start_warm
-        if has "$parts" steady; then row steady; fi
-        if is_kvnode $server; then run_jobs; fi
+        if is_kvnode $server; then run_jobs; else row steady; fi
         stop_server $server
     done
 done

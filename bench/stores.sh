@@ -7,6 +7,9 @@ DATA=${DATA:-$work}
 PATIENCE_SECONDS=${PATIENCE_SECONDS:-900}
 data=$DATA/${KEYS}x$VALUE_BYTES
 kvrocks_cache_mb=256
+kvrocks_sync=yes
+kvrocks_settings=()
+rewrite_flags=(--auto-aof-rewrite-percentage 0) # of Redis and Valkey
 group=([cluster]="cluster-1 cluster-2 cluster-3") # here kvnode is one node
 declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-}
     [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks})
@@ -86,11 +89,11 @@ start_nodes() { # server
         ! (exec 3<>"/dev/tcp/127.0.0.1/${port[$node]}") 2>/dev/null || { say "bench: port ${port[$node]} of $dir is in use"; exit 75; }
         case $1 in
             redis | valkey) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --dir "$dir" --save "" \
-                --appendonly yes --appendfsync always --auto-aof-rewrite-percentage 0 ;;
+                --appendonly yes --appendfsync always "${rewrite_flags[@]}" ;;
             kvrocks)
                 # Without the two last settings it keeps 16 GB of old logs for replicas.
                 printf '%s\n' "bind 127.0.0.1" "port ${port[$node]}" "dir $dir" "log-dir stdout" "workers 8" \
-                    "rocksdb.block_cache_size $kvrocks_cache_mb" "rocksdb.write_options.sync yes" \
+                    "rocksdb.block_cache_size $kvrocks_cache_mb" "rocksdb.write_options.sync $kvrocks_sync" "${kvrocks_settings[@]}" \
                     "rocksdb.wal_ttl_seconds 0" "rocksdb.wal_size_limit_mb 0" >"$work/kvrocks.conf"
                 launch "$node" "${program[$1]}" -c "$work/kvrocks.conf"
                 ;;
