@@ -55,11 +55,10 @@ need_client_interpreters() {
     need_oracle REDIS_OM_PYTHON redis-om 0.3.5 python 'python<3.14' 'pydantic<2.10' || true
 }
 
-# A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.
+# A test compares our native constants with the C headers of the processor that this machine does not have.
 need_headers() {
     local other=arm64 folder=/usr/aarch64-linux-gnu/include
     [ "$(uname -m)" != aarch64 ] || other=amd64 folder=/usr/x86_64-linux-gnu/include
-    [ -f /usr/include/lmdb.h ] || install_packages lmdb.h liblmdb-dev
     [ -f $folder/fcntl.h ] || install_packages "the C library of $other" linux-libc-dev-$other-cross libc6-dev-$other-cross
 }
 

@@ -257,7 +257,7 @@ public sealed class RemovalTests : IDisposable
     private static long Records(string directory, string table)
     {
         using var environment = Lmdb.LmdbEnvironment.Open(Path.Combine(directory, "lmdb"),
-            Lmdb.LmdbNative.MDB_RDONLY | Lmdb.LmdbNative.MDB_NOLOCK | Lmdb.LmdbNative.MDB_NOTLS, 1 << 30, 1 << 20, 1);
+            Lmdb.LmdbEnvironment.ReadOnlyFlags, 1 << 30, 1 << 20, 1);
         using var transaction = environment.BeginRead();
         Assert.True(transaction.TryOpenDatabase(Encoding.ASCII.GetBytes(table), create: false, out var records));
         return (long)transaction.Statistics(records).Entries;

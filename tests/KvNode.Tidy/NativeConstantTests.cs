@@ -3,7 +3,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
 using KvNode.Native;
-using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
 
@@ -13,13 +12,11 @@ namespace KvNode.Tidy;
 public sealed partial class NativeConstantTests
 {
     private const string Table = "src/KvNode.Primitives/Native/Linux.cs";
-    private const string LmdbTable = "src/KvNode.Storage/Lmdb/LmdbNative.cs";
-    private const string LmdbHeader = "/usr/include/lmdb.h";
 
     private static readonly string[] Headers =
     [
         "errno.h", "fcntl.h", "malloc.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
-        "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h", LmdbHeader,
+        "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h",
     ];
 
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>
@@ -29,19 +26,11 @@ public sealed partial class NativeConstantTests
         "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey", "AttributeWords",
     ];
 
-    /// <summary>LMDB's structures, and their fields in the order of ours.</summary>
-    private static readonly Dictionary<string, string[]> LmdbStructures = new(StringComparer.Ordinal)
-    {
-        ["LmdbValue"] = ["MDB_val", "mv_size", "mv_data"],
-        ["LmdbEnvironmentInfo"] = ["MDB_envinfo", "me_mapaddr", "me_mapsize", "me_last_pgno", "me_last_txnid", "me_maxreaders", "me_numreaders"],
-        ["LmdbStatistics"] = ["MDB_stat", "ms_psize", "ms_depth", "ms_branch_pages", "ms_leaf_pages", "ms_overflow_pages", "ms_entries"],
-    };
-
     [Theory]
     [InlineData(Architecture.X64)]
     [InlineData(Architecture.Arm64)]
     public void EveryNumberIsThatOfTheHeaders(Architecture processor) =>
-        Assert.Equal("", Compile(processor, [.. NumbersOf(processor == Architecture.X64 ? LinuxAbi.X64 : LinuxAbi.Arm64), .. LmdbNumbers()]));
+        Assert.Equal("", Compile(processor, NumbersOf(processor == Architecture.X64 ? LinuxAbi.X64 : LinuxAbi.Arm64)));
 
     /// <summary>So the compiler really reads the headers of the other processor, and no number is in the wrong table.</summary>
     [Theory]
@@ -56,7 +45,7 @@ public sealed partial class NativeConstantTests
     [Fact]
     public void CodeThatSpeaksWithCHasNoOtherNumbers()
     {
-        var files = SourceTree.Under(["src"], ".cs").Where(static file => file is not (Table or LmdbTable) && SpeaksWithC().IsMatch(CodeOf(file))).ToArray();
+        var files = SourceTree.Under(["src"], ".cs").Where(static file => file != Table && SpeaksWithC().IsMatch(CodeOf(file))).ToArray();
         Assert.Contains("src/KvNode.Primitives/Native/Libc.cs", files);
         SourceTree.ExpectNone(
             from file in files
@@ -95,33 +84,6 @@ public sealed partial class NativeConstantTests
         _ => name,
     };
 
-    private static IEnumerable<(string Expression, long Value)> LmdbNumbers()
-    {
-        static Type TypeOf(string name) => typeof(StoreStatus).Assembly.GetType("KvNode.Storage.Lmdb." + name, throwOnError: true)!;
-
-        // The header has no name for the database of free pages and the main one.
-        foreach (var field in TypeOf("LmdbNative").GetFields().Where(static field => field.FieldType.IsPrimitive && field.Name is not ("FreePagesDatabase" or "MainDatabase")))
-        {
-            yield return (field.Name, Convert.ToInt64(field.GetValue(null)));
-        }
-
-        foreach (var move in Enum.GetValues(TypeOf("LmdbCursorOperation")))
-        {
-            var name = move.ToString()!;
-            yield return ("MDB" + string.Concat(name.Select(static letter => char.IsUpper(letter) ? $"_{letter}" : $"{letter}")).ToUpperInvariant(), Convert.ToInt64(move));
-        }
-
-        foreach (var name in Structure().Matches(CodeOf(LmdbTable)).Select(static match => match.Groups["name"].Value))
-        {
-            var (type, theirs) = (TypeOf(name), LmdbStructures[name]);
-            yield return ($"sizeof({theirs[0]})", Marshal.SizeOf(type));
-            foreach (var (index, field) in type.GetFields().Index())
-            {
-                yield return ($"offsetof({theirs[0]}, {theirs[index + 1]})", Marshal.OffsetOf(type, field.Name));
-            }
-        }
-    }
-
     /// <summary>Both processors have the same sizes and alignments of integers and pointers. So this machine's compiler can read the headers of both.</summary>
     /// <returns>The compiler's errors.</returns>
     private static string Compile(Architecture processor, IEnumerable<(string Expression, long Value)> numbers)
@@ -129,9 +91,9 @@ public sealed partial class NativeConstantTests
         var (ours, other) = processor == Architecture.X64 ? ("x86_64", "aarch64") : ("aarch64", "x86_64");
         var crossHeaders = $"/usr/{ours}-linux-gnu/include";
         var isCross = processor != RuntimeInformation.ProcessArchitecture;
-        if (!File.Exists(isCross ? crossHeaders + "/fcntl.h" : LmdbHeader) || !File.Exists(LmdbHeader))
+        if (!File.Exists(isCross ? crossHeaders + "/fcntl.h" : "/usr/include/fcntl.h"))
         {
-            TestSkip.ForMissingTool($"the C headers of LMDB or of {ours} are missing: ./test.sh lint installs them");
+            TestSkip.ForMissingTool($"the C headers of {ours} are missing: ./test.sh lint installs them");
         }
 
         var source = new StringBuilder("#define _GNU_SOURCE\n");
@@ -170,7 +132,4 @@ public sealed partial class NativeConstantTests
 
     [GeneratedRegex(@"\b(?<family>(Sse|Ssse|Avx|Bmi|Fma|Lzcnt|Popcnt|Pclmulqdq|X86Base|AdvSimd|ArmBase|Aes|Crc32)\w*)\.", RegexOptions.ExplicitCapture)]
     private static partial Regex Intrinsic();
-
-    [GeneratedRegex(@"\bstruct (?<name>\w+)", RegexOptions.ExplicitCapture)]
-    private static partial Regex Structure();
 }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -20,7 +21,7 @@ internal readonly unsafe struct DirtyPages(nint transaction)
     private const int SpilledMax = 8192;
 
     // LMDB before 0.9.25 never frees that list.
-    private static readonly bool s_leaksList = IsVersion24();
+    private static readonly bool s_leaksList = NativeLibraries.IsTestedVersion;
 
     private readonly uint* _room = *(uint*)(transaction + RoomAt) == RoomMax ? (uint*)(transaction + RoomAt) : null;
     private readonly nint** _spilled = (nint**)(transaction + SpilledAt);
@@ -30,10 +31,9 @@ internal readonly unsafe struct DirtyPages(nint transaction)
 
     /// <summary>Writes all changed pages that no cursor stands on, and frees their memory.</summary>
     /// <param name="cursor">Stores the record, twice. The second time needs no page, so it succeeds without room.</param>
-    /// <returns>0 or an error.</returns>
-    public int Spill(LmdbCursor cursor, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public MDBResultCode Spill(LmdbCursor cursor, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (cursor.Put(key, value) is var first && (first != LmdbNative.MDB_SUCCESS || _room == null))
+        if (cursor.Put(key, value) is var first && (first != MDBResultCode.Success || _room == null))
         {
             return first;
         }
@@ -60,12 +60,5 @@ internal readonly unsafe struct DirtyPages(nint transaction)
             NativeMemory.Free(*_spilled - 1);
             *_spilled = null;
         }
-    }
-
-    private static bool IsVersion24()
-    {
-        int major, minor, patch;
-        _ = LmdbNative.mdb_version(&major, &minor, &patch);
-        return (major, minor, patch) == (0, 9, 24);
     }
 }

@@ -1,5 +1,5 @@
-using System.Text;
 using KvNode.Native;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -8,23 +8,47 @@ namespace KvNode.Storage.Lmdb;
 /// be open twice in one process (LMDB's rule: the second close would drop the first one's file locks).</remarks>
 internal sealed unsafe class LmdbEnvironment : IDisposable
 {
-    private const int NoMemory = 12;
-    private const uint FileMode = 0x180; // rw-------
-    private const uint DatabasesMax = 72;
+    /// <summary>Reads a store that nobody writes, and leaves its lock file alone.</summary>
+    public const EnvironmentOpenFlags ReadOnlyFlags = EnvironmentOpenFlags.ReadOnly | EnvironmentOpenFlags.NoLock | EnvironmentOpenFlags.NoThreadLocalStorage;
+
+    private const int DatabasesMax = 72;
 
     // The place of "me_map" in MDB_env.
     private const int MapAt = 56;
 
-    // The place of "me_flags", and its bit MDB_FATAL_ERROR.
+    // The place of "me_flags", its bits MDB_FATAL_ERROR and MDB_ENV_ACTIVE, and the bits that LMDB shows to its callers.
     private const int FlagsAt = 12;
     private const uint FatalError = 0x8000_0000;
+    private const uint Active = 0x2000_0000;
+    private const uint PublicFlags = 0x01FF_FFFF;
 
     private readonly Lock _committing = new();
     private readonly string _directory;
-    private nint _handle;
+    private readonly LightningEnvironment _environment;
+    private readonly int _pageBytes;
+
+    // Null with a library whose MDB_env looks different.
+    private readonly uint* _flags;
     private MappedFile? _map;
 
-    private LmdbEnvironment(nint handle, string directory) => (_handle, _directory) = (handle, directory);
+    private LmdbEnvironment(LightningEnvironment environment, string directory)
+    {
+        _environment = environment;
+        _directory = directory;
+        _pageBytes = (int)environment.EnvironmentStats.PageSize;
+        MapBytes = environment.Info.MapSize;
+        var flags = (uint*)(Handle + FlagsAt);
+        _flags = (*flags & (FatalError | Active | PublicFlags)) == (Active | (uint)environment.Flags) ? flags : null;
+        using var transaction = environment.BeginTransaction(TransactionBeginFlags.ReadOnly);
+        MainDatabase = transaction.OpenDatabase().WithoutFinalizer();
+        FreePagesDatabase = transaction.OpenFreePages();
+    }
+
+    /// <summary>The unnamed database, whose records describe the trees of the others.</summary>
+    public LightningDatabase MainDatabase { get; }
+
+    /// <summary>The database in which LMDB lists its free pages. Only a cursor of a read transaction may look.</summary>
+    public LightningDatabase FreePagesDatabase { get; }
 
     /// <summary>The map, for a <see cref="TreeReader"/>. The first call may overlap no other.</summary>
     public MappedFile Map => _map ??= FindMap();
@@ -33,66 +57,60 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     public Action<Exception>? Damaged { get; init; }
 
     /// <summary>Bytes of address space the map takes.</summary>
-    public long MapBytes => (long)Info().MapSize;
+    public long MapBytes { get; }
 
     /// <summary>Bytes of the file up to the last page in use or free for reuse, as of the last commit.</summary>
-    public long UsedBytes => ((long)Info().LastPageNumber + 1) * Statistics().PageSize;
+    public long UsedBytes => (Opened.Info.LastPageNumber + 1) * _pageBytes;
+
+    /// <summary>The number of the transaction that has committed the present state.</summary>
+    public nuint NewestTransaction => (nuint)Opened.Info.LastTransactionId;
+
+    public int KeyBytesMax => Opened.MaxKeySize;
+
+    /// <summary>The address of <c>MDB_env</c>.</summary>
+    internal nint Handle => LightningExtras.HandleOf(Opened);
+
+    private LightningEnvironment Opened => _environment.IsOpened ? _environment : throw new ObjectDisposedException(nameof(LmdbEnvironment));
 
     /// <summary>Opens with the largest map that fits: first what is asked, then half of it and so on.</summary>
     /// <param name="directory">Must exist.</param>
-    /// <param name="flags">MDB_* flags of mdb_env_open.</param>
     /// <param name="mapBytes">First size tried.</param>
     /// <param name="mapBytesMin">Smallest size tried.</param>
     /// <param name="readersMax">Reader slots.</param>
     /// <param name="damaged">See <see cref="Damaged"/>.</param>
     /// <exception cref="DiskFullException">There is no room for the lock file.</exception>
     /// <exception cref="LmdbException">ENOMEM when not even the smallest fits; else what LMDB says of the files.</exception>
-    public static LmdbEnvironment Open(string directory, uint flags, long mapBytes, long mapBytesMin, int readersMax, Action<Exception>? damaged = null)
+    public static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, long mapBytes, long mapBytesMin, int readersMax, Action<Exception>? damaged = null)
     {
-        using var locks = (flags & LmdbNative.MDB_NOLOCK) == 0 ? LockTable.Prepare(directory, readersMax) : null;
+        NativeLibraries.Require();
+        using var locks = flags.HasFlag(EnvironmentOpenFlags.NoLock) ? null : LockTable.Prepare(directory, readersMax);
         for (var bytes = Math.Max(mapBytes, mapBytesMin); ; bytes = Math.Max(bytes / 2, mapBytesMin))
         {
-            var error = TryOpen(locks?.Folder ?? directory, flags, bytes, readersMax, out var handle);
-            if (error == LmdbNative.MDB_SUCCESS)
+            var configuration = new EnvironmentConfiguration { MapSize = bytes, MaxReaders = readersMax, MaxDatabases = DatabasesMax };
+            try
             {
-                locks?.MoveIntoMemory(handle);
-                return new LmdbEnvironment(handle, directory) { Damaged = damaged };
+                return Open(directory, flags, configuration, locks, damaged);
             }
-
-            if (error != NoMemory || bytes == mapBytesMin)
+            catch (LightningException e)
             {
-                LmdbException.Throw(error, $"open of '{directory}' with a map of {bytes} bytes");
+                if ((int)LmdbException.ResultOf(e) != Linux.ENOMEM || bytes == mapBytesMin)
+                {
+                    throw LmdbException.Of(e, $"open of '{directory}' with a map of {bytes} bytes");
+                }
             }
         }
     }
 
-    public LmdbTransaction BeginRead() => Begin(LmdbNative.MDB_RDONLY, "begin of a read transaction");
+    public LmdbTransaction BeginRead() => Begin(TransactionBeginFlags.ReadOnly, "begin of a read transaction");
 
     /// <summary>Waits for the writer's mutex. The calling thread must also end it.</summary>
-    public LmdbTransaction BeginWrite() => Begin(0, "begin of the write transaction");
-
-    public LmdbEnvironmentInfo Info()
-    {
-        LmdbEnvironmentInfo info;
-        LmdbException.ThrowIfError(LmdbNative.mdb_env_info(_handle, &info), "info");
-        return info;
-    }
-
-    public LmdbStatistics Statistics()
-    {
-        LmdbStatistics statistics;
-        LmdbException.ThrowIfError(LmdbNative.mdb_env_stat(_handle, &statistics), "statistics");
-        return statistics;
-    }
-
-    public int KeyBytesMax => LmdbNative.mdb_env_get_maxkeysize(_handle);
+    public LmdbTransaction BeginWrite() => Begin(TransactionBeginFlags.None, "begin of the write transaction");
 
     public void Dispose()
     {
-        if (_handle != 0)
+        if (_environment.IsOpened)
         {
-            LmdbNative.mdb_env_close(_handle);
-            _handle = 0;
+            _environment.Dispose();
             _map?.Dispose();
         }
     }
@@ -100,37 +118,44 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>Commits a transaction of this environment.</summary>
     /// <remarks>On a copy-on-write file system even the meta page needs space. LMDB refuses all further transactions when it could not write that
     /// page. But the state before is still whole, so a lack of space takes that refusal back.</remarks>
-    /// <returns>0, or the error for which nothing was committed.</returns>
-    internal int Commit(nint transaction)
+    internal MDBResultCode Commit(LightningTransaction transaction)
     {
         lock (_committing)
         {
-            var error = LmdbNative.mdb_txn_commit(transaction);
-            if (error is Linux.ENOSPC or Linux.EDQUOT)
+            var result = transaction.Commit();
+            if ((int)result is Linux.ENOSPC or Linux.EDQUOT && _flags != null)
             {
-                *(uint*)(_handle + FlagsAt) &= ~FatalError;
+                *_flags &= ~FatalError;
             }
 
-            return error;
+            return result;
         }
     }
 
-    /// <summary>For a caller that has met MDB_PANIC: waits for the end of <see cref="Commit"/>, and tells whether to try again.</summary>
-    internal bool HasRecovered()
+    /// <summary>Returns if a transaction could not begin for a refusal that <see cref="Commit"/> has taken back. The caller then tries again.</summary>
+    internal void ThrowUnlessRecovered(LightningException refusal, string operation)
+    {
+        if (LmdbException.ResultOf(refusal) != MDBResultCode.Panic || !HasRecovered())
+        {
+            throw LmdbException.Of(refusal, operation);
+        }
+    }
+
+    private bool HasRecovered()
     {
         lock (_committing)
         {
-            return (*(uint*)(_handle + FlagsAt) & FatalError) == 0;
+            return _flags != null && (*_flags & FatalError) == 0;
         }
     }
 
     /// <summary>LMDB has no function that tells the address. A record of the main database shows whether the field is the right one.</summary>
     private MappedFile FindMap()
     {
-        var start = *(byte**)(_handle + MapAt);
+        var start = *(byte**)(Handle + MapAt);
         using var transaction = BeginRead();
-        using var cursor = transaction.OpenCursor(LmdbNative.MainDatabase);
-        Invariant.Check(cursor.Move(LmdbCursorOperation.First), "an environment has trees before somebody reads them");
+        using var cursor = transaction.OpenCursor(MainDatabase);
+        Invariant.Check(cursor.MoveFirst(), "an environment has trees before somebody reads them");
         fixed (byte* key = cursor.Key)
         {
             if ((ulong)(key - start) >= (ulong)MapBytes || *(uint*)(start + PageFile.HeaderBytes) != PageFile.Magic)
@@ -139,50 +164,38 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             }
         }
 
-        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, (int)Statistics().PageSize);
+        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, _pageBytes);
     }
 
-    private static int TryOpen(string directory, uint flags, long mapBytes, int readersMax, out nint opened)
+    private static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, EnvironmentConfiguration configuration, LockTable? locks, Action<Exception>? damaged)
     {
-        opened = 0;
-        nint handle;
-        var error = LmdbNative.mdb_env_create(&handle);
-        if (error != LmdbNative.MDB_SUCCESS)
+        // LightningDB refuses a path of blanks, and leaves an object whose finalizer throws. A full path has a slash.
+        var environment = new LightningEnvironment(Path.GetFullPath(locks?.Folder ?? directory), configuration).WithoutFinalizer();
+        try
         {
-            return error;
+            environment.Open(flags, UnixAccessMode.OwnerRead | UnixAccessMode.OwnerWrite);
+            locks?.MoveIntoMemory(LightningExtras.HandleOf(environment));
+            return new LmdbEnvironment(environment, directory) { Damaged = damaged };
         }
-
-        fixed (byte* path = Encoding.UTF8.GetBytes(directory + '\0'))
+        catch
         {
-            if ((error = LmdbNative.mdb_env_set_maxdbs(handle, DatabasesMax)) == LmdbNative.MDB_SUCCESS &&
-                (error = LmdbNative.mdb_env_set_maxreaders(handle, (uint)readersMax)) == LmdbNative.MDB_SUCCESS &&
-                (error = LmdbNative.mdb_env_set_mapsize(handle, (nuint)mapBytes)) == LmdbNative.MDB_SUCCESS)
+            environment.Close();
+            throw;
+        }
+    }
+
+    private LmdbTransaction Begin(TransactionBeginFlags flags, string operation)
+    {
+        while (true)
+        {
+            try
             {
-                error = LmdbNative.mdb_env_open(handle, path, flags, FileMode);
+                return new LmdbTransaction(Opened.BeginTransaction(flags).WithoutFinalizer(), this);
+            }
+            catch (LightningException e)
+            {
+                ThrowUnlessRecovered(e, operation);
             }
         }
-
-        if (error != LmdbNative.MDB_SUCCESS)
-        {
-            LmdbNative.mdb_env_close(handle);
-            return error;
-        }
-
-        opened = handle;
-        return error;
-    }
-
-    private LmdbTransaction Begin(uint flags, string operation)
-    {
-        ObjectDisposedException.ThrowIf(_handle == 0, this);
-        nint transaction;
-        var error = LmdbNative.mdb_txn_begin(_handle, 0, flags, &transaction);
-        while (error == LmdbNative.MDB_PANIC && HasRecovered())
-        {
-            error = LmdbNative.mdb_txn_begin(_handle, 0, flags, &transaction);
-        }
-
-        LmdbException.ThrowIfError(error, operation);
-        return new LmdbTransaction(transaction, this, writes: (flags & LmdbNative.MDB_RDONLY) == 0);
     }
 }

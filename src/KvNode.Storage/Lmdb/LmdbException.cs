@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
-using System.Text;
 using KvNode.Native;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -17,8 +17,8 @@ public class LmdbException(int code, string operation, string meaning)
     public int Code { get; } = code;
 
     /// <summary>The files are damaged or are not LMDB's; waiting and trying again does not help.</summary>
-    public bool IsDamage => Code is LmdbNative.MDB_PAGE_NOTFOUND or LmdbNative.MDB_CORRUPTED
-        or LmdbNative.MDB_VERSION_MISMATCH or LmdbNative.MDB_INVALID;
+    public bool IsDamage => (MDBResultCode)Code is MDBResultCode.PageNotFound or MDBResultCode.Corrupted
+        or MDBResultCode.VersionMismatch or MDBResultCode.Invalid;
 
     /// <summary>The disk failed under a write or a sync (LMDB reads through the map), so what was written may be gone.</summary>
     public bool IsDiskFailure => Code == Linux.EIO;
@@ -27,55 +27,66 @@ public class LmdbException(int code, string operation, string meaning)
     public bool IsPermission => Code == Linux.EACCES;
 
     /// <summary>Explains a return code to the person who reads the log.</summary>
-    internal static string Describe(int code) => code switch
+    /// <remarks>LightningDB's names for positive codes are those of Windows, and mean something else here.</remarks>
+    internal static string Describe(MDBResultCode code) => code switch
     {
-        LmdbNative.MDB_PAGE_NOTFOUND or LmdbNative.MDB_CORRUPTED => "the data file is damaged: restore a snapshot",
-        LmdbNative.MDB_PANIC => "an earlier commit failed while writing its meta page; restart the node",
-        LmdbNative.MDB_VERSION_MISMATCH => "the data file was written by an incompatible LMDB",
-        LmdbNative.MDB_INVALID => "data.mdb is not an LMDB file",
-        LmdbNative.MDB_MAP_FULL => "the memory map is full",
-        LmdbNative.MDB_READERS_FULL => "all reader slots are taken",
-        LmdbNative.MDB_TXN_FULL => "the transaction holds too many changed pages",
-        LmdbNative.MDB_BAD_TXN => "the transaction failed earlier and can only be aborted",
-        Linux.ENOENT => "no such file or directory",
-        Linux.EIO => "input/output error or short write",
-        Linux.ENOMEM => "the address space or memory is exhausted",
-        Linux.EACCES => "permission denied",
-        Linux.EINVAL => "invalid argument or handle",
-        _ => Text(code),
+        MDBResultCode.PageNotFound or MDBResultCode.Corrupted => "the data file is damaged: restore a snapshot",
+        MDBResultCode.Panic => "an earlier commit failed while writing its meta page; restart the node",
+        MDBResultCode.VersionMismatch => "the data file was written by an incompatible LMDB",
+        MDBResultCode.Invalid => "data.mdb is not an LMDB file",
+        MDBResultCode.MapFull => "the memory map is full",
+        MDBResultCode.ReadersFull => "all reader slots are taken",
+        MDBResultCode.TxnFull => "the transaction holds too many changed pages",
+        MDBResultCode.BadTxn => "the transaction failed earlier and can only be aborted",
+        (MDBResultCode)Linux.ENOENT => "no such file or directory",
+        (MDBResultCode)Linux.EIO => "input/output error or short write",
+        (MDBResultCode)Linux.ENOMEM => "the address space or memory is exhausted",
+        (MDBResultCode)Linux.EACCES => "permission denied",
+        (MDBResultCode)Linux.EINVAL => "invalid argument or handle",
+        _ => Marshal.PtrToStringUTF8(LightningDB.Native.Lmdb.mdb_strerror((int)code)) ?? "unknown error",
     };
 
     /// <param name="first">Told of the exception before it is thrown.</param>
     [DoesNotReturn]
-    internal static void Throw(int code, string operation, Action<Exception>? first = null)
+    internal static void Throw(MDBResultCode code, string operation, Action<Exception>? first = null)
     {
         var exception = Create(code, operation);
         first?.Invoke(exception);
         throw exception;
     }
 
-    internal static void ThrowIfError(int code, string operation)
+    internal static void ThrowIfError(MDBResultCode code, string operation)
     {
-        if (code != LmdbNative.MDB_SUCCESS)
+        if (code != MDBResultCode.Success)
         {
             Throw(code, operation);
         }
     }
 
-    private static LmdbException Create(int code, string operation) => code == LmdbNative.MDB_MAP_FULL
-        ? new MapFullException(operation)
-        : new LmdbException(code, operation, Describe(code));
-
-    private static unsafe string Text(int code)
+    /// <summary>Tells the two good results of a lookup apart, and throws for any other.</summary>
+    internal static bool IsFound(MDBResultCode code, string operation, Action<Exception>? first)
     {
-        var text = LmdbNative.mdb_strerror(code);
-        return text == null ? "unknown error" : Encoding.UTF8.GetString(MemoryMarshal.CreateReadOnlySpanFromNullTerminated(text));
+        if (code is not (MDBResultCode.Success or MDBResultCode.NotFound))
+        {
+            Throw(code, operation, first);
+        }
+
+        return code == MDBResultCode.Success;
     }
+
+    internal static LmdbException Of(LightningException failure, string operation) => Create(ResultOf(failure), operation);
+
+    /// <summary>A failed open has its code in the inner exception.</summary>
+    internal static MDBResultCode ResultOf(LightningException failure) => (MDBResultCode)(failure.InnerException as LightningException ?? failure).StatusCode;
+
+    private static LmdbException Create(MDBResultCode code, string operation) => code == MDBResultCode.MapFull
+        ? new MapFullException(operation)
+        : new LmdbException((int)code, operation, Describe(code));
 }
 
 /// <summary>The map has no room for this transaction. Abort it, grow the map, do it again.</summary>
 internal sealed class MapFullException(string operation)
-    : LmdbException(LmdbNative.MDB_MAP_FULL, operation, Describe(LmdbNative.MDB_MAP_FULL));
+    : LmdbException((int)MDBResultCode.MapFull, operation, Describe(MDBResultCode.MapFull));
 
 /// <summary>There is no space for this transaction now, on disk or in the address space. Nothing of it was kept and
 /// nothing before it was lost, so the same work may be tried again later; reads go on.</summary>

@@ -1,165 +1,125 @@
-using System.Runtime.CompilerServices;
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
-/// <summary>A transaction handle. Disposing it aborts what was not committed.</summary>
+/// <summary>A transaction whose errors are <see cref="LmdbException"/>s. Disposing it aborts what was not committed.</summary>
 /// <remarks>The write transaction stays on one thread from begin to end; a read transaction (MDB_NOTLS) may move but
 /// serves one thread at a time. Spans handed out live until the transaction is reset or ends, and in the write
-/// transaction until its next change. Use after the end is not checked on the reading path: LMDB would follow a freed
-/// handle. The owners (<c>DiskReader</c>, <c>DiskWriter</c>) check.</remarks>
-internal sealed unsafe class LmdbTransaction(nint handle, LmdbEnvironment environment, bool writes) : IDisposable
+/// transaction until its next change. A change returns its result, because only the caller can tell a full disk from a broken one.</remarks>
+internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvironment environment) : IDisposable
 {
-    private readonly Action<Exception>? _damaged = writes ? null : environment.Damaged;
-    private readonly bool _writes = writes;
-    private nint _handle = handle;
+    private readonly Action<Exception>? _damaged = transaction.IsReadOnly ? environment.Damaged : null;
 
     /// <summary>Of the write transaction only.</summary>
-    public DirtyPages Dirty { get; } = writes ? new DirtyPages(handle) : default;
+    public DirtyPages Dirty { get; } = transaction.IsReadOnly ? default : new DirtyPages(LightningExtras.HandleOf(transaction));
 
     /// <summary>Of a read transaction: the number of the one that committed what it sees.</summary>
-    public nuint Number => LmdbNative.mdb_txn_id(_handle);
+    public nuint Number => transaction.Id;
+
+    /// <inheritdoc cref="LmdbEnvironment.MainDatabase"/>
+    public LightningDatabase MainDatabase => environment.MainDatabase;
+
+    /// <summary>The address of <c>MDB_txn</c>.</summary>
+    internal nint Handle => LightningExtras.HandleOf(transaction);
+
+    private bool HasEnded => transaction.State == LightningTransactionState.Released;
 
     /// <summary>Lets the snapshot go; only <see cref="Renew"/> and <see cref="Dispose"/> may follow.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Reset() => LmdbNative.mdb_txn_reset(_handle);
+    public void Reset() => transaction.Reset();
 
     /// <summary>Takes the newest snapshot.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Renew()
     {
-        var error = LmdbNative.mdb_txn_renew(_handle);
-        if (error != LmdbNative.MDB_SUCCESS)
+        while (true)
         {
-            RenewAfter(error);
+            try
+            {
+                _ = transaction.Renew();
+                return;
+            }
+            catch (LightningException e)
+            {
+                // LightningDB now takes the transaction for ended, but it still has its reader slot.
+                transaction.Reset();
+                environment.ThrowUnlessRecovered(e, "renew of a read transaction");
+            }
         }
     }
 
     /// <summary>Opens a named database; false when it is absent and not to be created.</summary>
-    public bool TryOpenDatabase(ReadOnlySpan<byte> name, bool create, out uint database)
+    /// <param name="database">Once this transaction has committed, it serves all others. It ends with the environment.</param>
+    public bool TryOpenDatabase(ReadOnlySpan<byte> name, bool create, [NotNullWhen(true)] out LightningDatabase? database)
     {
-        Span<byte> terminated = stackalloc byte[name.Length + 1];
-        name.CopyTo(terminated);
-        terminated[^1] = 0;
-        uint opened = 0;
-        fixed (byte* text = terminated)
+        var configuration = new DatabaseConfiguration { Flags = create ? DatabaseOpenFlags.Create : DatabaseOpenFlags.None };
+        try
         {
-            var error = LmdbNative.mdb_dbi_open(_handle, text, create ? LmdbNative.MDB_CREATE : 0, &opened);
-            database = opened;
-            if (error == LmdbNative.MDB_NOTFOUND)
-            {
-                return false;
-            }
-
-            LmdbException.ThrowIfError(error, "open of a named database");
+            database = transaction.OpenDatabase(Encoding.UTF8.GetString(name), configuration).WithoutFinalizer();
             return true;
         }
-    }
-
-    /// <summary>The unnamed database, which holds the names of the others.</summary>
-    public uint OpenMainDatabase()
-    {
-        uint opened;
-        LmdbException.ThrowIfError(LmdbNative.mdb_dbi_open(_handle, null, 0, &opened), "open of the main database");
-        return opened;
-    }
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGet(uint database, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
-    {
-        fixed (byte* bytes = key)
+        catch (LightningException e) when (LmdbException.ResultOf(e) == MDBResultCode.NotFound)
         {
-            LmdbValue name = new(bytes, key.Length);
-            LmdbValue found;
-            var error = LmdbNative.mdb_get(_handle, database, &name, &found);
-            if (error == LmdbNative.MDB_SUCCESS)
-            {
-                value = new ReadOnlySpan<byte>(found.Data, (int)found.Size);
-                return true;
-            }
-
-            value = default;
-            return error == LmdbNative.MDB_NOTFOUND ? false : ThrowGet(error);
+            database = null;
+            return false;
+        }
+        catch (LightningException e)
+        {
+            throw LmdbException.Of(e, "open of a named database");
         }
     }
 
-    /// <summary>Stores, replacing. Write transaction only.</summary>
-    public int Put(uint database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    public bool TryGet(LightningDatabase database, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        fixed (byte* keyBytes = key)
-        fixed (byte* valueBytes = value)
+        var (result, _, found) = transaction.Get(database, key);
+        var isFound = LmdbException.IsFound(result, "get", _damaged);
+        value = isFound ? found.AsCheckedSpan() : default;
+        return isFound;
+    }
+
+    /// <summary>Stores, replacing.</summary>
+    public MDBResultCode Put(LightningDatabase database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => transaction.Put(database, key, value);
+
+    public MDBResultCode Delete(LightningDatabase database, ReadOnlySpan<byte> key) => transaction.Delete(database, key);
+
+    public LmdbStatistics Statistics(LightningDatabase database)
+    {
+        LmdbException.ThrowIfError(transaction.ReadStats(database, out var stats), "statistics of a database");
+        return new LmdbStatistics(stats);
+    }
+
+    public LmdbCursor OpenCursor(LightningDatabase database)
+    {
+        try
         {
-            LmdbValue name = new(keyBytes, key.Length);
-            LmdbValue content = new(valueBytes, value.Length);
-            return LmdbNative.mdb_put(_handle, database, &name, &content, 0);
+            return new LmdbCursor(transaction.CreateCursor(database).WithoutFinalizer(), _damaged);
+        }
+        catch (LightningException e)
+        {
+            throw LmdbException.Of(e, "open of a cursor");
         }
     }
 
-    /// <returns>0, MDB_NOTFOUND, or an error.</returns>
-    public int Delete(uint database, ReadOnlySpan<byte> key)
+    /// <summary>Ends the transaction. After an error nothing was committed.</summary>
+    public MDBResultCode Commit()
     {
-        fixed (byte* bytes = key)
-        {
-            LmdbValue name = new(bytes, key.Length);
-            return LmdbNative.mdb_del(_handle, database, &name, null);
-        }
-    }
-
-    public LmdbStatistics Statistics(uint database)
-    {
-        LmdbStatistics statistics;
-        LmdbException.ThrowIfError(LmdbNative.mdb_stat(_handle, database, &statistics), "statistics of a database");
-        return statistics;
-    }
-
-    public LmdbCursor OpenCursor(uint database)
-    {
-        nint cursor;
-        LmdbException.ThrowIfError(LmdbNative.mdb_cursor_open(_handle, database, &cursor), "open of a cursor");
-        return new LmdbCursor(cursor, _damaged);
-    }
-
-    /// <summary>Commits and frees the handle whatever comes back.</summary>
-    /// <returns>0, or the error for which nothing was committed.</returns>
-    public int Commit()
-    {
-        ObjectDisposedException.ThrowIf(_handle == 0, this);
-        var error = environment.Commit(_handle);
-        End();
-        return error;
+        ObjectDisposedException.ThrowIf(HasEnded, this);
+        var result = environment.Commit(transaction);
+        Dispose();
+        return result;
     }
 
     public void Dispose()
     {
-        if (_handle != 0)
+        if (HasEnded)
         {
-            LmdbNative.mdb_txn_abort(_handle);
-            End();
-        }
-    }
-
-    private void RenewAfter(int error)
-    {
-        while (error == LmdbNative.MDB_PANIC && environment.HasRecovered())
-        {
-            error = LmdbNative.mdb_txn_renew(_handle);
+            return;
         }
 
-        LmdbException.ThrowIfError(error, "renew of a read transaction");
-    }
-
-    private void End()
-    {
-        if (_writes)
+        transaction.Close();
+        if (!transaction.IsReadOnly)
         {
             Dirty.End();
         }
-
-        _handle = 0;
-    }
-
-    private bool ThrowGet(int error)
-    {
-        LmdbException.Throw(error, "get", _damaged);
-        return false;
     }
 }

@@ -38,12 +38,12 @@ public static class NativeLibraries
         }
     }
 
-    internal static NativeLibraryMissingException Unfit(string? detail) => new(LmdbNative.Library, "liblmdb0", detail);
+    internal static NativeLibraryMissingException Unfit(string? detail) => new(LmdbLoader.Library, "liblmdb0", detail);
 
-    private static unsafe Version AskVersion()
+    private static Version AskVersion()
     {
-        int major, minor, patch;
-        _ = LmdbNative.mdb_version(&major, &minor, &patch);
+        LmdbLoader.Register();
+        _ = LightningDB.Native.Lmdb.mdb_version(out var major, out var minor, out var patch);
         return new Version(major, minor, patch);
     }
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -297,7 +298,7 @@ public sealed class DiskKeyspaceTests
         using var garbage = new DiskTestDirectory();
         File.WriteAllBytes(Path.Combine(garbage.Path, "data.mdb"), LayoutTests.Filled(0x55, 8192));
         var refused = Assert.Throws<LmdbException>(() => DiskKeyspace.Open(garbage.Path, Tiny));
-        Assert.Equal(LmdbNative.MDB_INVALID, refused.Code);
+        Assert.Equal(MDBResultCode.Invalid, (MDBResultCode)refused.Code);
     }
 
     [Fact]
@@ -305,12 +306,12 @@ public sealed class DiskKeyspaceTests
     {
         using var directory = new DiskTestDirectory();
         using var disk = DiskKeyspace.Open(directory.Path, Tiny);
-        const int InputOutput = 5, NoSpace = 28, QuotaExceeded = 122;
+        const MDBResultCode InputOutput = (MDBResultCode)5, NoSpace = (MDBResultCode)28, QuotaExceeded = (MDBResultCode)122;
         Assert.Throws<DiskFullException>(() => disk.ThrowCommitFailed(NoSpace));
         Assert.Throws<DiskFullException>(() => disk.ThrowCommitFailed(QuotaExceeded));
         Assert.Throws<DiskFullException>(() => disk.ThrowWriteFailed(NoSpace, "put"));
-        Assert.Throws<MapFullException>(() => disk.ThrowCommitFailed(LmdbNative.MDB_MAP_FULL));
-        Assert.Equal(typeof(LmdbException), Record.Exception(() => disk.ThrowCommitFailed(LmdbNative.MDB_PANIC))!.GetType());
+        Assert.Throws<MapFullException>(() => disk.ThrowCommitFailed(MDBResultCode.MapFull));
+        Assert.Equal(typeof(LmdbException), Record.Exception(() => disk.ThrowCommitFailed(MDBResultCode.Panic))!.GetType());
         for (var batch = 1; batch <= 2; batch++)
         {
             // The disk may have had no space until just now.
@@ -346,11 +347,11 @@ public sealed class DiskKeyspaceTests
     /// <summary>Puts one record past the store, as damage or as another program would.</summary>
     internal static void Raw(string directory, ReadOnlySpan<byte> database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        using var environment = LmdbEnvironment.Open(directory, LmdbNative.MDB_NOTLS, 64 << 20, 64 << 20, 8);
+        using var environment = LmdbEnvironment.Open(directory, EnvironmentOpenFlags.NoThreadLocalStorage, 64 << 20, 64 << 20, 8);
         using var transaction = environment.BeginWrite();
         Assert.True(transaction.TryOpenDatabase(database, create: true, out var handle));
-        Assert.Equal(0, transaction.Put(handle, key, value));
-        Assert.Equal(0, transaction.Commit());
+        Assert.Equal(MDBResultCode.Success, transaction.Put(handle, key, value));
+        Assert.Equal(MDBResultCode.Success, transaction.Commit());
     }
 
     /// <summary>One batch of 100 keys, flushed as the store does: on a full map abort, grow, repeat.</summary>

@@ -1,4 +1,5 @@
 using KvNode.Storage.Lmdb;
+using LightningDB;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -28,13 +29,13 @@ public sealed class DiskVerifierTests
     public void LinkWithoutABucketIsFound()
     {
         using var directory = Sound();
-        using (var environment = LmdbEnvironment.Open(directory.Path, LmdbNative.MDB_NOTLS, 64 << 20, 64 << 20, 8))
+        using (var environment = LmdbEnvironment.Open(directory.Path, EnvironmentOpenFlags.NoThreadLocalStorage, 64 << 20, 64 << 20, 8))
         {
             using var transaction = environment.BeginWrite();
             Assert.True(transaction.TryOpenDatabase("x"u8, create: false, out var buckets));
             byte[] onlyRecord = [0, 0, 0, 0, 0, 0, 0, 1, .. LayoutTests.Filled((byte)'l', 89)];
-            Assert.Equal(0, transaction.Delete(buckets, onlyRecord));
-            Assert.Equal(0, transaction.Commit());
+            Assert.Equal(MDBResultCode.Success, transaction.Delete(buckets, onlyRecord));
+            Assert.Equal(MDBResultCode.Success, transaction.Commit());
         }
 
         var findings = DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings;

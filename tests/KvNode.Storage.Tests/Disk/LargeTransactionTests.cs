@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -11,13 +12,12 @@ public sealed partial class LargeTransactionTests
 {
     // LMDB holds 131,071 changed pages in memory, and writes the others before the commit.
     private const int Pages = 150_000;
-    private const uint NoSync = 0x10000;
 
     [Fact]
     public void LargeTransactionsLoseNoMemory()
     {
         using var directory = new DiskTestDirectory();
-        using var environment = LmdbEnvironment.Open(directory.Path, LmdbNative.MDB_NOTLS | NoSync, 4L << 30, 4L << 30, 8);
+        using var environment = LmdbEnvironment.Open(directory.Path, EnvironmentOpenFlags.NoThreadLocalStorage | EnvironmentOpenFlags.NoSync, 4L << 30, 4L << 30, 8);
         Fill(environment);
         Fill(environment);
         var growth = new long[5];
@@ -105,7 +105,7 @@ public sealed partial class LargeTransactionTests
     private static void CreateEmpty(string directory, int pageBytes)
     {
         const int SizeAt = 40;
-        LmdbEnvironment.Open(directory, LmdbNative.MDB_NOTLS, 1 << 20, 1 << 20, 8).Dispose();
+        LmdbEnvironment.Open(directory, EnvironmentOpenFlags.NoThreadLocalStorage, 1 << 20, 1 << 20, 8).Dispose();
         var path = Path.Combine(directory, "data.mdb");
         var (small, large) = (File.ReadAllBytes(path), new byte[2 * pageBytes]);
         for (var page = 0; page < 2; page++)
@@ -132,16 +132,16 @@ public sealed partial class LargeTransactionTests
     private static void Fill(LmdbEnvironment environment)
     {
         using var transaction = environment.BeginWrite();
-        var database = transaction.OpenMainDatabase();
+        var database = transaction.MainDatabase;
         Span<byte> key = stackalloc byte[4];
         Span<byte> value = stackalloc byte[1900];
         for (var i = 0; i < 2 * Pages; i++)
         {
             BinaryPrimitives.WriteInt32BigEndian(key, i);
-            Assert.Equal(LmdbNative.MDB_SUCCESS, transaction.Put(database, key, value));
+            Assert.Equal(MDBResultCode.Success, transaction.Put(database, key, value));
         }
 
-        Assert.Equal(LmdbNative.MDB_SUCCESS, transaction.Commit());
+        Assert.Equal(MDBResultCode.Success, transaction.Commit());
     }
 
     [InlineArray(10)]

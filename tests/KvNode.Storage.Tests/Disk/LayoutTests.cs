@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -154,12 +155,12 @@ public sealed class LayoutTests
     private static string Dump(string directory)
     {
         var text = new StringBuilder();
-        using var environment = LmdbEnvironment.Open(directory, LmdbNative.MDB_NOTLS, 16 << 20, 16 << 20, 8);
+        using var environment = LmdbEnvironment.Open(directory, EnvironmentOpenFlags.NoThreadLocalStorage, 16 << 20, 16 << 20, 8);
         var names = new List<byte[]>();
         using (var transaction = environment.BeginRead())
         {
-            using var cursor = transaction.OpenCursor(transaction.OpenMainDatabase());
-            for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
+            using var cursor = transaction.OpenCursor(transaction.MainDatabase);
+            for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
             {
                 names.Add(cursor.Key.ToArray());
             }
@@ -175,7 +176,7 @@ public sealed class LayoutTests
             }
 
             using var cursor = transaction.OpenCursor(database);
-            for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
+            for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
             {
                 _ = text.Append("  ").Append(Hex(cursor.Key)).Append(" -> ");
                 _ = text.Append(cursor.Value.IsEmpty ? "-" : Hex(cursor.Value)).Append('\n');

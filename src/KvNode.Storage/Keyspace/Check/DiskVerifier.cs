@@ -68,7 +68,7 @@ public static class DiskVerifier
             }
 
             using var environment = LmdbEnvironment.Open(directory,
-                LmdbNative.MDB_RDONLY | LmdbNative.MDB_NOLOCK | LmdbNative.MDB_NOTLS, file.Length, file.Length, ReadersMax);
+                LmdbEnvironment.ReadOnlyFlags, file.Length, file.Length, ReadersMax);
 
             if (DiskDatabases.TryOpenExisting(environment, directory, out var databases))
             {

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 
 namespace KvNode.Storage;
 
@@ -25,7 +26,7 @@ public sealed class RawStore : IDisposable
 
         FileBytes = new FileInfo(_path).Length;
         _environment = LmdbEnvironment.Open(
-            folder, LmdbNative.MDB_RDONLY | LmdbNative.MDB_NOLOCK | LmdbNative.MDB_NOTLS, FileBytes, FileBytes, ReadersMax);
+            folder, LmdbEnvironment.ReadOnlyFlags, FileBytes, FileBytes, ReadersMax);
         try
         {
             _transaction = _environment.BeginRead();
@@ -79,7 +80,7 @@ public sealed class RawStore : IDisposable
         _environment.Dispose();
     }
 
-    private uint HandleOf(ReadOnlySpan<byte> table) => _transaction.TryOpenDatabase(table, create: false, out var handle)
+    private LightningDatabase HandleOf(ReadOnlySpan<byte> table) => _transaction.TryOpenDatabase(table, create: false, out var handle)
         ? handle
         : throw new DiskFormatException($"'{_path}' lacks the database '{Encoding.ASCII.GetString(table)}'; it is damaged");
 }
@@ -96,9 +97,9 @@ public sealed class RawCursor : IDisposable
     public ReadOnlySpan<byte> Value => _cursor.Value;
 
     /// <summary>Moves to the first record whose key is equal or greater.</summary>
-    public bool Seek(ReadOnlySpan<byte> key) => key.IsEmpty ? _cursor.Move(LmdbCursorOperation.First) : _cursor.SeekAtOrAfter(key);
+    public bool Seek(ReadOnlySpan<byte> key) => key.IsEmpty ? _cursor.MoveFirst() : _cursor.SeekAtOrAfter(key);
 
-    public bool MoveNext() => _cursor.Move(LmdbCursorOperation.Next);
+    public bool MoveNext() => _cursor.MoveNext();
 
     public void Dispose() => _cursor.Dispose();
 }

@@ -50,7 +50,7 @@ internal sealed class StructureCheck(
     {
         using var cursor = transaction.OpenCursor(databases.System);
         var isWhole = false;
-        for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
+        for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
         {
             var name = cursor.Key;
             if (name.SequenceEqual(Layout.StateKey))
@@ -115,7 +115,7 @@ internal sealed class StructureCheck(
     {
         using var cursor = transaction.OpenCursor(databases[table]);
         var previousLength = 0;
-        for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
+        for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
         {
             cancellation.ThrowIfCancellationRequested();
             CheckOrder(cursor.Key, ref previousLength);
@@ -132,7 +132,7 @@ internal sealed class StructureCheck(
         var previousLength = 0;
         var bucket = 0UL;
         (int Prefix, int KeyBytesMax) link = (0, Layout.TableKeyBytesMax);
-        for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
+        for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
         {
             cancellation.ThrowIfCancellationRequested();
             CheckOrder(cursor.Key, ref previousLength);

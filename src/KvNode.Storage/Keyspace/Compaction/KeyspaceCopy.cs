@@ -193,7 +193,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     {
         using var cursor = reader.OpenSystemCursor();
         var more = cursor.SeekAtOrAfter(from.Length == 0 ? Layout.RemovedPrefix : from);
-        for (; more && IsListed(cursor.Key); more = cursor.Move(LmdbCursorOperation.Next))
+        for (; more && IsListed(cursor.Key); more = cursor.MoveNext())
         {
             if (budget <= 0)
             {

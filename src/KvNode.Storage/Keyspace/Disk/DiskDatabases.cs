@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 
 namespace KvNode.Storage;
 
@@ -9,18 +10,18 @@ namespace KvNode.Storage;
 /// its picture does not have.</remarks>
 internal readonly struct DiskDatabases
 {
-    private readonly uint[] _tables;
+    private readonly LightningDatabase[] _tables;
 
-    private DiskDatabases(uint system, uint[] tables)
+    private DiskDatabases(LightningDatabase system, LightningDatabase[] tables)
     {
         System = system;
         _tables = tables;
     }
 
-    public uint System { get; }
+    public LightningDatabase System { get; }
 
     /// <summary>The handle of one of <see cref="Tables"/>.</summary>
-    public uint this[int table] => _tables[table];
+    public LightningDatabase this[int table] => _tables[table];
 
     /// <summary>Opens what is there, and creates it all when the environment is new and empty.</summary>
     /// <exception cref="DiskFormatException">Not ours, or a format this program does not know.</exception>
@@ -46,19 +47,21 @@ internal readonly struct DiskDatabases
         using var transaction = environment.BeginRead();
         if (!transaction.TryOpenDatabase(Layout.SystemRecords, create: false, out var system))
         {
-            return transaction.Statistics(transaction.OpenMainDatabase()).Entries == 0 ? false : throw new DiskFormatException(
+            return transaction.Statistics(transaction.MainDatabase).Entries == 0 ? false : throw new DiskFormatException(
                 $"'{directory}' holds an LMDB database that is not KvNode's; choose another directory");
         }
 
         CheckFormat(transaction, system, directory);
-        var tables = new uint[Tables.Count];
+        var tables = new LightningDatabase[Tables.Count];
         for (var table = 0; table < tables.Length; table++)
         {
             var name = Tables.Name(table);
-            if (!transaction.TryOpenDatabase(name, create: false, out tables[table]))
+            if (!transaction.TryOpenDatabase(name, create: false, out var database))
             {
                 throw new DiskFormatException($"'{directory}' lacks the database '{Encoding.ASCII.GetString(name)}'; it is damaged");
             }
+
+            tables[table] = database;
         }
 
         // Committing a read transaction is what makes its handles outlive it.
@@ -82,7 +85,7 @@ internal readonly struct DiskDatabases
         return isSound;
     }
 
-    private static void CheckFormat(LmdbTransaction transaction, uint system, string directory)
+    private static void CheckFormat(LmdbTransaction transaction, LightningDatabase system, string directory)
     {
         if (!transaction.TryGet(system, Layout.FormatKey, out var record) ||
             !Layout.TryReadFormat(record, out var version))
@@ -107,7 +110,7 @@ internal readonly struct DiskDatabases
     private static void Create(LmdbEnvironment environment)
     {
         using var transaction = environment.BeginWrite();
-        _ = transaction.TryOpenDatabase(Layout.SystemRecords, create: true, out var system);
+        Invariant.Check(transaction.TryOpenDatabase(Layout.SystemRecords, create: true, out var system), "a database exists once it is created");
         for (var table = 0; table < Tables.Count; table++)
         {
             _ = transaction.TryOpenDatabase(Tables.Name(table), create: true, out _);
@@ -124,13 +127,13 @@ internal readonly struct DiskDatabases
         LmdbException.ThrowIfError(transaction.Commit(), "creation of the databases");
     }
 
-    private static void PutSealed(LmdbTransaction transaction, uint system, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
+    private static void PutSealed(LmdbTransaction transaction, LightningDatabase system, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
     {
         byte[] whole = [.. record, .. new byte[RecordChecksum.Bytes]];
         RecordChecksum.Write(whole.AsSpan(record.Length), name, record);
         Put(transaction, system, name, whole);
     }
 
-    private static void Put(LmdbTransaction transaction, uint system, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record) =>
+    private static void Put(LmdbTransaction transaction, LightningDatabase system, ReadOnlySpan<byte> name, ReadOnlySpan<byte> record) =>
         LmdbException.ThrowIfError(transaction.Put(system, name, record), "write of a system record");
 }

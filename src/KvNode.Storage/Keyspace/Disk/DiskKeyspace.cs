@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using KvNode.Native;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Storage;
@@ -26,7 +27,7 @@ internal sealed class DiskKeyspace : IDisposable
     private const long FreeBytesWhenFull = 16L << 20;
 
     // With the kernel's readahead, a lookup would read hundreds of pages. Walks read ahead by themselves.
-    private const uint OpenFlags = LmdbNative.MDB_NOTLS | LmdbNative.MDB_NORDAHEAD;
+    private const EnvironmentOpenFlags OpenFlags = EnvironmentOpenFlags.NoThreadLocalStorage | EnvironmentOpenFlags.NoReadAhead;
 
     // The kernel's answers about its cache count for so long.
     private const int CacheLookMilliseconds = 1000;
@@ -168,7 +169,7 @@ internal sealed class DiskKeyspace : IDisposable
         ThrowIfWriting();
         if (!_pool.TryTakeAll(_options.GrowWaitMax))
         {
-            throw new DiskFullException(LmdbNative.MDB_MAP_FULL, "growing the map",
+            throw new DiskFullException((int)MDBResultCode.MapFull, "growing the map",
                 $"readers were not returned within {_options.GrowWaitMax.TotalSeconds:0.#} s");
         }
 
@@ -228,9 +229,9 @@ internal sealed class DiskKeyspace : IDisposable
         get
         {
             using var transaction = _environment.BeginRead();
-            using var cursor = transaction.OpenCursor(LmdbNative.FreePagesDatabase);
-            return cursor.Move(LmdbCursorOperation.Last)
-                ? MemoryMarshal.Read<long>(cursor.Value) * transaction.Statistics(LmdbNative.FreePagesDatabase).PageSize
+            using var cursor = transaction.OpenCursor(_environment.FreePagesDatabase);
+            return cursor.MoveLast()
+                ? MemoryMarshal.Read<long>(cursor.Value) * transaction.Statistics(_environment.FreePagesDatabase).PageSize
                 : 0;
         }
     }
@@ -312,7 +313,7 @@ internal sealed class DiskKeyspace : IDisposable
     }
 
     /// <summary>The number of the transaction that has committed the present state.</summary>
-    internal nuint NewestTransaction => _environment.Info().LastTransactionId;
+    internal nuint NewestTransaction => _environment.NewestTransaction;
 
     /// <summary>The index for readers of the state that this transaction has committed; null when a newer one has taken its place.</summary>
     internal LeafIndex? LeavesOf(nuint transaction) => _leaves is var leaves && leaves.Transaction == transaction ? leaves : null;
@@ -330,8 +331,9 @@ internal sealed class DiskKeyspace : IDisposable
     /// <summary>Says what a failure before the commit means. LMDB writes then only when a transaction outgrows its list
     /// of changed pages, and syncs nothing.</summary>
     [DoesNotReturn]
-    internal void ThrowWriteFailed(int error, string operation)
+    internal void ThrowWriteFailed(MDBResultCode result, string operation)
     {
+        var error = (int)result;
         var isFull = IsDiskFull(error);
         if (isFull || (error == Linux.EIO && !_isUnexplained))
         {
@@ -339,7 +341,7 @@ internal sealed class DiskKeyspace : IDisposable
             throw new DiskFullException(error, operation, isFull ? "no space left for the data file" : "a write to the data file was cut short");
         }
 
-        LmdbException.Throw(error, operation);
+        LmdbException.Throw(result, operation);
     }
 
     /// <summary>Says what a failed commit means; the transaction is gone in every case.</summary>
@@ -360,9 +362,9 @@ internal sealed class DiskKeyspace : IDisposable
     /// was synced before, and the next attempt writes all its pages anew.
     /// </remarks>
     [DoesNotReturn]
-    internal void ThrowCommitFailed(int error)
+    internal void ThrowCommitFailed(MDBResultCode error)
     {
-        if (error > 0)
+        if ((int)error > 0)
         {
             Libc.SyncData(_dataFile, DataPath);
             _environment.BeginWrite().Dispose();

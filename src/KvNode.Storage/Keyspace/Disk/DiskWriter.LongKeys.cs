@@ -29,7 +29,7 @@ internal sealed partial class DiskWriter
         }
 
         var level = Cursor(table).Records;
-        if (prefix.IsEmpty ? !level.Move(LmdbCursorOperation.First) : !level.SeekAtOrAfter(prefix) || !level.Key.StartsWith(prefix))
+        if (prefix.IsEmpty ? !level.MoveFirst() : !level.SeekAtOrAfter(prefix) || !level.Key.StartsWith(prefix))
         {
             return false;
         }

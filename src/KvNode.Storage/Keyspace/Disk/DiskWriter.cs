@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Storage.Lmdb;
+using LightningDB;
 
 namespace KvNode.Storage;
 
@@ -179,7 +180,7 @@ internal sealed partial class DiskWriter : IDisposable
                 _watcher?.Change(Tables.Items, items.Key, 0);
                 Check(items.Delete(), "delete");
                 WriteIfDue(0);
-                more = items.Move(LmdbCursorOperation.Next);
+                more = items.MoveNext();
             }
         }
 
@@ -211,7 +212,7 @@ internal sealed partial class DiskWriter : IDisposable
     {
         _watcher?.Change(Tables.SystemRecords, name, 0);
         var error = Active().Delete(_databases.System, name);
-        if (error == LmdbNative.MDB_NOTFOUND)
+        if (error == MDBResultCode.NotFound)
         {
             return false;
         }
@@ -268,7 +269,7 @@ internal sealed partial class DiskWriter : IDisposable
         PutSealed(Layout.StateKey, record);
         End();
         var error = transaction.Commit();
-        if (error != LmdbNative.MDB_SUCCESS)
+        if (error != MDBResultCode.Success)
         {
             _owner.ThrowCommitFailed(error);
         }
@@ -398,9 +399,9 @@ internal sealed partial class DiskWriter : IDisposable
         }
     }
 
-    private void Check(int error, string operation)
+    private void Check(MDBResultCode error, string operation)
     {
-        if (error != LmdbNative.MDB_SUCCESS)
+        if (error != MDBResultCode.Success)
         {
             _owner.ThrowWriteFailed(error, operation);
         }
@@ -416,7 +417,7 @@ internal sealed partial class DiskWriter : IDisposable
         public TableCursor(LmdbCursor records)
         {
             Records = records;
-            if (records.Move(LmdbCursorOperation.Last))
+            if (records.MoveLast())
             {
                 Remember(records.Key);
             }
@@ -427,11 +428,11 @@ internal sealed partial class DiskWriter : IDisposable
         public bool IsAboveAll(ReadOnlySpan<byte> physical) =>
             physical.SequenceCompareTo(_greatest.AsSpan(0, _greatestLength)) > 0;
 
-        public int Put(ReadOnlySpan<byte> physical, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
+        public MDBResultCode Put(ReadOnlySpan<byte> physical, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
         {
             // Appending skips the search from the root and leaves full pages behind instead of half-full ones.
             var append = IsAboveAll(physical);
-            var flags = append ? LmdbNative.MDB_APPEND : 0;
+            var flags = append ? CursorPutOptions.AppendData : CursorPutOptions.None;
             if (append)
             {
                 Remember(physical);

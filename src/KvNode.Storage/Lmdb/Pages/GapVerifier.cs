@@ -1,3 +1,5 @@
+using LightningDB;
+
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>Throws if a record of a leaf is damaged.</summary>
@@ -142,7 +144,7 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     {
         if (!isSound)
         {
-            reader.ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+            reader.ThrowDamaged(MDBResultCode.Corrupted);
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -183,7 +184,7 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
         var leaf = Read(_path.Child);
         if (!leaf.IsLeaf)
         {
-            reader.ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+            reader.ThrowDamaged(MDBResultCode.Corrupted);
         }
 
         Enter(leaf, direction);

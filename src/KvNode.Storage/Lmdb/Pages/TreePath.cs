@@ -1,3 +1,5 @@
+using LightningDB;
+
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>The way from the root of a tree to a leaf: the branches, and the node that is taken in each.</summary>
@@ -77,7 +79,7 @@ internal sealed class TreePath(TreeReader reader)
 
             if (!page.IsBranch)
             {
-                reader.ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+                reader.ThrowDamaged(MDBResultCode.Corrupted);
             }
 
             _branches[level + 1] = (page, direction > 0 ? 0 : page.Count - 1);

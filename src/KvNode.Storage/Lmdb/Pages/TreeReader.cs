@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -123,7 +124,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
         if (page.Number != number || page.IsLeaf == page.IsBranch || page.Count <= 0 || depth >= DepthMax)
         {
-            ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+            ThrowDamaged(MDBResultCode.Corrupted);
         }
 
         return page;
@@ -177,7 +178,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     }
 
     [DoesNotReturn]
-    public void ThrowDamaged(int code) => LmdbException.Throw(code, "read of a page", damaged);
+    public void ThrowDamaged(MDBResultCode code) => LmdbException.Throw(code, "read of a page", damaged);
 
     private bool MayWaitFor(Page page)
     {
@@ -201,7 +202,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     {
         if (number >= _pages)
         {
-            ThrowDamaged(LmdbNative.MDB_PAGE_NOTFOUND);
+            ThrowDamaged(MDBResultCode.PageNotFound);
         }
 
         return File.Start + (number * (ulong)File.PageBytes);
@@ -216,9 +217,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
     private ulong ReadRoot(int tree)
     {
-        if (!transaction.TryGet(LmdbNative.MainDatabase, names[tree], out var record) || record.Length != PageFile.TreeBytes)
+        if (!transaction.TryGet(transaction.MainDatabase, names[tree], out var record) || record.Length != PageFile.TreeBytes)
         {
-            ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+            ThrowDamaged(MDBResultCode.Corrupted);
         }
 
         return PageFile.RootOf(record);
