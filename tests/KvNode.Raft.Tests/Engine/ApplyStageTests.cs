@@ -20,6 +20,18 @@ public sealed class ApplyStageTests
         Assert.Equal(isCold ? 10 : 0, machine.Warmings.Sum(static warming => warming.Payloads));
     }
 
+    [Theory]
+    [InlineData(true, new ulong[] { 1, 2, 3 })]
+    [InlineData(false, new ulong[] { 3 })]
+    public void AppliedEntriesAreReportedBeforeTheMachineWaits(bool mayWait, ulong[] expected)
+    {
+        var reported = new List<ulong>();
+        var stage = new ApplyStage(new FakeMachine { ApplyMayWait = mayWait }, new PendingProposals(), EngineState.Decode(default), 0, new NodeStart(1, 1), reported.Add);
+        stage.HandOver([Entry(1, [1]), Entry(2, [2]), Entry(3, [3])]);
+        Assert.True(stage.RunOnce());
+        Assert.Equal(expected, reported);
+    }
+
     private static LogEntry Entry(ulong index, byte[] payload)
     {
         var part = new EntryPart(Origin: 2, Incarnation: 1, Sequence: index, payload);

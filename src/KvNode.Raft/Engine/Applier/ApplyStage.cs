@@ -271,6 +271,13 @@ internal sealed class ApplyStage
         var (done, warm) = (0, 0);
         while (done < _taken.Count && (isOwn || done == 0 || !_machine.ApplyMayWait))
         {
+            if (isOwn && done > 0 && _machine.ApplyMayWait)
+            {
+                // Reads, and a follower's room for more entries, must not wait for all that was taken.
+                ServeReady();
+                _applied(AppliedIndex);
+            }
+
             warm = isOwn && done >= warm && _machine.IsCold ? WarmFrom(done) : warm;
             var entry = _taken[done++];
             Add(entry);

@@ -31,7 +31,7 @@ internal sealed unsafe class BufferIndex(SpillingMemory memory, int expectedCoun
     /// <summary>Writer only, or when nothing is written any more.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Memory of all tables. Any thread.</summary>
+    /// <summary>Memory of all tables. The next one counts as far as it is filled, so that it does not take the writers' room at once. Any thread.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -122,13 +122,9 @@ internal sealed unsafe class BufferIndex(SpillingMemory memory, int expectedCoun
             return;
         }
 
-        if (_next is null)
-        {
-            _next = new BufferTable(memory, NextCapacity());
-            Volatile.Write(ref _bytes, _bytes + BufferTable.BytesOf(_next.Capacity));
-        }
-
+        _next ??= new BufferTable(memory, NextCapacity());
         _table.CopyTo(_next, _copied, StepSlots);
+        Volatile.Write(ref _bytes, _bytes + BufferTable.BytesOf(_next.Capacity / _table.Capacity * StepSlots));
         (_copied, _stepAt) = (_copied + StepSlots, _stepAt + StepInserts);
         if (_copied == _table.Capacity)
         {

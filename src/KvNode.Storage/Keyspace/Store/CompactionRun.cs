@@ -222,6 +222,11 @@ internal sealed class CompactionRun : IDisposable
         try
         {
             _lastChangesBytes = _backlog.Bytes;
+            if (_lastChangesBytes > 0)
+            {
+                _store.BeginPacing();
+            }
+
             while (TryApplyOldest(copy))
             {
                 // Clients write to the buffer meanwhile.
@@ -265,7 +270,7 @@ internal sealed class CompactionRun : IDisposable
         {
             if (_lastChangesBytes > 0)
             {
-                _store.PaceWriters(double.Lerp(1, LastFlushShare, (double)(_backlog.Bytes - block.Bytes) / _lastChangesBytes));
+                _store.PaceWriters(1 - ((double)_backlog.Bytes / _lastChangesBytes));
             }
 
             Step(CompactionStep.ApplyChanges);

@@ -24,6 +24,9 @@ internal sealed class FlushPass
     // Ids that wait in memory while a range is deleted.
     private const int LostIdsMax = 512 * 1024;
 
+    // A change of the index of expiry counts as this part of its key's work.
+    private const double ExpiryWork = 0.25;
+
     private readonly DiskWriter _writer;
     private readonly ValueLayouts _layouts;
     private readonly long _clockMs;
@@ -41,9 +44,11 @@ internal sealed class FlushPass
     private readonly KeyList _newExpiries = new();
     private readonly FlushWarmer _warmer;
     private readonly FlushSizes _sizes;
+    private readonly FlushProgress _progress;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
-    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases)
+    /// <param name="progress">Told now and then which part of the work is done, from 0 to 1.</param>
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases, Action<double> progress)
     {
         _writer = writer;
         _layouts = layouts;
@@ -52,6 +57,8 @@ internal sealed class FlushPass
         _databases = databases;
         _counts = writer.ReadCounts();
         _sizes = new FlushSizes(writer, databases);
+        _progress = new FlushProgress(progress);
+        _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
     }
 
     /// <summary>As of the work so far. The caller writes them.</summary>
@@ -64,19 +71,17 @@ internal sealed class FlushPass
     public long Expired { get; private set; }
 
     /// <summary>Brings LMDB from the state before the buffer to the one after it.</summary>
-    /// <param name="progress">Told now and then which part of the work is done, from 0 to 1.</param>
-    public void Write(WriteBuffer buffer, Action<double> progress)
+    public void Write(WriteBuffer buffer)
     {
         using var ranges = new RangeFlush(buffer, _writer, _databases);
         var itemRanges = new DeletedRanges(flushing: null, buffer.ItemRanges, after: 0, ulong.MaxValue);
-        var records = (double)buffer.Records + ranges.KeysMax + itemRanges.Keys;
-        WriteKeys(buffer, ranges, done => progress(done / records));
+        _progress.Plan(buffer.Records + ranges.KeysMax + itemRanges.Keys);
+        WriteKeys(buffer, ranges);
         _written.Sort();
-        DeleteRanges(ranges, done => progress((buffer.Keys + done) / records));
+        DeleteRanges(ranges);
         WriteExpiries();
-        var before = buffer.Keys + ranges.KeysMax;
-        DeleteItemRanges(buffer, done => progress((before + Math.Min(done, itemRanges.Keys)) / records));
-        WriteItems(buffer, itemRanges, done => progress((before + itemRanges.Keys + done) / records));
+        DeleteItemRanges(buffer);
+        WriteItems(buffer, itemRanges);
         _sizes.EndItems();
         ListLost();
     }
@@ -114,16 +119,8 @@ internal sealed class FlushPass
         TimedIndex.AddCounts(_writer, _timedChanges);
         _timedChanges.AsSpan().Clear();
         _writer.WriteDatabases(_databases, _counts);
+        _progress.End();
         return isMore || budget <= 0 || !Sizes.IsComplete;
-    }
-
-    private static void ReportIfDue(Action<long> progress, long done, int nextBytes)
-    {
-        const int LongBytes = 8 << 10;
-        if (done % FlushWarmer.Keys == 0 || nextBytes >= LongBytes)
-        {
-            progress(done);
-        }
     }
 
     private static byte[] RemovedKey(ulong id)
@@ -134,7 +131,7 @@ internal sealed class FlushPass
         return name;
     }
 
-    private void WriteKeys(WriteBuffer buffer, RangeFlush ranges, Action<long> progress)
+    private void WriteKeys(WriteBuffer buffer, RangeFlush ranges)
     {
         var keys = buffer.OpenFlush();
         for (var done = 0; keys.MoveNext(); done++)
@@ -144,7 +141,7 @@ internal sealed class FlushPass
                 _warmer.Warm(keys);
             }
 
-            ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
+            _progress.Step(bytes: keys.IsTombstone ? 0 : keys.Value.Length);
             var isThere = !keys.IsTombstone && (keys.Table == Tables.Replicated || _databases.Contains(keys.Table)) && !ranges.Deletes(keys);
             if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
             {
@@ -156,11 +153,11 @@ internal sealed class FlushPass
         }
     }
 
-    private void DeleteRanges(RangeFlush ranges, Action<long> progress)
+    private void DeleteRanges(RangeFlush ranges)
     {
-        for (var done = 0L; ranges.MoveNext(); done++)
+        while (ranges.MoveNext())
         {
-            ReportIfDue(progress, done, nextBytes: 0);
+            _progress.Step();
             Replace(ranges.Table, ranges.Key, default);
             if (_lost.Count >= LostIdsMax)
             {
@@ -218,7 +215,7 @@ internal sealed class FlushPass
             }
             else if (oldExpireAt != 0 && isIndexed)
             {
-                _oldExpiries.Add(Tables.Expiry, ExpiryKeyOf(oldExpireAt, table, key));
+                Defer(_oldExpiries, Tables.Expiry, ExpiryKeyOf(oldExpireAt, table, key));
             }
         }
 
@@ -231,7 +228,7 @@ internal sealed class FlushPass
 
         if (expireAt != 0)
         {
-            _newExpiries.Add(Tables.Expiry, ExpiryKeyOf(expireAt, table, key));
+            Defer(_newExpiries, Tables.Expiry, ExpiryKeyOf(expireAt, table, key));
         }
 
         if (!stored.IsEmpty)
@@ -258,13 +255,19 @@ internal sealed class FlushPass
         var (oldMs, newMs) = (TimedIndex.TimeOf(old), TimedIndex.TimeOf(stored));
         if (oldMs != 0 && oldMs != newMs)
         {
-            _oldExpiries.Add(Tables.Items, TimedIndex.NameEntry(oldMs, table, key));
+            Defer(_oldExpiries, Tables.Items, TimedIndex.NameEntry(oldMs, table, key));
         }
 
         if (newMs != 0 && oldMs != newMs)
         {
-            _newExpiries.Add(Tables.Items, TimedIndex.NameEntry(newMs, table, key));
+            Defer(_newExpiries, Tables.Items, TimedIndex.NameEntry(newMs, table, key));
         }
+    }
+
+    private void Defer(KeyList expiries, int table, ReadOnlySpan<byte> key)
+    {
+        expiries.Add(table, key);
+        _progress.Defer(ExpiryWork);
     }
 
     private void Count(int table, KeyCounts change)
@@ -278,12 +281,13 @@ internal sealed class FlushPass
     /// <summary>The old records go first: two times beyond the index's range have one record.</summary>
     private void WriteExpiries()
     {
-        Visit(_oldExpiries, (table, key) => _writer.Delete(table, key));
-        Visit(_newExpiries, _writer.PutIndexed);
+        Visit(_oldExpiries, ExpiryWork * _oldExpiries.Count, (table, key) => _writer.Delete(table, key));
+        Visit(_newExpiries, ExpiryWork * _newExpiries.Count, _writer.PutIndexed);
     }
 
     /// <summary>Goes through the keys in order, and clears the list.</summary>
-    private void Visit(KeyList keys, Action<int, ReadOnlySpan<byte>> change)
+    /// <param name="work">The progress that all of them make together.</param>
+    private void Visit(KeyList keys, double work, Action<int, ReadOnlySpan<byte>> change)
     {
         keys.Sort();
         for (var i = 0; i < keys.Count; i++)
@@ -293,6 +297,7 @@ internal sealed class FlushPass
                 _warmer.Warm(keys, i);
             }
 
+            _progress.Step(work / keys.Count);
             change(keys.TableAt(i), keys.KeyAt(i));
         }
 
@@ -300,9 +305,9 @@ internal sealed class FlushPass
     }
 
     /// <summary>It comes before the buffer's items, which may have the same names again.</summary>
-    private void DeleteItemRanges(WriteBuffer buffer, Action<long> progress)
+    private void DeleteItemRanges(WriteBuffer buffer)
     {
-        var (doomed, done) = (new KeyList(), 0L);
+        var (doomed, listed) = (new KeyList(), 0L);
         foreach (var tombstone in buffer.ItemRanges)
         {
             // A collection without a head loses all its items later, in steps.
@@ -312,7 +317,7 @@ internal sealed class FlushPass
             }
 
             using var items = _writer.Before.OpenCursor(Tables.Items);
-            for (var more = items.SeekAtOrAfter(range.Range.Start); more && items.Key.SequenceCompareTo(range.Range.End) < 0; more = items.MoveNext(), done++)
+            for (var more = items.SeekAtOrAfter(range.Range.Start); more && items.Key.SequenceCompareTo(range.Range.End) < 0; more = items.MoveNext())
             {
                 if (!range.Deletes(items.Key, items.StoredHead))
                 {
@@ -320,6 +325,7 @@ internal sealed class FlushPass
                 }
 
                 doomed.Add(Tables.Items, items.Key);
+                listed++;
                 if (range.Twins.Kind != 0)
                 {
                     doomed.Add(Tables.Items, range.TwinOf(items.Key));
@@ -327,16 +333,16 @@ internal sealed class FlushPass
 
                 if (doomed.IsFull)
                 {
-                    Visit(doomed, (_, name) => DeleteItem(name));
-                    progress(done);
+                    Visit(doomed, listed, (_, name) => DeleteItem(name));
+                    listed = 0;
                 }
             }
         }
 
-        Visit(doomed, (_, name) => DeleteItem(name));
+        Visit(doomed, listed, (_, name) => DeleteItem(name));
     }
 
-    private void WriteItems(WriteBuffer buffer, in DeletedRanges ranges, Action<long> progress)
+    private void WriteItems(WriteBuffer buffer, in DeletedRanges ranges)
     {
         var items = new FlushItems(buffer, _written);
         var ahead = new FlushItems(buffer, _written);
@@ -347,7 +353,7 @@ internal sealed class FlushPass
                 _warmer.Warm(ahead, items);
             }
 
-            ReportIfDue(progress, done, items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
+            _progress.Step(bytes: items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
             if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
                 _sizes.ChangeItem(items.Current.Key, items.Current.Value.Length);
@@ -374,16 +380,11 @@ internal sealed class FlushPass
         while ((isMore = _writer.TryGetFirst(Tables.Expiry, default, out var first) && ExpiryKey.ExpireAt(first) <= _clockMs)
             && due.Count < DueKeysMax && !due.IsFull)
         {
-            if (due.Count == 0)
-            {
-                _warmer.WarmDue(_clockMs, DueKeysMax);
-            }
-
             due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
             _ = _writer.Delete(Tables.Expiry, first);
         }
 
-        Visit(due, (table, key) =>
+        Visit(due, due.Count, (table, key) =>
         {
             var before = _counts[table];
             Replace(table, key, default, isIndexed: false);

@@ -66,19 +66,17 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
     }
 
     /// <summary>Warms the records of due keys in the index of expiry.</summary>
-    public void WarmDue(long clockMs, int recordsMax)
+    /// <returns>Their number.</returns>
+    public int WarmDue(long clockMs, int recordsMax)
     {
-        if (!disk.HasColdPages)
+        using var records = writer.Before.OpenCursor(Tables.Expiry);
+        var count = 0;
+        for (var more = records.SeekFirst(); more && count < recordsMax && ExpiryKey.ExpireAt(records.Key) <= clockMs; more = records.MoveNext())
         {
-            return;
+            count++;
         }
 
-        using var records = writer.Before.OpenCursor(Tables.Expiry);
-        var more = records.SeekFirst();
-        while (more && recordsMax-- > 0 && ExpiryKey.ExpireAt(records.Key) <= clockMs)
-        {
-            more = records.MoveNext();
-        }
+        return count;
     }
 }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Numerics;
+using KvNode.Native;
 using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
@@ -11,6 +12,7 @@ public sealed partial class Store
     // The flush thread then looks whether the store is being closed.
     private const int BatchWaitMilliseconds = 100;
 
+    private readonly BufferSize _bufferSize;
     private readonly FlushPace _pace;
 
     // Held during each attempt to flush.
@@ -45,6 +47,7 @@ public sealed partial class Store
     private long _flushes;
     private long _expiredKeys;
     private long _flushMicroseconds;
+    private long _waitedTicks;
     private long _lastFlushUnixMs;
 
     /// <summary>
@@ -76,13 +79,15 @@ public sealed partial class Store
     public string? FlushError => Volatile.Read(ref _flushError);
 
     /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
-    public bool BatchMayWait => _layers.Active.Bytes >= Math.Min(_options.WriteBufferBytes, _pace.AllowedBytes) || IsOverBudget;
+    public bool BatchMayWait => _layers.Active.Bytes >= _bufferSize.Bytes || !HasRoom || IsOverBudget;
 
     private bool IsOverBudget => _budget is { } budget && _layers.Active is var active && !budget.Covers(active.Bytes, active.Records);
 
-    private bool IsPastHardLimit => _layers.Active.Bytes >= _pace.BytesMax;
+    private bool IsPastHardLimit => _layers.Active.Bytes >= _bufferSize.BytesMax;
 
-    private bool HasRoom => _layers.Active.Bytes < _pace.AllowedBytes;
+    private bool HasRoom => !_pace.IsInDebt && !IsPastHardLimit;
+
+    private TimeSpan WritersWaited => new(Interlocked.Read(ref _waitedTicks));
 
     /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
     /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
@@ -97,40 +102,30 @@ public sealed partial class Store
 
         lock (_gate)
         {
-            // With the disk full the flush does not progress. New proposals are refused then, and the few that are
-            // already committed are applied over the limit: they are bounded by what the engine has in flight.
             _isBatchWaiting = true;
-            while (IsOverBudget && !_flushThreadEnded)
+            while (!_flushThreadEnded && PlanWait() is > 0 and var milliseconds)
             {
-                RequestSeal();
-                _ = Monitor.Wait(_gate, BatchWaitMilliseconds);
-            }
-
-            while (!HasRoom && _flushError is null && !_flushThreadEnded)
-            {
-                if (IsPastHardLimit)
-                {
-                    RequestSeal();
-                }
-
-                Monitor.Wait(_gate);
+                var began = Stopwatch.GetTimestamp();
+                _ = Monitor.Wait(_gate, milliseconds);
+                _ = Interlocked.Add(ref _waitedTicks, Stopwatch.GetElapsedTime(began).Ticks);
             }
 
             _isBatchWaiting = false;
         }
     }
 
-    // The flush thread.
-    private void ReportProgress(double part)
+    // Under _gate. Milliseconds; 0: the batch may begin.
+    private int PlanWait()
     {
-        _pace.Report(part, _layers.Active.Bytes);
-        if (_isBatchWaiting && HasRoom)
+        // With the disk full the flush does not progress. New proposals are refused then, and the few that are
+        // already committed are applied over the limit: they are bounded by what the engine has in flight.
+        if (IsOverBudget || (IsPastHardLimit && _flushError is null))
         {
-            lock (_gate)
-            {
-                Monitor.PulseAll(_gate);
-            }
+            RequestSeal();
+            return BatchWaitMilliseconds;
         }
+
+        return _flushError is null ? _pace.WaitMilliseconds(_layers.Active.Bytes) : 0;
     }
 
     // The flush does not rest while somebody waits for its end.
@@ -341,6 +336,7 @@ public sealed partial class Store
         {
             _sealedState = durable with { State = _published, EngineState = _publishedEngine.ToArray() };
             _layers = new Layers(fresh, active, _layers.Disk);
+            _sealRequested = false;
             Monitor.PulseAll(_gate);
         }
 
@@ -383,13 +379,6 @@ public sealed partial class Store
         {
             _flushError = null;
             _flushing = false;
-
-            // A pause that follows hands out the rest of the writers' room.
-            if (!_swapping)
-            {
-                _pace.End();
-            }
-
             if (buffer is not null)
             {
                 _durable = _sealedState;
@@ -468,15 +457,17 @@ public sealed partial class Store
     {
         var sealedState = _sealedState;
         var state = sealedState.State;
+        var (watch, waitedBefore) = (ThreadWatch.Start(), WritersWaited);
+        _pace.Begin(buffer?.Bytes ?? 0, FlushShare);
         var writer = _layers.Disk.BeginWrite();
         try
         {
             writer.Urgency = FindUrgency;
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
-            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases);
+            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, _pace.Report);
             if (buffer is not null)
             {
-                Write(pass, buffer);
+                pass.Write(buffer);
             }
 
             _hasRemovals = pass.Clean();
@@ -503,15 +494,9 @@ public sealed partial class Store
             writer.Abort();
             throw;
         }
-    }
 
-    private void Write(FlushPass pass, WriteBuffer buffer)
-    {
-        // Writers keep this much of their room for the removals and the commit.
-        const double Rest = 0.1;
-        var share = FlushShare;
-        pass.Write(buffer, part => ReportProgress(share * (1 - Rest) * part));
-        ReportProgress(share);
+        _pace.End(hasCommitted: true);
+        _pace.IsOverloaded = new FlushTimes(watch.Elapsed, watch.ReadBlocked(), WritersWaited - waitedBefore).IsDiskTheLimit(_options.WriteBufferBytes);
     }
 
     private sealed class StopRetryingException : Exception;

@@ -255,8 +255,11 @@ public sealed partial class Store
         }
     }
 
-    /// <summary>While flushing is paused: gives the writers room as if a flush had come so far, from 0 to 1.</summary>
-    internal void PaceWriters(double part) => ReportProgress(part);
+    /// <summary>While flushing is paused: the rest of the writers' room must last until it resumes.</summary>
+    internal void BeginPacing() => _pace.Begin(sealedBytes: 0);
+
+    /// <summary>After that: gives the writers room as if a flush had come so far, from 0 to 1.</summary>
+    internal void PaceWriters(double part) => _pace.Report(part);
 
     internal void ResumeFlushing()
     {

@@ -31,6 +31,7 @@ public sealed partial class Store : IDisposable
     // ever sealed between batches.
     private readonly Lock _batchLock = new();
     private bool _isBatchOpen;
+    private long _bytesBeforeBatch;
 
     // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
     private readonly object _gate = new();
@@ -95,9 +96,10 @@ public sealed partial class Store : IDisposable
     {
         _directory = directory;
         _options = options;
-        _pace = new FlushPace(options.WriteBufferBytes);
-        _spares = new SpareMemory(2 * _pace.BytesMax);
-        _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory, _spares);
+        _bufferSize = new BufferSize(options.WriteBufferBytes);
+        _pace = new FlushPace(_bufferSize, TimeProvider.System);
+        _spares = new SpareMemory(2 * _bufferSize.BytesMax);
+        _spill = new MemorySpill(directory, _bufferSize.BytesMax + options.BatchBytesInMemory, _spares);
         _lock = directoryLock;
         _durable = _sealedState = ReadDurable(disk, out var tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
@@ -200,6 +202,7 @@ public sealed partial class Store : IDisposable
         _isBatchOpen = true;
         var tablesTaken = _tables.Taken;
         var layers = PinLayers(out var pin);
+        _bytesBeforeBatch = layers.Active.RecordBytes;
         Size.Begin(layers.Active, _published.Sequence);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;
@@ -234,14 +237,17 @@ public sealed partial class Store : IDisposable
         SetPublished(state);
         _layers.Active.Items.Sweep(state.Sequence);
         _publishedEngine.Set(engineState);
-        var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
+        var active = _layers.Active;
+        _pace.Charge(active.RecordBytes - _bytesBeforeBatch, active.Bytes);
+        if (active.Bytes >= _bufferSize.Bytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || active.IsWornOut)
+        {
+            // Within the batch, so that the request cannot hit the next buffer.
+            RequestSeal();
+        }
+
         _isBatchOpen = false;
         _batchLock.Exit();
         Size.End();
-        if (full)
-        {
-            RequestSeal();
-        }
     }
 
     /// <summary>The state's clock stands still, and another server removes what expires. Views show no key whose time has come
