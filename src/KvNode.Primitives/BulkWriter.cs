@@ -32,7 +32,7 @@ public sealed class BulkWriter(SafeFileHandle file, long cachedBytes = 0)
     {
         while (!bytes.IsEmpty)
         {
-            var piece = bytes[..(int)Math.Min(bytes.Length, WriteBack.StepBytesAt(Urgency))];
+            var piece = bytes[..(int)Math.Min(bytes.Length, _pace.StepBytes)];
             RandomAccess.Write(file, piece, Length);
             Length += piece.Length;
             bytes = bytes[piece.Length..];

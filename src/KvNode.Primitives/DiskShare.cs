@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using KvNode.Native;
-using Microsoft.Win32.SafeHandles;
 
 namespace KvNode;
 
@@ -82,57 +80,4 @@ public static class DiskShare
             Thread.Sleep(1);
         }
     }
-}
-
-/// <summary>
-/// Brings what a background job writes to the disk in small steps. The kernel would gather hundreds of megabytes and write them at once, and
-/// the log's next sync would wait behind them.
-/// </summary>
-/// <remarks>One thread at a time, and one that may block. The job still syncs its file at the end.</remarks>
-/// <param name="file">Stays the caller's.</param>
-public sealed class WriteBack(SafeFileHandle file)
-{
-    private const long StepBytesBesideLog = 512 << 10;
-
-    // Larger steps use the disk better. The most urgent job takes half of this beside the log, too.
-    private const long StepBytesAlone = 8 << 20;
-
-    private long _dirtyBytes;
-
-    /// <inheritdoc cref="DiskShare.Step" path="/param[@name='urgency']"/>
-    public double Urgency { get; set; }
-
-    /// <summary>A step follows after so many bytes.</summary>
-    public static long StepBytesAt(double urgency) =>
-        (long)double.Lerp(StepBytesBesideLog, StepBytesAlone, DiskShare.IsLogActive ? Math.Pow(Math.Clamp(urgency - 1, 0, 1), 2) / 2 : 1);
-
-    /// <summary>The job has written so many more bytes to the file.</summary>
-    /// <returns>True after a step: the file has no dirty pages.</returns>
-    /// <exception cref="SyncFailedException">As for <see cref="Step"/>.</exception>
-    public bool Wrote(long bytes)
-    {
-        _dirtyBytes += bytes;
-        if (_dirtyBytes < StepBytesAt(Urgency))
-        {
-            return false;
-        }
-
-        Step();
-        return true;
-    }
-
-    /// <summary>Writes the file's dirty pages now.</summary>
-    /// <exception cref="SyncFailedException">The disk lost a write. The final sync of this handle would not report it again.</exception>
-    public void Step()
-    {
-        _dirtyBytes = 0;
-
-        // Other errors say that this file or kernel lacks the call.
-        if (DiskShare.Step(Urgency, file, PageCache.WriteDirtyPages) is (Linux.EIO or Linux.ENOSPC or Linux.EDQUOT) and var error)
-        {
-            throw new SyncFailedException("sync_file_range", Name, error);
-        }
-    }
-
-    private string Name => new FileInfo($"/proc/self/fd/{file.DangerousGetHandle()}").LinkTarget ?? "a file";
 }

@@ -340,6 +340,9 @@ internal static class Limits
     /// <summary><c>--wal-segment-size</c>: one file of the log, zero-filled before use.</summary>
     public static Bounds WalSegmentBytes { get; } = new(1 * MiB, 64 * MiB, 1024 * MiB);
 
+    /// <summary><c>--store-slack</c>.</summary>
+    public static Bounds StoreSlackPercent { get; } = new(0, 100, 400);
+
     public static Bounds LogKeepBytes { get; } = new(4 * MiB, 1024 * MiB, 1024L * 1024 * MiB);
 
     /// <summary>The time of <c>kvnode cli</c>. By default it is longer than a command waits for a leader.</summary>
@@ -356,7 +359,7 @@ internal static class Limits
         [
             CommandLimits.ValueBytes, QueryBufferBytes, OutputBufferBytes, Clients, CommandLimits.IdleSeconds, CommandLimits.KeepAliveSeconds, SnapshotsKeep,
             WriteBufferBytes, WalSegmentBytes, LogKeepBytes, LeaderWaitMilliseconds, ElectionMilliseconds, BackupSeconds, BackupKeepDays,
-            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes,
+            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes, StoreSlackPercent,
         ];
         foreach (var bounds in all)
         {

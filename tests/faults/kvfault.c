@@ -13,6 +13,8 @@
  *   write=EIO write=ENOSPC       every kind of write fails
  *   write=short                  write and pwrite take half of what they are given
  *   meta=ENOSPC                  only writes through a descriptor with O_DSYNC fail, as LMDB writes its meta page
+ *   bridge=EIO, ENOSPC or short  as write=, only for a pwrite whose first page the file holds already
+ *   writeback=EIO                sync_file_range fails
  *   allocate=ENOSPC              fallocate and posix_fallocate fail
  *   ftruncate=EIO                ftruncate fails
  *   open=EMFILE                  open fails
@@ -166,11 +168,24 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
     return decide_for(fd, "write=", "writev") == FAIL ? -1 : real(fd, parts, count);
 }
 
+int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
+{
+    REAL(int, "sync_file_range", int, off64_t, off64_t, unsigned);
+    return decide_for(fd, "writeback=", "sync_file_range") == FAIL ? -1 : real(fd, offset, count, flags);
+}
+
+static int is_bridge(int fd, const void *data, size_t count, off_t offset)
+{
+    char old[4096];
+    return count >= sizeof old && pread(fd, old, sizeof old, offset) == sizeof old && memcmp(old, data, sizeof old) == 0;
+}
+
 ssize_t pwrite(int fd, const void *data, size_t count, off_t offset)
 {
     REAL(ssize_t, "pwrite", int, const void *, size_t, off_t);
     if (strstr(read_control(), "meta=") && (fcntl(fd, F_GETFL) & O_DSYNC) && decide_for(fd, "meta=", "meta") == FAIL) return -1;
-    enum outcome outcome = decide_for(fd, "write=", "pwrite");
+    const char *word = strstr(read_control(), "bridge=") && is_bridge(fd, data, count, offset) ? "bridge=" : "write=";
+    enum outcome outcome = decide_for(fd, word, "pwrite");
     return outcome == FAIL ? -1 : real(fd, data, shortened(outcome, count), offset);
 }
 

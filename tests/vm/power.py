@@ -15,27 +15,45 @@ PROGRAM = '/share/artifacts/release/image/kvnode'
 WAIT_SECONDS = 900
 WRITES_BETWEEN_CUTS_MIN = 20
 
-# Write n sets the counter and a value that follows from n. So the counter says what else must be there.
-VALUE = "local function value(n) return string.rep(n .. ' ', 1 + n * 7919 % 5000) end "
-WRITE = VALUE + "local n = redis.call('INCR', 'count') redis.call('SET', n, value(n)) return n"
-VERIFY = VALUE + """local count = tonumber(redis.call('GET', 'count') or 0)
+# Write n sets the counter and a long value that follows from n. So the counter says what else must be there.
+# It also overwrites some scattered slots, so that the store gets holes between pages that are in use.
+MODEL = """local slots, each = 6000, 24
+local function value(n) return string.rep(n .. ' ', 1 + n * 7919 % 5000) end
+local function slot(i) return redis.sha1hex(i % slots) end
+local function content(i) return i .. string.rep('.', 1000) end
+"""
+WRITE = MODEL + """local n = redis.call('INCR', 'count')
+redis.call('SET', n, value(n))
+for i = (n - 1) * each + 1, n * each do redis.call('SET', slot(i), content(i)) end
+return n"""
+VERIFY = MODEL + """local count = tonumber(redis.call('GET', 'count') or 0)
 for n = 1, count do assert(redis.call('GET', n) == value(n), 'write ' .. n .. ' is damaged') end
+for i = math.max(1, count * each - slots + 1), count * each do assert(redis.call('GET', slot(i)) == content(i), 'slot ' .. i .. ' is damaged') end
 assert(redis.call('EXISTS', count + 1) == 0, 'a part of a write is there')
 return count"""
 
 
-def log_records(sectors):
-    return any(b"redis.call('INCR'" in sector for sector in sectors)
-
-
-def store_pages(sectors):
+def is_leaf(sector):
     """An LMDB page begins with its number, and has the flag P_LEAF at byte 10."""
-    return any(sector[:4] != bytes(4) and sector[4:12] == bytes(6) + b'\2\0' for sector in sectors)
+    return sector[:4] != bytes(4) and sector[4:12] == bytes(6) + b'\2\0'
 
 
-def store_root(sectors):
+def log_records(changes):
+    return any(b"redis.call('INCR'" in new for _, new in changes)
+
+
+def store_pages(changes):
+    return any(is_leaf(new) for _, new in changes)
+
+
+def store_bridges(changes):
+    """One page may begin as it did by chance."""
+    return sum(is_leaf(new) and new == old for old, new in changes) >= 5
+
+
+def store_root(changes):
     """LMDB's meta page has MDB_MAGIC behind its header."""
-    return any(int.from_bytes(sector[16:20], 'little') == 0xBEEFC0DE for sector in sectors)
+    return any(int.from_bytes(new[16:20], 'little') == 0xBEEFC0DE for _, new in changes)
 
 
 def guest(*words):
@@ -58,7 +76,7 @@ class Node:
         self.mount = f'mount --mkdir -t {file_system} /dev/vd{chr(ord("c") + number)} /mnt/{number}'
         self.check = f'{PROGRAM} check /mnt/{number}/data'
         self.start = (f'{PROGRAM} --addr 127.0.0.1:{self.port} --data /mnt/{number}/data --write-buffer 1mb --wal-segment-size 1mb {flags} '
-                      f'&>/run/node-{number}.log &')
+                      f'--flush-bridges always &>/run/node-{number}.log &')
 
     def count_writes(self):
         cli = f'redis-cli -e -p {self.port}'
@@ -137,7 +155,7 @@ def main(directory):
         lost_by_control += control.count_lost()
         if number < cuts:
             victim = chance.choice(victims)
-            moment = [store_pages, store_root, log_records][number % 3]
+            moment = [store_bridges, store_root, log_records, store_pages][number % 4]
             write_until_cut([*durable, control], victim, moment, cut)
             print(f'cut {number + 1}, at {moment.__name__} of {victim.port}: lost sectors', [node.disk.power_off(chance) for node in nodes])
     cut.set()

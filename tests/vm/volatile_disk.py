@@ -26,7 +26,7 @@ class VolatileDisk:
         self._cache = {}
         self._server = None
         self.qemu_flags = ['-drive', f'file=nbd:unix:{path}.socket,format=raw,if=virtio']
-        # Gets the cached sectors at each flush, and says whether the power fails before it.
+        # Gets the old and the new bytes of the cached sectors at each flush, and says whether the power fails before it.
         self.fails_at = None
 
     def power_on(self, cut):
@@ -53,7 +53,7 @@ class VolatileDisk:
                 while len(header := requests.read(REQUEST.size)) == REQUEST.size:
                     command, cookie, offset, length = REQUEST.unpack(header)
                     data = requests.read(length) if command == WRITE else b''
-                    if command == FLUSH and self.fails_at and self.fails_at(self._cache.values()):
+                    if command == FLUSH and self.fails_at and self.fails_at(self._changes()):
                         cut.set()
                     if not cut.is_set():
                         connection.sendall(SUCCESS + cookie + self._execute(command, offset, length, data))
@@ -72,6 +72,9 @@ class VolatileDisk:
             assert command == FLUSH, command
             self._flush()
         return b''
+
+    def _changes(self):
+        return ((self._medium[offset:offset + SECTOR], sector) for offset, sector in self._cache.items())
 
     def _flush(self):
         for offset, sector in self._cache.items():

@@ -103,6 +103,14 @@ public static class Linux
     public const uint EPOLLRDHUP = 0x2000;
     public const uint EPOLLET = 1u << 31;
 
+    public const int sizeof_statfs = 120;
+    public const int offsetof_statfs__f_type = 0;
+    public const int offsetof_statfs__f_blocks = 16;
+    public const int offsetof_statfs__f_bavail = 32;
+    public const int offsetof_statfs__f_frsize = 72;
+    public const long EXT4_SUPER_MAGIC = 0xEF53;
+    public const long XFS_SUPER_MAGIC = 0x58465342;
+
     public const int EFD_CLOEXEC = 0x80000;
     public const int EFD_NONBLOCK = 0x800;
 

@@ -86,6 +86,7 @@ internal sealed class Node : IAsyncDisposable
             WriteBufferBytes = options.WriteBufferBytes,
             BatchBytesInMemory = options.Memory.SpillFromBytes,
             FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
+            Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
             EnsureLogDurable = index => _engine!.EnsureLogDurable(index),
             Fatal = e =>
             {

@@ -73,27 +73,14 @@ internal sealed class CutFile
 
     private bool TryCount(byte[] page, int node)
     {
-        var length = PageFile.LengthOf(page, node);
-        var data = PageFile.DataAt(page, node);
-        byte[] numbers;
-        if ((PageFile.ReadShort(page, node + PageFile.NodeFlagsAt) & PageFile.DataOnOwnPages) == 0)
-        {
-            if (length < 0 || length > _file.PageBytes - data)
-            {
-                return false;
-            }
-
-            numbers = page[data..(data + length)];
-        }
-        else if (length < 0 || length > _file.Length || data + sizeof(ulong) > _file.PageBytes
-            || !_file.TryRead(PageFile.ReadLong(page, data), PageFile.HeaderBytes, numbers = new byte[length]))
+        if (!_file.TryReadFreePages(page, node, out var numbers))
         {
             return false;
         }
 
-        for (var i = sizeof(ulong); i + sizeof(ulong) <= length; i += sizeof(ulong))
+        foreach (var number in numbers)
         {
-            _missingAndFree += PageFile.ReadLong(numbers, i) >= _firstMissing ? 1UL : 0;
+            _missingAndFree += number >= _firstMissing ? 1UL : 0;
         }
 
         return true;

@@ -12,8 +12,9 @@ namespace KvNode.Storage.Lmdb;
 /// <param name="transaction">A write transaction that has just begun. LMDB keeps its memory for the next one.</param>
 internal readonly unsafe struct DirtyPages(nint transaction)
 {
-    // The places of "mt_spill_pgs" and "mt_dirty_room" in MDB_txn, and the latter's first value.
+    // The places of "mt_spill_pgs", "dirty_list" and "mt_dirty_room" in MDB_txn, and the latter's first value.
     private const int SpilledAt = 64;
+    private const int ListAt = 72;
     private const int RoomAt = 128;
     private const uint RoomMax = 131_071;
 
@@ -25,9 +26,29 @@ internal readonly unsafe struct DirtyPages(nint transaction)
 
     private readonly uint* _room = *(uint*)(transaction + RoomAt) == RoomMax ? (uint*)(transaction + RoomAt) : null;
     private readonly nint** _spilled = (nint**)(transaction + SpilledAt);
+    private readonly nint** _list = (nint**)(transaction + ListAt);
 
     /// <summary>The pages of one value count as one.</summary>
     public int Count => _room == null ? 0 : (int)(RoomMax - *_room);
+
+    /// <summary>Replaces the list's content by these pages, ascending, with one run for each page or value. Another version of LMDB lists none.</summary>
+    public void CopyTo(List<PageRun> runs)
+    {
+        runs.Clear();
+        if (_room == null || !NativeLibraries.IsTestedVersion)
+        {
+            return;
+        }
+
+        // Each pair has a page's number and its memory. The first one has the count.
+        var pairs = *_list;
+        for (var i = 1; i <= pairs[0]; i++)
+        {
+            var page = (byte*)pairs[(2 * i) + 1];
+            var isValue = (*(ushort*)(page + PageFile.FlagsAt) & PageFile.ValuePage) != 0;
+            runs.Add(new PageRun(pairs[2 * i], isValue ? *(uint*)(page + PageFile.OffsetsEndAt) : 1));
+        }
+    }
 
     /// <summary>Writes all changed pages that no cursor stands on, and frees their memory.</summary>
     /// <param name="cursor">Stores the record, twice. The second time needs no page, so it succeeds without room.</param>

@@ -15,6 +15,9 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
     /// <summary>Of the write transaction only.</summary>
     public DirtyPages Dirty { get; } = transaction.IsReadOnly ? default : new DirtyPages(LightningExtras.HandleOf(transaction));
 
+    /// <summary>Of the write transaction only.</summary>
+    public FreeList Free => new(Handle);
+
     /// <summary>Of a read transaction: the number of the one that committed what it sees.</summary>
     public nuint Number => transaction.Id;
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -17,6 +18,7 @@ namespace KvNode.Storage.Lmdb;
 /// </remarks>
 internal sealed class PageFile : IDisposable
 {
+    public const int MetaPages = 2;
     public const int MetaBytes = 152;
     public const int HeaderBytes = 16;
     public const int NodeBytes = 8;
@@ -97,6 +99,34 @@ internal sealed class PageFile : IDisposable
 
         _file.Position = ((long)page * PageBytes) + offset;
         _file.ReadExactly(target);
+        return true;
+    }
+
+    /// <summary>Reads the page numbers of a node in a leaf of the free list. False when the record is damaged, or its pages are missing.</summary>
+    public bool TryReadFreePages(byte[] page, int node, out ReadOnlySpan<ulong> numbers)
+    {
+        numbers = default;
+        var (length, data) = (LengthOf(page, node), DataAt(page, node));
+        var hasOwnPages = (ReadShort(page, node + NodeFlagsAt) & DataOnOwnPages) != 0;
+        if (length < sizeof(ulong) || length > Length || (hasOwnPages ? sizeof(ulong) : length) > PageBytes - data)
+        {
+            return false;
+        }
+
+        var record = hasOwnPages ? new byte[length] : page[data..(data + length)];
+        if (hasOwnPages && !TryRead(ReadLong(page, data), HeaderBytes, record))
+        {
+            return false;
+        }
+
+        // LMDB may have reserved more room than the numbers need.
+        var words = MemoryMarshal.Cast<byte, ulong>(record.AsSpan());
+        if (words[0] >= (ulong)words.Length)
+        {
+            return false;
+        }
+
+        numbers = words.Slice(1, (int)words[0]);
         return true;
     }
 

@@ -88,6 +88,7 @@ public sealed class StoreInstall : IDisposable
             VerifiesGaps = true,
             MapBytesFloor = Math.Min(store.MapBytes, MapBytesFloor),
             Damaged = store.Fatal,
+            Pages = store.Disk.Options.Pages,
         };
         _loader = new Thread(RunLoader) { IsBackground = true, Name = "kv-install" };
         _loader.Start();

@@ -72,7 +72,8 @@ public sealed partial class LargeTransactionTests
         }
 
         var findings = new Findings();
-        Assert.True(PageCheck.Run(Path.Combine(directory.Path, "data.mdb"), findings, CancellationToken.None), string.Join('\n', findings.Lines));
+        Assert.True(PageCheck.Run(Path.Combine(directory.Path, "data.mdb"), findings, out var lostPages, CancellationToken.None), string.Join('\n', findings.Lines));
+        Assert.Equal(0, lostPages);
     }
 
     /// <summary>LMDB takes the size of its pages from the kernel that created the file. Many arm64 kernels have large ones.</summary>

@@ -7,6 +7,7 @@ using KvNode.Protocol.Client;
 using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
@@ -359,6 +360,14 @@ internal sealed class CommandLine
             static (options, value) => options with { SnapshotsKeep = value });
         _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one segment of the Raft log.",
             static (options, value) => options with { WalSegmentBytes = value });
+        _ = AddChoice("--flush-bridges", [("auto", BridgeMode.Auto), ("always", BridgeMode.Always), ("never", BridgeMode.Never)], "auto",
+            "On ext4 and XFS, a flush merges nearby writes by rewriting the pages between them. `auto` does so while the disk is short of IOPS.",
+            static (options, value) => options with { Pages = options.Pages with { Bridges = value } });
+        AddSwitch("--flush-extents", "true", "A flush fills the emptiest parts of the store file, so that its writes are neighbors.",
+            static (options, value) => options with { Pages = options.Pages with { UsesExtents = value } });
+        _ = AddNumber("--store-slack", Limits.StoreSlackPercent,
+            "Free space that the store file may take while the disk is short of IOPS, in percent of its live pages.",
+            static (options, value) => options with { Pages = options.Pages with { SlackPercent = value } });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
             "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });

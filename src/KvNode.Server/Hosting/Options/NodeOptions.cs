@@ -186,6 +186,8 @@ internal sealed record NodeOptions
     /// <summary><c>--wal-segment-size</c>.</summary>
     public int WalSegmentBytes { get; init; }
 
+    public PageOptions Pages { get; init; } = new();
+
     /// <summary><c>--skip-entry</c>; default: none.</summary>
     public EntryId SkippedEntry { get; init; }
 

@@ -51,6 +51,9 @@ internal static class NodeSettings
         Setting("backup-key-file", options.Archive.KeyFile),
         Setting("write-buffer", options.WriteBufferBytes),
         Setting("wal-segment-size", options.WalSegmentBytes),
+        Setting("flush-bridges", options.Pages.Bridges.ToString().ToLowerInvariant()),
+        Setting("flush-extents", options.Pages.UsesExtents ? "yes" : "no"),
+        Setting("store-slack", options.Pages.SlackPercent),
 
         // The secret itself is nobody's business.
         Setting("tls-cert-file", options.Security.CertificateFile),

@@ -166,6 +166,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             {
                 Layouts = DataTypes.Layouts,
                 WriteBufferBytes = options.WriteBufferBytes,
+                Pages = options.Pages,
                 BatchBytesInMemory = options.Memory.SpillFromBytes,
                 Fatal = new FatalExit().End,
             });

@@ -62,9 +62,14 @@ public static class DiskVerifier
                 return Report(findings, default, 0, file.Length);
             }
 
-            if (!PageCheck.Run(file.FullName, findings, cancellation))
+            if (!PageCheck.Run(file.FullName, findings, out var lostPages, cancellation))
             {
                 return Report(findings, default, 0, file.Length);
+            }
+
+            if (lostPages > 0)
+            {
+                findings.Add($"{lostPages} pages of {DataFile} are neither in use nor free. If nothing else is damaged, RAFT COMPACT regains them");
             }
 
             using var environment = LmdbEnvironment.Open(directory,

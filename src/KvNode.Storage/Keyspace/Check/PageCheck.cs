@@ -5,10 +5,10 @@ using KvNode.Storage.Lmdb;
 namespace KvNode.Storage;
 
 /// <summary>Looks at each page of LMDB's trees before LMDB does: a damaged one would crash the process without a word.</summary>
+/// <remarks>It counts all pages too: each one belongs to one tree, or stands in the free list once.</remarks>
 internal sealed class PageCheck
 {
     private const int DepthMax = 32;
-    private const ulong MetaPages = 2;
     private const ushort Kinds = 0x6F;
 
     private readonly PageFile _file;
@@ -20,8 +20,8 @@ internal sealed class PageCheck
     private readonly byte[]?[] _pages = new byte[]?[DepthMax + 1];
     private readonly Queue<byte[]> _trees = new();
 
-    // LMDB ends the process at a branch with fewer, except in its free list.
-    private int _childrenMin = 1;
+    private bool _isInFreeList;
+    private long _seenCount = PageFile.MetaPages;
 
     private PageCheck(PageFile file, Findings findings, CancellationToken cancellation)
     {
@@ -32,21 +32,25 @@ internal sealed class PageCheck
     }
 
     /// <summary>The file has all of its pages (see <see cref="CutFile"/>).</summary>
+    /// <param name="lostPages">Pages that are neither used nor free. They cost only their space.</param>
     /// <returns>True when LMDB can walk through all of its trees.</returns>
-    public static bool Run(string path, Findings findings, CancellationToken cancellation)
+    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation)
     {
+        lostPages = 0;
         using var file = PageFile.Open(path);
         var before = findings.Lines.Count;
         if (file.HasMeta)
         {
             var check = new PageCheck(file, findings, cancellation);
-            check.Walk(file.FreeList);
-            check._childrenMin = 2;
             check.Walk(file.Main);
             while (check._trees.TryDequeue(out var tree))
             {
                 check.Walk(tree);
             }
+
+            check._isInFreeList = true;
+            check.Walk(file.FreeList);
+            lostPages = (long)file.Pages - check._seenCount;
         }
 
         return findings.Lines.Count == before;
@@ -79,7 +83,9 @@ internal sealed class PageCheck
 
         int end = PageFile.ReadShort(page, PageFile.OffsetsEndAt);
         int begin = PageFile.ReadShort(page, PageFile.NodesBeginAt);
-        var nodesMin = isLeaf ? 1 : _childrenMin;
+
+        // LMDB ends the process at a branch with one child, except in its free list.
+        var nodesMin = isLeaf || _isInFreeList ? 1 : 2;
         if (end < PageFile.HeaderBytes + (nodesMin * sizeof(ushort)) || end % sizeof(ushort) != 0 || end > begin || begin > page.Length)
         {
             Report(number, "its nodes have no place");
@@ -99,6 +105,26 @@ internal sealed class PageCheck
             if (!isLeaf)
             {
                 Walk(PageFile.ChildOf(page, node), depth - 1);
+            }
+            else if (_isInFreeList)
+            {
+                CheckFreePages(number, page, node);
+            }
+        }
+    }
+
+    private void CheckFreePages(ulong leaf, byte[] page, int node)
+    {
+        if (!_file.TryReadFreePages(page, node, out var numbers))
+        {
+            Report(leaf, "its list of free pages has another length");
+        }
+
+        foreach (var number in numbers)
+        {
+            if (!TryClaim(number, 1, "it is listed as free, but is in use, is listed twice or does not exist"))
+            {
+                return;
             }
         }
     }
@@ -127,19 +153,27 @@ internal sealed class PageCheck
     {
         var header = new byte[PageFile.HeaderBytes];
         var pages = ((ulong)length + PageFile.HeaderBytes + (ulong)_file.PageBytes - 1) / (ulong)_file.PageBytes;
-        if (TryEnter(number, pages, header, PageFile.ValuePage)
-            // A value that became shorter may have kept its pages.
-            && BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(PageFile.OffsetsEndAt)) < pages)
+        if (!TryEnter(number, pages, header, PageFile.ValuePage))
+        {
+            return;
+        }
+
+        // A value that became shorter may have kept its pages.
+        var kept = BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(PageFile.OffsetsEndAt));
+        if (kept < pages)
         {
             Report(number, "its value has another length");
+            return;
         }
+
+        _ = TryClaim(number + pages, kept - pages, "the value before it has another length");
     }
 
     /// <summary>Reads the beginning of some pages that belong together, which nothing else may lead to.</summary>
     private bool TryEnter(ulong number, ulong count, byte[] beginning, ushort kind)
     {
         var pages = (ulong)_seen.Length;
-        if (number < MetaPages || number >= pages || count > pages - number || !_file.TryRead(number, 0, beginning))
+        if (number < PageFile.MetaPages || number >= pages || count > pages - number || !_file.TryRead(number, 0, beginning))
         {
             Report(number, "it does not exist");
             return false;
@@ -151,15 +185,21 @@ internal sealed class PageCheck
             return false;
         }
 
-        for (var page = number; page < number + count; page++)
+        return TryClaim(number, count, "it belongs to two others");
+    }
+
+    private bool TryClaim(ulong first, ulong count, string flaw)
+    {
+        for (var page = first; page - first < count; page++)
         {
-            if (_seen[(int)page])
+            if (page < PageFile.MetaPages || page >= (ulong)_seen.Length || _seen[(int)page])
             {
-                Report(page, "it belongs to two others");
+                Report(page, flaw);
                 return false;
             }
 
             _seen[(int)page] = true;
+            _seenCount++;
         }
 
         return true;

@@ -62,7 +62,7 @@ public sealed class RawStore : IDisposable
     public static RawStore Open(string folder)
     {
         var findings = new Findings();
-        return PageCheck.Run(Path.Combine(folder, FileName), findings, CancellationToken.None)
+        return PageCheck.Run(Path.Combine(folder, FileName), findings, out _, CancellationToken.None)
             ? new RawStore(folder)
             : throw new DiskFormatException(findings.Lines[0]);
     }

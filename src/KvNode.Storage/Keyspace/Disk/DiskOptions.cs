@@ -18,6 +18,8 @@ internal sealed record DiskOptions
     /// <summary>A transaction writes its changed pages each time they are so many bytes; null: as <see cref="WriteBack"/> says.</summary>
     public long? StepBytes { get; init; }
 
+    public PageOptions Pages { get; init; } = new();
+
     /// <summary>Readers verify the neighbors of a missing key, so values and items must have checksums.</summary>
     public bool VerifiesGaps { get; init; }
 

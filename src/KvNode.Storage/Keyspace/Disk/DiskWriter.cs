@@ -19,7 +19,6 @@ internal sealed partial class DiskWriter : IDisposable
     private readonly DiskKeyspace _owner;
     private readonly TableCursor?[] _cursors = new TableCursor?[Tables.Count];
     private readonly FurtherKeys _further = new();
-    private readonly WriteBack _writeBack;
     private LmdbTransaction? _transaction;
     private DiskReader? _before;
     private DiskDatabases _databases;
@@ -29,12 +28,9 @@ internal sealed partial class DiskWriter : IDisposable
     private int _threadId;
     private bool _hasRaisedLevel;
 
-    // Bytes of the values that were stored since the last spill, and the pages that it left in memory.
-    private long _valueBytes;
-    private int _pagesKept;
-    private long _stepBytes;
+    internal DiskWriter(DiskKeyspace owner, PageWriter pages) => (_owner, Pages) = (owner, pages);
 
-    internal DiskWriter(DiskKeyspace owner, WriteBack writeBack) => (_owner, _writeBack) = (owner, writeBack);
+    public PageWriter Pages { get; }
 
     /// <summary>Asked before each step of writing, see <see cref="WriteBack.Urgency"/>. Null: 0. The end of the transaction clears it.</summary>
     public Func<double>? Urgency { get; set; }
@@ -49,6 +45,18 @@ internal sealed partial class DiskWriter : IDisposable
 
     /// <inheritdoc cref="FurtherKeys.NameOf"/>
     public ReadOnlySpan<byte> NameOf(int table, ReadOnlySpan<byte> key) => _further.NameOf(table, key);
+
+    /// <summary>About so many changes follow. If they are many, their pages become neighbors in the file. Once, before the first of them.</summary>
+    public void ExpectChanges(long changes)
+    {
+        // A value of this length has one page of its own.
+        var probe = new byte[_owner.Map.PageBytes - PageFile.HeaderBytes];
+        Pages.UseExtents(changes, Before.LiveBytes, () =>
+        {
+            Check(Active().Put(_databases.System, "probe"u8, probe), "read of free pages");
+            Check(Active().Delete(_databases.System, "probe"u8), "read of free pages");
+        });
+    }
 
     /// <summary>Reads a key as the transaction has it. The span dies with the next change.</summary>
     public bool TryGet(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
@@ -106,24 +114,17 @@ internal sealed partial class DiskWriter : IDisposable
     public void Put(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail = default)
     {
         Invariant.Check(key.Length <= Layout.KeyBytesMaxOf(table), "a key is within its limit");
-        var transaction = Active();
+        _ = Active();
         RaiseLevelFor(table, key, value);
         _watcher?.Change(table, key, value.Length);
-        if (key.IsEmpty)
+        if (Pages.AnnounceValue(value.Length + tail.Length))
         {
-            var cursor = transaction.OpenCursor(_databases.System);
-            Check(cursor.Put(Tables.EmptyKeyNames[table], value, tail), "put");
-            cursor.Dispose();
-        }
-        else if (key.Length <= Layout.ShortKeyBytesMax)
-        {
-            Check(Cursor(table).Put(key, value, tail), "put");
-        }
-        else
-        {
-            PutLong(Cursor(table), key, value, tail);
+            // This has the size of the page number that will stand in the leaf. So the second put takes no page but those of the value.
+            PutRecord(table, key, stackalloc byte[sizeof(long)], default);
+            Pages.OfferRun(value.Length + tail.Length);
         }
 
+        PutRecord(table, key, value, tail);
         WriteIfDue(value.Length);
     }
 
@@ -198,6 +199,7 @@ internal sealed partial class DiskWriter : IDisposable
         RecordChecksum.Write(checksum, name, record);
         using var cursor = Active().OpenCursor(_databases.System);
         Check(cursor.Put(name, record, checksum), "write of a system record");
+        Pages.OfferPages();
     }
 
     /// <summary>Stores a record of <c>sys</c> that has no checksum.</summary>
@@ -205,6 +207,7 @@ internal sealed partial class DiskWriter : IDisposable
     {
         _watcher?.Change(Tables.SystemRecords, name, record.Length);
         Check(Active().Put(_databases.System, name, record), "write of a system record");
+        Pages.OfferPages();
     }
 
     /// <returns>True when there was one.</returns>
@@ -218,6 +221,7 @@ internal sealed partial class DiskWriter : IDisposable
         }
 
         Check(error, "delete of a system record");
+        Pages.OfferPages();
         return true;
     }
 
@@ -267,12 +271,15 @@ internal sealed partial class DiskWriter : IDisposable
         Span<byte> record = stackalloc byte[Layout.StateBytes];
         Layout.WriteState(record, _state, _nextBucketId);
         PutSealed(Layout.StateKey, record);
+        Pages.PrepareCommit();
         End();
         var error = transaction.Commit();
         if (error != MDBResultCode.Success)
         {
             _owner.ThrowCommitFailed(error);
         }
+
+        Pages.OnCommitted();
 
         // The watcher may read the new state at once.
         _owner.OnCommitted();
@@ -299,8 +306,7 @@ internal sealed partial class DiskWriter : IDisposable
         _threadId = Environment.CurrentManagedThreadId;
         _databases = databases;
         _transaction = transaction;
-        _writeBack.Urgency = 0;
-        _stepBytes = _owner.Options.StepBytes ?? WriteBack.StepBytesAt(_writeBack.Urgency);
+        Pages.Begin(transaction, _owner.Map);
         if (!databases.TryReadSystem(transaction, Layout.StateKey, out var record) ||
             !Layout.TryReadState(record, out _state, out _nextBucketId))
         {
@@ -310,6 +316,24 @@ internal sealed partial class DiskWriter : IDisposable
 
         _watcher = _owner.Watcher;
         _watcher?.Begin();
+    }
+
+    private void PutRecord(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
+    {
+        if (key.IsEmpty)
+        {
+            var cursor = Active().OpenCursor(_databases.System);
+            Check(cursor.Put(Tables.EmptyKeyNames[table], value, tail), "put");
+            cursor.Dispose();
+        }
+        else if (key.Length <= Layout.ShortKeyBytesMax)
+        {
+            Check(Cursor(table).Put(key, value, tail), "put");
+        }
+        else
+        {
+            PutLong(Cursor(table), key, value, tail);
+        }
     }
 
     /// <summary>A program of the first level must refuse the store from the transaction on that stores a record which it cannot read.</summary>
@@ -343,29 +367,24 @@ internal sealed partial class DiskWriter : IDisposable
         PutSystem(Layout.LevelKey, record);
     }
 
-    /// <summary>Writes the changed pages to the file and the disk, when they are enough for a step. So the transaction needs little memory,
-    /// and its commit has little left to sync.</summary>
+    /// <summary>Follows a change. Writes the changed pages to the file and the disk, when they are enough for a step.</summary>
     private void WriteIfDue(int valueBytes)
     {
-        _valueBytes += valueBytes;
-        var dirty = _transaction!.Dirty;
-        var bytes = Math.Max(_valueBytes, (long)(dirty.Count - _pagesKept) * _owner.Map.PageBytes);
-        if (bytes < _stepBytes)
+        Pages.OfferPages();
+        if (!Pages.TryFillStep(valueBytes))
         {
             return;
         }
 
         // The commit stores this record anew.
         Span<byte> state = stackalloc byte[Layout.StateBytes + RecordChecksum.Bytes];
-        using (var cursor = _transaction.OpenCursor(_databases.System))
+        using (var cursor = Active().OpenCursor(_databases.System))
         {
-            Check(dirty.Spill(cursor, Layout.StateKey, state), "write of changed pages");
+            Check(Active().Dirty.Spill(cursor, Layout.StateKey, state), "write of changed pages");
         }
 
-        (_valueBytes, _pagesKept) = (0, dirty.Count);
-        _writeBack.Urgency = Urgency?.Invoke() ?? 0;
-        _writeBack.Step();
-        _stepBytes = _owner.Options.StepBytes ?? WriteBack.StepBytesAt(_writeBack.Urgency);
+        Check((MDBResultCode)Pages.Step(Urgency?.Invoke() ?? 0), "write of the pages between changed ones");
+        Pages.OfferPages();
     }
 
     private static bool Take(LmdbCursor cursor, out ReadOnlySpan<byte> value)
@@ -386,7 +405,6 @@ internal sealed partial class DiskWriter : IDisposable
         _before = null;
         _hasRaisedLevel = false;
         Urgency = null;
-        (_valueBytes, _pagesKept) = (0, 0);
         Array.Clear(_cursors);
         _firstKey = _firstKey.Length > StoreLimits.LongValueBytes ? [] : _firstKey;
     }

@@ -463,6 +463,7 @@ public sealed partial class Store
         try
         {
             writer.Urgency = FindUrgency;
+            writer.ExpectChanges((buffer?.Records ?? 0) + (_hasRemovals ? FlushPass.RemovalsMax : 0));
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
             var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, _pace.Report);
             if (buffer is not null)

@@ -82,7 +82,7 @@ public sealed partial class Store : IDisposable
         {
             DeleteUnfinished(directory);
             var disk = DiskKeyspace.Open(
-                Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true });
+                Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true, Pages = options.Pages });
             return new Store(directory, options, directoryLock, disk);
         }
         catch

@@ -31,6 +31,8 @@ public sealed record StoreOptions
     /// <summary>How long to wait after a flush that found the disk full before it is tried again.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
+    public PageOptions Pages { get; init; } = new();
+
     /// <summary>First size of LMDB's map in bytes; where the address space has no room for it, less.</summary>
     public long MapBytes { get; init; } = 1L << 40;
 
