@@ -12,7 +12,7 @@ namespace KvNode.Cluster.Tests;
 public sealed class ShardRoomTests
 {
     /// <summary>With the default write buffer, which is larger than the disk.</summary>
-    private static readonly ClusterOptions LargeBuffer = new() { Arguments = ["--cluster-mode", "--wal-segment-size", "1mb"], DiskSize = "200m" };
+    private static readonly ClusterOptions LargeBuffer = new() { Arguments = ["--cluster-mode", "--wal-segment-size", "1mb", "--compression", "false"], DiskSize = "200m" };
 
     [Fact]
     public void AMoveLeavesTheReserveOfEachMemberOfTheTarget()
@@ -124,7 +124,7 @@ public sealed class ShardRoomTests
     [InlineData(3, 20_000)]
     public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members, int valueBytes)
     {
-        using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
+        using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode", "--compression", "false"], DiskSize = "60m" });
         var (a, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
         b.ResizeDisk("400m");
         var (random, value) = (new Random(1), new string('v', valueBytes));

@@ -56,7 +56,7 @@ public sealed class DamagedStoreTests : IDisposable
 
     private void Fill()
     {
-        using var node = NodeProcess.Start(Data);
+        using var node = NodeProcess.Start(Data, "--compression", "false");
         using var client = node.Connect();
         Assert.Equal("+OK", client.Text("SET", "lock", "worker 77"));
         Assert.Equal(":1", client.Text("HSET", "job", "owner", "worker 77"));

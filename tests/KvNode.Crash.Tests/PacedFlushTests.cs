@@ -47,7 +47,7 @@ public sealed class PacedFlushTests : IDisposable
             }
         });
 
-    private static NodeOptions Options(string data) => new() { DataDirectory = data, Arguments = ["--wal-segment-size", "1mb"] };
+    private static NodeOptions Options(string data) => new() { DataDirectory = data, Arguments = ["--wal-segment-size", "1mb", "--compression", "false"] };
 
     private static void FlushUnderJournal(string data, string journal)
     {

@@ -149,6 +149,7 @@ public sealed class PowerLossTests : IDisposable
         var load = new WriteLoad(Writers, random)
         {
             ValueBytesMax = 600,
+            HasLongValues = true,
             AfterAnswer = (writer, count) => PowerLossJournal.NoteAnswer(notes, writer, count),
         };
         using var node = NodeProcess.Start(Options(Data, durability, threads) with

@@ -30,6 +30,9 @@ public sealed class WriteLoad
     /// <summary>Bytes of a value: up to this many.</summary>
     public int ValueBytesMax { get; init; } = 300;
 
+    /// <summary>One value in 32 is so long that a flush compresses it: into its leaf, or into a few pages.</summary>
+    public bool HasLongValues { get; init; }
+
     /// <summary>Called on the writer's thread after each answer, with the writer and its number of answers.</summary>
     public Action<int, int>? AfterAnswer { get; init; }
 
@@ -204,6 +207,11 @@ public sealed class WriteLoad
     private string Value(Random random)
     {
         var tag = $"{random.NextInt64():x16}.";
+        if (HasLongValues && random.Next(32) == 0)
+        {
+            return tag + string.Concat(Enumerable.Range(0, random.Next(100, 600)).Select(_ => $"number_of_item={random.Next():x8},"));
+        }
+
         return tag + new string((char)('a' + random.Next(26)), random.Next(ValueBytesMax));
     }
 }

@@ -145,6 +145,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var header = EntryHeader.Read(payload);
         (State.EntryTimeMs, State.EntryLevel, State.EntryMemory) = (stamp.TimeMs, stamp.Level, new MemoryBound(stamp.Memory.MiB));
         view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
+        view.UsesFourthLevelForms = stamp.Level >= ClusterLevel.Fourth;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);

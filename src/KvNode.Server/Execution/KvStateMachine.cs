@@ -244,6 +244,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             Term = meta.Position.Term,
             EngineState = meta.EngineState,
             UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
+            UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
         }),
         NoteNewState);
 

@@ -82,6 +82,7 @@ internal sealed class Node : IAsyncDisposable
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         _store = Store.Open(options.DataDirectory, new StoreOptions
         {
+            Compresses = options.Compresses,
             Layouts = DataTypes.Layouts,
             WriteBufferBytes = options.WriteBufferBytes,
             BatchBytesInMemory = options.Memory.SpillFromBytes,

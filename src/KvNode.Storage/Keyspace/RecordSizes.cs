@@ -24,7 +24,7 @@ internal static class SizeSlots
 
 /// <summary>The size of a key without its items. The default stands for no key.</summary>
 /// <param name="Id">Of the items that count beside it; 0: there are none.</param>
-internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs)
+internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs, ValueKind Kind = ValueKind.String)
 {
     /// <param name="stored">Empty: there is no key.</param>
     public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored)
@@ -35,10 +35,10 @@ internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs)
         }
 
         var expireAtMs = ValueHead.ExpireAt(stored);
-        var bytes = (long)RecordSizes.KeyOverhead + keyBytes + stored.Length + (expireAtMs == 0 ? 0 : RecordSizes.IndexOverhead + keyBytes);
+        var bytes = (long)RecordSizes.KeyOverhead + keyBytes + ValueHead.PlainLength(stored) + (expireAtMs == 0 ? 0 : RecordSizes.IndexOverhead + keyBytes);
         if (!ValueHead.IsInChunks(stored))
         {
-            return new HeadSize(bytes, ValueHead.CollectionId(stored), expireAtMs);
+            return new HeadSize(bytes, ValueHead.CollectionId(stored), expireAtMs, ValueHead.Kind(stored));
         }
 
         var chunks = ValueHead.ItemCount(stored);
@@ -46,7 +46,7 @@ internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs)
     }
 }
 
-/// <summary>The size of a record is its length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.</summary>
+/// <summary>The size of a record is its uncompressed length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.</summary>
 /// <remarks>PERSISTED: the record <c>sizes</c> holds sums of these.</remarks>
 internal static class RecordSizes
 {
@@ -56,4 +56,7 @@ internal static class RecordSizes
 
     /// <param name="nameBytes">With the collection's id and the kind of the item.</param>
     public static long OfItem(int nameBytes, int valueBytes) => (long)ItemOverhead + nameBytes + valueBytes;
+
+    /// <summary>The same for an item that may come from the disk.</summary>
+    public static long OfItem(int nameBytes, ValueKind kind, ReadOnlySpan<byte> item) => OfItem(nameBytes, CompressedText.LengthOfItem(kind, item));
 }

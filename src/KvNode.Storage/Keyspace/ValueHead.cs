@@ -55,6 +55,9 @@ internal static class ValueHead
     /// <summary>The string is in chunks: see <see cref="StringChunks"/>.</summary>
     public const byte ChunksFlag = 0x80;
 
+    /// <summary>The payload of a string is a <see cref="CompressedText"/>. For a collection the bit means inline items.</summary>
+    public const byte CompressedFlag = InlineFlag;
+
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
     private const byte InlineFlag = 0x20;
@@ -74,12 +77,18 @@ internal static class ValueHead
     public static ItemTimes Times(ReadOnlySpan<byte> stored) => ItemTimes.Read(Payload(stored)[IdAndCountBytes..]);
 
     /// <summary>The value is a collection that has its items in its head, and no id.</summary>
-    public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0;
+    public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0 && Kind(stored) != ValueKind.String;
 
     /// <summary>The payload is the string's bytes.</summary>
     public static bool IsWholeString(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == (byte)ValueKind.String;
 
     public static bool IsInChunks(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == ChunksFlag;
+
+    public static bool IsCompressed(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == CompressedFlag;
+
+    /// <summary>The length that the value has in the write buffer, where nothing is compressed.</summary>
+    public static int PlainLength(ReadOnlySpan<byte> stored) =>
+        IsCompressed(stored) ? stored.Length - Payload(stored).Length + CompressedText.LengthOf(Payload(stored)) : stored.Length;
 
     public static long Revision(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(stored[1..]);
 
@@ -104,9 +113,9 @@ internal static class ValueHead
     public static ReadOnlySpan<byte> Payload(ReadOnlySpan<byte> stored) =>
         stored[((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax)..];
 
-    /// <summary>The id of the items or chunks that the value owns; 0 for a whole string, and for inline items.</summary>
+    /// <summary>The id of the items or chunks that the value owns; 0 for other strings, and for inline items.</summary>
     public static ulong CollectionId(ReadOnlySpan<byte> stored) =>
-        IsWholeString(stored) || IsInline(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
+        IsWholeString(stored) || IsInline(stored) || IsCompressed(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
 
     /// <summary>Number of items of a collection.</summary>
     public static long ItemCount(ReadOnlySpan<byte> stored) =>
@@ -210,6 +219,11 @@ internal static class ValueHead
             var isSound = stored.Length == ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax) + StringChunks.PayloadBytes
                 && StringChunks.LengthOf(stored) is > 0 and <= StoreLimits.ValueBytesMax;
             return isSound ? null : "has a string in chunks with a wrong head";
+        }
+
+        if (IsCompressed(stored))
+        {
+            return stored.Length > BytesMax && CompressedText.HasHead(Payload(stored)) ? null : CompressedText.Finding;
         }
 
         var known = (stored[0] & ~(KindMask | ExpiryFlag | InlineFlag | OrderFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);

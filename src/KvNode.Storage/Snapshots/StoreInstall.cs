@@ -54,6 +54,9 @@ public sealed class StoreInstall : IDisposable
     private byte[] _value = [];
     private byte[] _itemName = [];
 
+    // Null: all values stay as they come.
+    private ValueCompressor? _compressor;
+
     // Keys for the index of expiry, and their memory.
     private readonly List<byte[]> _expiring = [];
     private readonly List<byte[]> _timed = [];
@@ -213,6 +216,7 @@ public sealed class StoreInstall : IDisposable
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
         var writer = _disk.BeginWrite();
+        _compressor = _manifest.UsesFourthLevelForms && _store.Compresses ? new ValueCompressor(writer, _disk.Map.PageBytes) : null;
         try
         {
             while (reader.MoveNext())
@@ -413,12 +417,12 @@ public sealed class StoreInstall : IDisposable
         var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), 0L);
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {
-            bytes += PutItem(writer, id, firstKind, _taken.Name, _taken.Value);
+            bytes += PutItem(writer, reader.Info.Kind, id, firstKind, _taken.Name, _taken.Value);
         }
 
         for (; hasItem; hasItem = TryReadItem(reader, out value))
         {
-            bytes += PutItem(writer, id, KindOf(reader, out var name), name, value);
+            bytes += PutItem(writer, reader.Info.Kind, id, KindOf(reader, out var name), name, value);
         }
 
         _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
@@ -432,7 +436,7 @@ public sealed class StoreInstall : IDisposable
     {
         var head = HeadSize.Of(key.Length, stored);
         _sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes, head.ExpireAtMs);
-        writer.PutStored(table, key, stored);
+        writer.PutStored(table, key, _compressor is null ? stored : _compressor.OfKey(table, key, stored));
     }
 
     private bool TryReadItem(SnapshotReader reader, out ReadOnlySpan<byte> value)
@@ -461,14 +465,14 @@ public sealed class StoreInstall : IDisposable
         new($"corrupt: the items of the key {KeyText.Show(reader.Key)} contradict each other");
 
     /// <returns>Its size.</returns>
-    private long PutItem(DiskWriter writer, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    private long PutItem(DiskWriter writer, ValueKind tag, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         var nameBytes = Collection.PrefixBytes + name.Length;
         _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
 
         // The links of a long name fill branch pages too.
         Reserve(writer, (long)nameBytes + (Layout.LinksOf(nameBytes) * (long)Layout.LinkBytes) + value.Length);
-        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), value);
+        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), _compressor is null ? value : _compressor.OfItem(tag, value));
         return RecordSizes.OfItem(nameBytes, value.Length);
     }
 

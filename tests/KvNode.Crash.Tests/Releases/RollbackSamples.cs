@@ -11,6 +11,8 @@ internal static class RollbackSamples
         ("WATCH back:absent:#\nMULTI\nSET back:absent:# value\nEXEC", "GET back:absent:#"),
         ("INCR back:counter", "GETREV back:counter"),
         ("SETRANGE back:chunks #00000 value", "BITCOUNT back:chunks"),
+        ($"SET back:compressible:# {new string('x', 5000)}", "GET back:compressible:#"),
+        ($"JSON.SET back:document:# $ '\"{new string('x', 5000)}\"'", "JSON.GET back:document:#"),
         ("HSETEX back:hash PXAT 32503680000000 FIELDS 1 f# value", "HPEXPIRETIME back:hash FIELDS 1 f#"),
         ("RPUSH back:list:# a b", "LRANGE back:list:# 0 -1"),
         ("SADD back:set:# a b", "SORT_RO back:set:# ALPHA"),

@@ -28,7 +28,14 @@ internal sealed class StringNode : IDisposable
     private long _clockMs = TestKeyspace.NowMs;
     private WriteView? _batch;
 
-    public StringNode() => Store = Open();
+    public StringNode(bool compresses = true)
+    {
+        Compresses = compresses;
+        Store = Open();
+    }
+
+    /// <summary>It counts from the next restart on.</summary>
+    public bool Compresses { get; set; }
 
     public Store Store { get; private set; }
 
@@ -48,6 +55,7 @@ internal sealed class StringNode : IDisposable
         var view = _batch ??= Store.BeginBatch();
         view.AdvanceClock(_clockMs);
         (view.UsesSecondLevelForms, view.ValueWatcher) = (level >= ClusterLevel.Second, _changes);
+        view.UsesFourthLevelForms = level >= ClusterLevel.Fourth;
         var (raw, ranges) = Wire.Encode(words);
         var args = new CommandArgs(raw, ranges);
         using var reply = new RespWriter();
@@ -55,7 +63,7 @@ internal sealed class StringNode : IDisposable
         var estimate = CommandCost.Estimate(spec, args, view, ClusterLevel.First);
         _changes.Reset();
         view.BeginCommand();
-        view.Meter.Start();
+        view.Meter.Start(level >= ClusterLevel.Fourth ? long.MaxValue / 2 : long.MaxValue);
         var mark = isUndone ? view.Mark() : default;
         if (spec is WriteCommand write)
         {
@@ -97,11 +105,13 @@ internal sealed class StringNode : IDisposable
     }
 
     /// <summary>Checks the files in between.</summary>
-    public void Restart()
+    public void Restart() => Reopen(static directory => Assert.Empty(Store.Verify(directory, DataTypes.Layouts).Findings));
+
+    public void Reopen(Action<string> between)
     {
         Flush();
         Store.Dispose();
-        Assert.Empty(Store.Verify(_directory.Path, DataTypes.Layouts).Findings);
+        between(_directory.Path);
         Store = Open();
     }
 
@@ -125,8 +135,14 @@ internal sealed class StringNode : IDisposable
     public void Reinstall(int level)
     {
         var file = Snapshot();
-        using var install = StoreInstall.Begin(
-            Store, new InstallManifest { Index = ++_index, Term = 1, EngineState = default, UsesSecondLevelForms = level >= ClusterLevel.Second });
+        using var install = StoreInstall.Begin(Store, new InstallManifest
+        {
+            Index = ++_index,
+            Term = 1,
+            EngineState = default,
+            UsesSecondLevelForms = level >= ClusterLevel.Second,
+            UsesFourthLevelForms = level >= ClusterLevel.Fourth,
+        });
         install.Write(file);
         install.Commit();
     }
@@ -141,6 +157,7 @@ internal sealed class StringNode : IDisposable
     private Store Open() => Store.Open(_directory.Path, new StoreOptions
     {
         Layouts = DataTypes.Layouts,
+        Compresses = Compresses,
         FlushInterval = TimeSpan.FromHours(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

@@ -12,13 +12,13 @@ internal static class StringReplies
     {
         public void Bulk(StringValue value)
         {
-            if (value.IsInChunks)
+            if (value.IsWhole)
             {
-                reply.Bulk(value, 0, value.Length);
+                reply.Bulk(value.Join());
             }
             else
             {
-                reply.Bulk(value.Join());
+                reply.Bulk(value, 0, value.Length);
             }
         }
 

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -36,16 +37,16 @@ internal static class JsonGetCommands
             return null;
         }
 
-        var document = value.Read(meter);
+        var stored = value.Find();
         var path = paths.Count == 0 ? "."u8 : cx.Args[paths[0]];
         if (paths.Count <= 1 && format.IsCompact && JsonPath.NamesRoot(path))
         {
-            WriteWhole(cx.Reply, document.Bytes, JsonPath.IsLegacy(path));
+            WriteWhole(cx.Reply, stored, JsonPath.IsLegacy(path));
             return null;
         }
 
         var text = NewReply(meter);
-        return (paths.Count > 1 ? AddByPath(text, document, cx.Args, paths) : Add(text, document, path, JsonPath.IsLegacy(path)))
+        return (paths.Count > 1 ? AddByPath(text, new JsonText(stored.Join(), meter), cx.Args, paths) : Add(text, stored, meter, path))
             ?? Write(cx.Reply, format.IsCompact || text.IsFull ? text : format.Apply(new JsonText(text.Written, meter), NewReply(meter)));
     }
 
@@ -58,9 +59,9 @@ internal static class JsonGetCommands
         {
             var value = cx.Db.Json(cx.Args[i]);
             cx.CountLookup(value.Exists);
-            var document = value.Read(meter);
+            var stored = value.Find();
             text.Length = 0;
-            if (value.Exists && (error = JsonPathWalk.Find(document, path, out var matches)) is null && TryAdd(text, document, matches, isLegacy))
+            if (value.Exists && (error = JsonPathWalk.Find(stored, meter, path, out var document, out var matches)) is null && TryAdd(text, document, matches, isLegacy))
             {
                 meter.Hold(text.Length);
                 error = Write(cx.Reply, text);
@@ -111,11 +112,11 @@ internal static class JsonGetCommands
         return text.IsFull ? TooLong : null;
     }
 
-    private static void WriteWhole(RespWriter reply, ReadOnlySpan<byte> document, bool isLegacy)
+    private static void WriteWhole(RespWriter reply, StringValue document, bool isLegacy)
     {
         reply.BulkHeader(document.Length + (isLegacy ? 0 : 2));
         reply.Raw(isLegacy ? default : "["u8);
-        reply.Raw(document);
+        reply.Raw(document, 0, document.Length);
         reply.Raw(isLegacy ? "\r\n"u8 : "]\r\n"u8);
     }
 
@@ -152,6 +153,9 @@ internal static class JsonGetCommands
 
     private static string? Add(JsonBuffer text, JsonText document, ReadOnlySpan<byte> path, bool isLegacy) =>
         JsonPathWalk.Find(document, path, out var matches) ?? (TryAdd(text, document, matches, isLegacy) ? null : JsonPath.Missing(path));
+
+    private static string? Add(JsonBuffer text, StringValue stored, WorkMeter meter, ReadOnlySpan<byte> path) =>
+        JsonPathWalk.Find(stored, meter, path, out var document, out var matches) ?? (TryAdd(text, document, matches, JsonPath.IsLegacy(path)) ? null : JsonPath.Missing(path));
 
     /// <returns>False: a legacy path has no match.</returns>
     private static bool TryAdd(JsonBuffer text, JsonText document, List<JsonRange> matches, bool isLegacy)

@@ -48,7 +48,7 @@ internal static class JsonInspectCommands
 
         var path = JsonRows.PathOf(cx.Args.From(1));
         var (reply, matches) = (cx.Reply, new List<JsonRange>());
-        var error = value.Exists ? JsonPathWalk.Find(value.Read(meter), path, out matches) : null;
+        var error = value.Exists ? JsonPathWalk.Find(value.Find(), meter, path, out _, out matches) : null;
         if (JsonPath.IsLegacy(path))
         {
             reply.Integer(matches is [var first, ..] ? first.End - first.Start : 0);
@@ -90,9 +90,8 @@ internal static class JsonInspectCommands
             return null;
         }
 
-        var document = value.Read(meter);
         var path = JsonRows.PathOf(cx.Args);
-        if (JsonPathWalk.Find(document, path, out var matches) is { } error)
+        if (JsonPathWalk.Find(value.Find(), meter, path, out var document, out var matches) is { } error)
         {
             return error;
         }

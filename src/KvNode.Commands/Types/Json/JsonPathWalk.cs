@@ -1,14 +1,17 @@
+using KvNode.Storage;
+
 namespace KvNode.Commands.Types.Json;
 
 /// <summary>Finds the matches of a path in a document, in the order of RFC 9535. Only filters recurse, and the depth of the document takes no stack.</summary>
-internal ref struct JsonPathWalk(JsonText document)
+/// <param name="length">Of the whole document, of which the walk may have only a <see cref="JsonPrefix"/>.</param>
+internal ref struct JsonPathWalk(JsonText document, int length)
 {
     // These prices are a part of the log's meaning. A list that doubles has each match three times.
     private const int SelectorSteps = 10;
     private const long MatchBytes = 36;
 
     private readonly JsonText _document = document;
-    private readonly long _workMax = document.Meter.Work + CommandLimits.JsonPathWorkMax + (document.Bytes.Length * CommandLimits.JsonPathWorkPerByte);
+    private readonly long _workMax = document.Meter.Work + CommandLimits.JsonPathWorkMax + (length * CommandLimits.JsonPathWorkPerByte);
     private bool _hasTooMany;
 
     // A filter's path that begins with $ has the same matches for each value.
@@ -17,19 +20,40 @@ internal ref struct JsonPathWalk(JsonText document)
     private readonly bool HasFailed => _hasTooMany || _document.Meter.Work > _workMax;
 
     /// <returns>The error, or null.</returns>
-    public static string? Find(JsonText document, JsonPath path, out List<JsonRange> matches)
-    {
-        var walk = new JsonPathWalk(document);
-        matches = walk.Find(path, document.Root);
-        return walk._hasTooMany ? $"ERR the JSON path has more than {CommandLimits.JsonMatchesMax} matches"
-            : walk.HasFailed ? "ERR the JSON path is too complex: it passes the document too often" : null;
-    }
+    public static string? Find(JsonText document, JsonPath path, out List<JsonRange> matches) => new JsonPathWalk(document, document.Bytes.Length).Run(path, out matches);
 
     /// <summary>The same for a path as a client has sent it.</summary>
     public static string? Find(JsonText document, ReadOnlySpan<byte> path, out List<JsonRange> matches)
     {
         matches = [];
         return JsonPathParser.Parse(path, document.Meter, out var parsed) ?? Find(document, parsed, out matches);
+    }
+
+    /// <summary>The same for a read of a stored document.</summary>
+    /// <param name="document">It may end behind the matches.</param>
+    public static string? Find(StringValue stored, WorkMeter meter, JsonPath path, out JsonText document, out List<JsonRange> matches)
+    {
+        document = new JsonText(JsonPrefix.Read(stored, path), meter);
+        return new JsonPathWalk(document, stored.Length).Run(path, out matches);
+    }
+
+    /// <inheritdoc cref="Find(StringValue, WorkMeter, JsonPath, out JsonText, out List{JsonRange})"/>
+    public static string? Find(StringValue stored, WorkMeter meter, ReadOnlySpan<byte> path, out JsonText document, out List<JsonRange> matches)
+    {
+        document = default;
+        matches = [];
+        return JsonPathParser.Parse(path, meter, out var parsed) ?? Find(stored, meter, parsed, out document, out matches);
+    }
+
+    private string? Run(JsonPath path, out List<JsonRange> matches)
+    {
+        matches = Find(path, _document.Root);
+        if (_hasTooMany)
+        {
+            return $"ERR the JSON path has more than {CommandLimits.JsonMatchesMax} matches";
+        }
+
+        return HasFailed ? "ERR the JSON path is too complex: it passes the document too often" : null;
     }
 
     private List<JsonRange> Find(JsonPath path, JsonRange current)

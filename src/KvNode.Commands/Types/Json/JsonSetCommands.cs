@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Json;
 
@@ -52,7 +53,7 @@ internal static class JsonSetCommands
             return null;
         }
 
-        if (Put(value.Read(cx.Db.Meter), cx.Args[2], cx.Args[3], mode, out var changed) is { } error)
+        if (Put(ReadOld(value.Find(), cx.Db.Meter, cx.Args[2], mode), cx.Args[2], cx.Args[3], mode, out var changed) is { } error)
         {
             return error;
         }
@@ -86,7 +87,7 @@ internal static class JsonSetCommands
             }
 
             var key = Encoding.Latin1.GetString(cx.Args[i]);
-            var document = drafts.TryGetValue(key, out var draft) ? new JsonText(draft.Text.Span, cx.Db.Meter) : value.Read(cx.Db.Meter);
+            var document = drafts.TryGetValue(key, out var draft) ? new JsonText(draft.Text.Span, cx.Db.Meter) : ReadOld(value.Find(), cx.Db.Meter, cx.Args[i + 1], Mode.Always);
             if (Put(document, cx.Args[i + 1], cx.Args[i + 2], Mode.Always, out var changed) is { } error)
             {
                 return error;
@@ -110,6 +111,10 @@ internal static class JsonSetCommands
         Answer(cx.Reply, areAllSet);
         return null;
     }
+
+    /// <summary>A new root needs to know only that there is a document, so a compressed one is not decoded.</summary>
+    private static JsonText ReadOld(StringValue stored, WorkMeter meter, ReadOnlySpan<byte> path, Mode mode) =>
+        new(stored.Length > 0 && mode != Mode.Merge && JsonPath.NamesRoot(path) ? "null"u8 : stored.Join(), meter);
 
     private static void Answer(RespWriter reply, bool isSet)
     {

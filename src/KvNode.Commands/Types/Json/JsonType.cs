@@ -12,7 +12,7 @@ namespace KvNode.Commands.Types.Json;
 internal sealed class JsonType : DataType, IRdbCodec
 {
     /// <summary>PERSISTED.</summary>
-    public const ValueKind Tag = (ValueKind)7;
+    public const ValueKind Tag = ValueLayout.DocumentTag;
 
     // PERSISTED by Redis: the name ReJSON-RL and version 3.
     private const ulong ModuleId = 0x45E2_5238_DF91_2C03;

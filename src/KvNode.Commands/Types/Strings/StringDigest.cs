@@ -15,12 +15,12 @@ internal static class StringDigest
     public static ReadOnlySpan<byte> Of(StringValue text, WorkMeter meter, Span<byte> digits)
     {
         meter.Read(text.Length);
-        var hash = text.IsInChunks ? OfChunks(text) : XxHash3.HashToUInt64(text.Join());
+        var hash = text.IsWhole ? XxHash3.HashToUInt64(text.Join()) : OfParts(text);
         _ = hash.TryFormat(digits, out _, "x16", CultureInfo.InvariantCulture);
         return digits;
     }
 
-    private static ulong OfChunks(StringValue text)
+    private static ulong OfParts(StringValue text)
     {
         var hash = new XxHash3();
         var done = 0;

@@ -85,6 +85,7 @@ internal sealed class CommandLine
     private readonly Setting<int> _outputBuffer;
     private readonly Setting<MemoryLimit?> _memory;
     private readonly Setting<int> _writeBuffer;
+    private readonly Setting<bool> _compression;
     private readonly Setting<string> _backupKeyFile;
     private readonly Setting<string> _parseSnapshot;
     private readonly Setting<SnapshotDialect> _snapshotFormat;
@@ -141,6 +142,7 @@ internal sealed class CommandLine
             "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
         (_memory, _writeBuffer) = AddMemory();
         AddStorage();
+        _compression = AddCompression();
         _backupKeyFile = AddArchive();
         AddSecurity();
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
@@ -276,6 +278,11 @@ internal sealed class CommandLine
             static (options, value) => options with { Durability = value });
     }
 
+    private Setting<bool> AddCompression() =>
+        Add<bool>("--compression", "[true|false]", "true",
+            "Compresses strings and JSON documents from 2 KB on in the store, with LZ4. With `false`, compressed values stay readable.",
+            ValueParsers.TrueOrFalse, static (options, value) => options with { Compresses = value }, alone: "true");
+
     /// <summary>The flags for clients that ask a node where the others are.</summary>
     private void AddAnnounced()
     {
@@ -401,6 +408,7 @@ internal sealed class CommandLine
         _advertise.Recursive = true;
         _memory.Recursive = true;
         _writeBuffer.Recursive = true;
+        _compression.Recursive = true;
         _help.Recursive = true;
         _root.Options.Add(_help);
         _root.Options.Add(_version);
@@ -447,6 +455,7 @@ internal sealed class CommandLine
             from, data, OrElse(result.GetValue(_logDirectory), data), OrElse(result.GetValue(_advertise), FirstOf(Addresses(result)).Reachable()))
         {
             WriteBufferBytes = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes,
+            Compresses = result.GetValue(_compression),
         });
     }
 

@@ -183,6 +183,9 @@ internal sealed record NodeOptions
     /// <inheritdoc cref="MemoryPlan.BoundBytes"/>
     public long MemoryBoundBytes => Memory.BoundBytes(WriteBufferBytes);
 
+    /// <summary><c>--compression</c>.</summary>
+    public bool Compresses { get; init; } = true;
+
     /// <summary><c>--wal-segment-size</c>.</summary>
     public int WalSegmentBytes { get; init; }
 

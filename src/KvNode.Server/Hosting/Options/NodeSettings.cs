@@ -54,6 +54,7 @@ internal static class NodeSettings
         Setting("flush-bridges", options.Pages.Bridges.ToString().ToLowerInvariant()),
         Setting("flush-extents", options.Pages.UsesExtents ? "yes" : "no"),
         Setting("store-slack", options.Pages.SlackPercent),
+        Setting("compression", options.Compresses ? "yes" : "no"),
 
         // The secret itself is nobody's business.
         Setting("tls-cert-file", options.Security.CertificateFile),

@@ -37,4 +37,7 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
     public bool Detaches { get; init; }
 
     public int WriteBufferBytes { get; init; } = (int)Limits.WriteBufferBytes.Default;
+
+    /// <summary><c>--compression</c>.</summary>
+    public bool Compresses { get; init; } = true;
 }

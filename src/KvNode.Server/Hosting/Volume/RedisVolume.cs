@@ -164,6 +164,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             SettingNotes.Forget(options.DataDirectory);
             using var store = Store.Open(options.DataDirectory, new StoreOptions
             {
+                Compresses = options.Compresses,
                 Layouts = DataTypes.Layouts,
                 WriteBufferBytes = options.WriteBufferBytes,
                 Pages = options.Pages,

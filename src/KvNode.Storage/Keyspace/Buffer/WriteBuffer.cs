@@ -76,6 +76,9 @@ internal sealed unsafe class WriteBuffer
 
     public ulong FirstSequence { get; }
 
+    /// <summary>Its flush compresses values. The writer sets it.</summary>
+    public bool Compresses { get; set; }
+
     public CollectionNotes Notes { get; init; } = new();
 
     /// <summary>The last entry that the layers below hold.</summary>

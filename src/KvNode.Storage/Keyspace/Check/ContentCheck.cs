@@ -14,6 +14,7 @@ internal sealed class ContentCheck(
 
     // The lengths of the strings in chunks, by id.
     private readonly Dictionary<ulong, int> _lengths = [];
+    private readonly HashSet<ulong> _documents = [];
     private readonly TimedIndexCheck _timed = new(reader, findings.Add);
     private long _expiring;
 
@@ -47,6 +48,8 @@ internal sealed class ContentCheck(
         _timed.End();
         return total;
     }
+
+    private static bool IsSoundDocument(ReadOnlySpan<byte> item) => !CompressedText.IsItem(ValueLayout.DocumentTag, item) || CompressedText.IsSound(item);
 
     private long CheckKeys(int table)
     {
@@ -82,6 +85,16 @@ internal sealed class ContentCheck(
             if (ValueHead.IsInChunks(stored))
             {
                 _lengths[id] = StringChunks.LengthOf(stored);
+            }
+
+            if (ValueHead.IsCompressed(stored) && !CompressedText.IsSound(ValueHead.Payload(stored)))
+            {
+                findings.Add($"key {KeyText.Show(cursor.Key)} {CompressedText.Finding}");
+            }
+
+            if (id != 0 && ValueHead.Kind(stored) == ValueLayout.DocumentTag)
+            {
+                _ = _documents.Add(id);
             }
 
             if (ValueHead.IsInline(stored) && !new InlineItems(layouts[ValueHead.Kind(stored)], stored).IsSound(ValueHead.ItemCount(stored)))
@@ -153,6 +166,10 @@ internal sealed class ContentCheck(
             else if (_lengths.TryGetValue(Layout.ReadId(cursor.Key), out var length) && !StringChunks.Fits(cursor.Key, cursor.Value[..^RecordChecksum.Bytes], length))
             {
                 findings.Add($"{DamagedRecord.NameItem(reader, cursor.Key)} is no chunk of a string of {length} bytes");
+            }
+            else if (_documents.Contains(Layout.ReadId(cursor.Key)) && !IsSoundDocument(cursor.Value[..^RecordChecksum.Bytes]))
+            {
+                findings.Add($"{DamagedRecord.NameItem(reader, cursor.Key)} {CompressedText.Finding}");
             }
 
             var id = Layout.ReadId(cursor.Key);

@@ -21,7 +21,7 @@ internal static class SizeCheck
             {
                 cancellation.ThrowIfCancellationRequested();
                 var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
-                var itemBytes = head.Id == 0 ? 0 : DiskSizes.WalkItems(reader, head.Id);
+                var itemBytes = head.Id == 0 ? 0 : DiskSizes.WalkItems(reader, head.Id, head.Kind);
                 if (head.Id != 0 && reader.TryGetSealed(DiskSizes.NameItems(head.Id), out var record) && ItemTimes.ReadNumber(record) != itemBytes)
                 {
                     findings.Add($"the items of key {KeyText.Show(keys.Key)} have {itemBytes} bytes, and their record says {ItemTimes.ReadNumber(record)}");

@@ -89,6 +89,11 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         {
             writer.WriteDatabases(reader.ReadDatabases(), reader.Counts);
             writer.SetState(reader.State, reader.EngineState);
+            if (reader.IsOfFourthLevel)
+            {
+                // The copied items do not show which of them are compressed.
+                writer.RaiseLevel(Layout.FourthLevel);
+            }
         });
 
         // LMDB's pages have no checksums, and a damaged one can hide records from a walk.

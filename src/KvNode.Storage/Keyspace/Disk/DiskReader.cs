@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using KvNode.Storage.Lmdb;
@@ -90,6 +91,9 @@ internal sealed class DiskReader(
     public bool MayHoldLongValues =>
         Sum(static table => (long)table.OverflowPages * table.PageSize) >= StoreLimits.LongValueBytes
         || _transaction.TryGet(_databases.System, Layout.LongStringKey, out _);
+
+    /// <summary>False: no value is compressed.</summary>
+    public bool IsOfFourthLevel => _transaction.TryGet(_databases.System, Layout.LevelKey, out var level) && BinaryPrimitives.ReadUInt32BigEndian(level) >= Layout.FourthLevel;
 
     public bool HoldsExpiring => _transaction.Statistics(_databases[Tables.Expiry]).Entries > 0;
 

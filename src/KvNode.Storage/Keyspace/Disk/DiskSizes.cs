@@ -56,10 +56,10 @@ internal sealed class DiskSizes
     }
 
     /// <summary>The bytes of a collection's items on disk.</summary>
-    public static long OfItems(DiskReader reader, ulong id) =>
-        reader.TryGetSealed(NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : WalkItems(reader, id);
+    public static long OfItems(DiskReader reader, ulong id, ValueKind kind) =>
+        reader.TryGetSealed(NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : WalkItems(reader, id, kind);
 
-    public static long WalkItems(DiskReader reader, ulong id)
+    public static long WalkItems(DiskReader reader, ulong id, ValueKind kind)
     {
         Span<byte> prefix = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(prefix, id);
@@ -67,7 +67,7 @@ internal sealed class DiskSizes
         using var items = reader.OpenCursor(Storage.Tables.Items);
         for (var more = items.SeekAtOrAfter(prefix); more && items.Key.StartsWith(prefix); more = items.MoveNext())
         {
-            bytes += RecordSizes.OfItem(items.Key.Length, items.Value.Length - RecordChecksum.Bytes);
+            bytes += RecordSizes.OfItem(items.Key.Length, kind, items.Value[..^RecordChecksum.Bytes]);
         }
 
         return bytes;

@@ -355,7 +355,7 @@ internal sealed partial class DiskWriter : IDisposable
         }
     }
 
-    private void RaiseLevel(uint level)
+    public void RaiseLevel(uint level)
     {
         if (Active().TryGet(_databases.System, Layout.LevelKey, out var stored) && BinaryPrimitives.ReadUInt32BigEndian(stored) >= level)
         {

@@ -35,7 +35,7 @@ internal static class Layout
     /// <see cref="HasSecondLevelKind"/> or <see cref="ValueHead.IsOfSecondLevel"/> holds.</summary>
     public const uint SecondLevel = 2;
 
-    /// <summary>PERSISTED in sys "level" once a database from 16 on has had a table.</summary>
+    /// <summary>PERSISTED in sys "level" once a database from 16 on has had a table, or a value was a <see cref="CompressedText"/>.</summary>
     public const uint FourthLevel = 4;
 
     /// <summary>The highest cluster level whose records this program knows.</summary>

@@ -45,6 +45,7 @@ internal sealed class FlushPass
     private readonly FlushWarmer _warmer;
     private readonly FlushSizes _sizes;
     private readonly FlushProgress _progress;
+    private readonly ValueCompressor _compressor;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
     /// <param name="progress">Told now and then which part of the work is done, from 0 to 1.</param>
@@ -59,6 +60,7 @@ internal sealed class FlushPass
         _sizes = new FlushSizes(writer, databases);
         _progress = new FlushProgress(progress);
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
+        _compressor = new ValueCompressor(writer, disk.Map.PageBytes);
     }
 
     /// <summary>As of the work so far. The caller writes them.</summary>
@@ -149,7 +151,8 @@ internal sealed class FlushPass
                 Expired++;
             }
 
-            Replace(keys.Table, keys.Key, isThere ? keys.Value : default);
+            var stored = isThere ? keys.Value : default;
+            Replace(keys.Table, keys.Key, isThere && buffer.Compresses ? _compressor.OfKey(keys.Table, keys.Key, stored) : stored);
         }
     }
 
@@ -356,8 +359,8 @@ internal sealed class FlushPass
             _progress.Step(bytes: items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
             if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
-                _sizes.ChangeItem(items.Current.Key, items.Current.Value.Length);
-                _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);
+                var kind = _sizes.ChangeItem(items.Current.Key, items.Current.Value.Length);
+                _writer.PutStored(Tables.Items, items.Current.Key, buffer.Compresses ? _compressor.OfItem(kind, items.Current.Value) : items.Current.Value);
             }
             else if (!items.IsOfNewCollection)
             {
@@ -368,7 +371,7 @@ internal sealed class FlushPass
 
     private void DeleteItem(ReadOnlySpan<byte> name)
     {
-        _sizes.ChangeItem(name, valueBytes: -1);
+        _ = _sizes.ChangeItem(name, valueBytes: -1);
         _ = _writer.Delete(Tables.Items, name);
     }
 

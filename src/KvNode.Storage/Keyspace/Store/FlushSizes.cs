@@ -39,28 +39,32 @@ internal sealed class FlushSizes
         var isCounted = IsUsed(table) && Sizes.HasCounted(table, key);
         if (after.Id != 0)
         {
-            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
         }
 
         if (isCounted)
         {
             var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after.Id)), after.ExpireAtMs)
-                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before.Id)), before.ExpireAtMs);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
+                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
         }
     }
 
     /// <summary>The caller is about to store or delete an item.</summary>
     /// <param name="valueBytes">Negative: it is deleted.</param>
-    public void ChangeItem(ReadOnlySpan<byte> name, int valueBytes)
+    /// <returns>The type of its collection.</returns>
+    public ValueKind ChangeItem(ReadOnlySpan<byte> name, int valueBytes)
     {
         var id = Layout.ReadId(name);
         ref var owner = ref CollectionsMarshal.GetValueRefOrNullRef(_owners, id);
-        if (!Unsafe.IsNullRef(ref owner))
+        if (Unsafe.IsNullRef(ref owner))
         {
-            owner.Change += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
-                - (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old) ? RecordSizes.OfItem(name.Length, old.Length - RecordChecksum.Bytes) : 0);
+            return ValueKind.String;
         }
+
+        owner.Change += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
+            - (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old) ? RecordSizes.OfItem(name.Length, owner.Kind, old[..^RecordChecksum.Bytes]) : 0);
+        return owner.Kind;
     }
 
     /// <summary>After all heads and items of the buffer.</summary>
@@ -76,7 +80,7 @@ internal sealed class FlushSizes
             var recorded = FindItems(id);
             if (recorded is null ? owner is { IsLarge: true, Slot: >= 0 } : owner.Change != 0)
             {
-                DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id)) + owner.Change);
+                DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id, owner.Kind)) + owner.Change);
             }
         }
 
@@ -100,11 +104,11 @@ internal sealed class FlushSizes
 
     private int SlotAfter(int slot) => SizeSlots.After(slot) < _writer.Before.Counts.End ? SizeSlots.After(slot) : DiskSizes.NoSlot;
 
-    private long OfItems(ulong id) => id == 0 ? 0 : FindItems(id) ?? Walk(id);
+    private long OfItems(in HeadSize head) => head.Id == 0 ? 0 : FindItems(head.Id) ?? Walk(head.Id, head.Kind);
 
     private long? FindItems(ulong id) => id < _firstNewId && _writer.TryGetSealed(DiskSizes.NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : null;
 
-    private long Walk(ulong id) => id < _firstNewId ? DiskSizes.WalkItems(_writer.Before, id) : 0;
+    private long Walk(ulong id, ValueKind kind) => id < _firstNewId ? DiskSizes.WalkItems(_writer.Before, id, kind) : 0;
 
     /// <summary>It comes before all changes, so it counts the state that the transaction began with.</summary>
     private void CountMore()
@@ -122,7 +126,7 @@ internal sealed class FlushSizes
                 }
 
                 var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
-                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(keys.StoredHead), OfItems(head.Id));
+                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(keys.StoredHead), OfItems(head));
                 if (items > DiskSizes.WalkedItemsMax)
                 {
                     DiskSizes.WriteItems(_writer, head.Id, itemBytes);
@@ -135,7 +139,7 @@ internal sealed class FlushSizes
     }
 
     /// <param name="Slot">Negative: its key is not counted.</param>
-    private record struct Owner(int Slot, long ExpireAtMs, bool IsLarge)
+    private record struct Owner(int Slot, long ExpireAtMs, ValueKind Kind, bool IsLarge)
     {
         public long Change { get; set; }
     }

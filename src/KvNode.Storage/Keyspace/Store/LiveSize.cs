@@ -294,7 +294,7 @@ public sealed class LiveSize
             var table = ExpiryKey.Table(index.Key);
             var key = ExpiryKey.UserKey(index.Key);
             var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
-            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id)), expireAtMs);
+            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id, head.Kind)), expireAtMs);
         }
 
         return timeMs;

@@ -91,6 +91,8 @@ public sealed partial class Store
 
     internal long MapBytes => _options.MapBytes;
 
+    internal bool Compresses => _options.Compresses;
+
     internal Action<Exception> Fatal => _options.Fatal;
 
     /// <summary>Takes the right to the directory beside, until <see cref="EndAside"/>, and clears it.</summary>
@@ -375,6 +377,9 @@ public sealed record InstallManifest
 
     /// <inheritdoc cref="WriteView.UsesSecondLevelForms"/>
     public bool UsesSecondLevelForms { get; init; }
+
+    /// <inheritdoc cref="WriteView.UsesFourthLevelForms"/>
+    public bool UsesFourthLevelForms { get; init; }
 
     /// <summary>The bytes may be a backup of release 0.1.0. <see cref="EngineState"/> then takes the place of the engine's bytes in it.</summary>
     public bool TakesFirstFormat { get; init; }

@@ -110,7 +110,7 @@ public sealed partial class Store : IDisposable
         _pinned = _published.Pinned;
         _publishedEngine.Set(_durable.EngineState.Span);
         _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: _spill), Sealed: null, disk);
-        _writer = new WriteView(_notes, Layouts);
+        _writer = new WriteView(_notes, Layouts) { Compresses = Compresses };
         Compactor = new StoreCompactor(this);
         _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
         _flushThread.Start();

@@ -17,10 +17,10 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     /// <inheritdoc cref="Store.HasColdPages"/>
     public bool HasColdPages => _store.HasColdPages;
 
-    /// <summary>About how many keys and items all databases have, and how many bytes they take. It looks nothing up.</summary>
+    /// <summary>About how many keys and items all databases have, and how many bytes they take without compression. It looks no key up.</summary>
     internal (long Records, long Bytes) Extent => (
         Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),
-        Layers.Disk.LiveBytes + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
+        Math.Max(Layers.Disk.LiveBytes, Layers.Disk.IsOfFourthLevel ? _store.Size.Bytes : 0) + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
 
     /// <summary>The keys on disk and those in the buffers, deleted ones included. It looks nothing up.</summary>
     public long KeysAtMost
@@ -41,7 +41,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     public long EstimateBytes(ReadOnlySpan<byte> key)
     {
         var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
-        var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, DiskSizes.WalkedItemsMax);
+        var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Kind, DiskSizes.WalkedItemsMax);
         return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
     }
 

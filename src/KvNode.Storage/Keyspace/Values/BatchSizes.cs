@@ -45,18 +45,18 @@ internal sealed class BatchSizes(WriteView view)
             return;
         }
 
-        Add(slot, before, -(before.Bytes + OfItems(before.Id)));
+        Add(slot, before, -(before.Bytes + OfItems(before.Id, before.Kind)));
         _ = TakePending(after.Id);
-        Add(slot, after, after.Bytes + OfItems(after.Id));
+        Add(slot, after, after.Bytes + OfItems(after.Id, after.Kind));
     }
 
     /// <summary>Before an item is stored or deleted.</summary>
     /// <param name="valueBytes">Negative: it is deleted.</param>
-    public void ChangeItem(ReadOnlySpan<byte> name, int valueBytes, bool isNew)
+    public void ChangeItem(ValueKind kind, ReadOnlySpan<byte> name, int valueBytes, bool isNew)
     {
         var id = Layout.ReadId(name);
         CollectionsMarshal.GetValueRefOrAddDefault(_pending, id, out _) += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
-            - (!isNew && Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out var old) ? RecordSizes.OfItem(name.Length, old.Length) : 0);
+            - (!isNew && Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out var old) ? RecordSizes.OfItem(name.Length, kind, old) : 0);
     }
 
     public int Mark() => _marked = _changes.Count;
@@ -108,7 +108,7 @@ internal sealed class BatchSizes(WriteView view)
     }
 
     /// <summary>The bytes of a collection's items as of the last write of its head.</summary>
-    private long OfItems(ulong id)
+    private long OfItems(ulong id, ValueKind kind)
     {
         if (id == 0)
         {
@@ -123,7 +123,7 @@ internal sealed class BatchSizes(WriteView view)
 
         var flushing = Layers.IsFlushed ? null : Layers.Flushing;
         return flushing is { Sizes: null }
-            ? Collection.MeasureItems(view, id).Bytes - _pending.GetValueOrDefault(id)
-            : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id);
+            ? Collection.MeasureItems(view, id, kind).Bytes - _pending.GetValueOrDefault(id)
+            : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id, kind);
     }
 }

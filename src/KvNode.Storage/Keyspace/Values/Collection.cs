@@ -127,7 +127,7 @@ public ref struct Collection
 
     /// <summary>Walks all items of a collection, as a snapshot names them.</summary>
     internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout) =>
-        new(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter);
+        new ItemCursor(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter).Of(view, layout.Tag);
 
     /// <summary>Walks the items of a kind in a collection of either form, or in none.</summary>
     internal static ItemCursor Scan(KeyspaceView view, ulong id, in InlineItems inline, byte kind, scoped in KeyRange members)
@@ -153,8 +153,9 @@ public ref struct Collection
         Scan(view, id, default, Member, members).Without(Scan(view, id, default, ItemTimes.ByMember, members), view.ClockMs, members.Descending);
 
     /// <summary>Reads an item of a collection of either form, or of none.</summary>
+    /// <param name="tag">Only a document needs it. Its value may be compressed.</param>
     internal static bool TryGet(
-        KeyspaceView view, ulong id, scoped in InlineItems inline, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
+        KeyspaceView view, ulong id, scoped in InlineItems inline, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value, ValueKind tag = default)
     {
         value = default;
         if ((id == 0 && !inline.IsPresent) || member.Length > NameBytesMax)
@@ -165,13 +166,13 @@ public ref struct Collection
         view.Meter.Lookup(member.Length);
         var name = id == 0 ? default : view.NameItem(id, kind, member);
         var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out value);
-        view.Meter.Read(isFound ? value.Length : 0);
+        view.Meter.Read(isFound ? CompressedText.LengthOfItem(tag, value) : 0);
         return isFound;
     }
 
     /// <summary>Copies the items of a collection, of all kinds.</summary>
     /// <returns>The id of the copy.</returns>
-    internal static ulong CopyItems(WriteView writer, ulong id)
+    internal static ulong CopyItems(WriteView writer, ulong id, ValueKind kind)
     {
         using var items = ScanId(writer, id);
         var copy = writer.TakeCollectionId();
@@ -179,8 +180,9 @@ public ref struct Collection
         while (items.MoveNext())
         {
             var name = writer.NameItem(copy, items.Key[sizeof(ulong)], items.Key[PrefixBytes..]);
-            writer.Meter.Write((long)name.Length - PrefixBytes + items.Stored.Length);
-            writer.PutItem(name, items.Stored, isNew: true);
+            var value = StringValue.OfItem(writer.Layers, kind, items.Stored);
+            writer.Meter.Write((long)name.Length - PrefixBytes + value.Length);
+            writer.PutItem(kind, name, value.Join(), isNew: true);
         }
 
         return copy;
@@ -188,13 +190,13 @@ public ref struct Collection
 
     /// <summary>Walks the items of a collection for their number and their size.</summary>
     /// <param name="most">So many at most.</param>
-    internal static (long Items, long Bytes) MeasureItems(KeyspaceView view, ulong id, long most = long.MaxValue)
+    internal static (long Items, long Bytes) MeasureItems(KeyspaceView view, ulong id, ValueKind kind, long most = long.MaxValue)
     {
         var (count, bytes) = (0L, 0L);
         using var items = ScanId(view, id);
         for (; count < most && items.MoveNext(); count++)
         {
-            bytes += RecordSizes.OfItem(items.Key.Length, items.StoredHead.Length);
+            bytes += RecordSizes.OfItem(items.Key.Length, kind, items.StoredHead);
         }
 
         return (count, bytes);
@@ -213,10 +215,10 @@ public ref struct Collection
         }
     }
 
-    /// <summary>Reads an item. The span lives as long as those of the view.</summary>
+    /// <summary>Reads an item; that of a document needs <see cref="StringOf"/>. The span lives as long as those of the view.</summary>
     public readonly bool TryGet(byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
     {
-        var isFound = TryGet(_view, _id, _inline, kind, member, out value);
+        var isFound = TryGet(_view, _id, _inline, kind, member, out value, Tag);
         value = _inline.Draft is null || value.IsEmpty ? value : _view.Layers.Top.Writer.Keep(value);
         return isFound;
     }
@@ -225,7 +227,8 @@ public ref struct Collection
     public readonly bool Contains(scoped ReadOnlySpan<byte> member) => TryGet(_view, _id, _inline, Member, member, out _);
 
     /// <summary>Reads an item for code that also takes strings. It is empty where there is none.</summary>
-    public readonly StringValue StringOf(byte kind, scoped ReadOnlySpan<byte> member) => TryGet(kind, member, out var value) ? new StringValue(value) : default;
+    public readonly StringValue StringOf(byte kind, scoped ReadOnlySpan<byte> member) =>
+        TryGet(kind, member, out var value) ? StringValue.OfItem(_view.Layers, Tag, value) : default;
 
     /// <summary>Stores an item, replacing the one of this name.</summary>
     /// <returns>True when there was none.</returns>
@@ -248,7 +251,7 @@ public ref struct Collection
             MoveToRecords(writer);
             var name = writer.NameItem(_id, kind, member);
             writer.NoteLength(value.Length);
-            writer.PutItem(name, value, isNew);
+            writer.PutItem(Tag, name, value, isNew);
             if (isNew)
             {
                 writer.Layers.Top.Notes.NoteAdded(writer.Sequence, _id, name);
@@ -289,7 +292,7 @@ public ref struct Collection
         {
             MoveToRecords(writer);
             var name = writer.NameItem(_id, kind, member);
-            writer.Sizes?.ChangeItem(name, valueBytes: -1, isNew: false);
+            writer.Sizes?.ChangeItem(Tag, name, valueBytes: -1, isNew: false);
             writer.Removal.Delete(_id, kind, name);
         }
 
@@ -357,7 +360,7 @@ public ref struct Collection
     /// <summary>Walks the items of a kind, as they are now.</summary>
     /// <param name="members">Only these.</param>
     public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) =>
-        kind == Member && HasDueMembers ? ScanLive(_view, _id, members) : Scan(_view, _id, LastingItems(), kind, members);
+        kind == Member && HasDueMembers ? ScanLive(_view, _id, members) : Scan(_view, _id, LastingItems(), kind, members).Of(_view, Tag);
 
     /// <summary>Copies all stored members, due ones too, and arranges them by the <see cref="Order"/>. Their times do not count yet.</summary>
     public readonly ListedMembers ListMembers(bool withValues)
@@ -484,7 +487,7 @@ public ref struct Collection
             using var items = ItemCursor.Over(writer, _inline, (byte)kind, default);
             while (items.MoveNext())
             {
-                writer.PutItem(writer.NameItem(_id, (byte)kind, items.Name), items.Value, isNew: true);
+                writer.PutItem(Tag, writer.NameItem(_id, (byte)kind, items.Name), items.Value, isNew: true);
             }
         }
 

@@ -17,6 +17,10 @@ public sealed class ItemCursor : IDisposable
     // Null unless the collection has due members.
     private DueMembers? _due;
 
+    // Null unless it walks the record of a document.
+    private LayerStack? _documentLayers;
+    private byte[]? _decoded;
+
     /// <param name="records">Null: there are none.</param>
     /// <param name="prefixBytes">So many bytes stand before an item's name.</param>
     /// <param name="layers">Null: the walk does not count the deleted items that it passes.</param>
@@ -38,10 +42,17 @@ public sealed class ItemCursor : IDisposable
     public ReadOnlySpan<byte> Name => _records is null ? NameInMemory : _records.Key[_prefixBytes..];
 
     /// <summary>Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Value => _records is null ? ValueInMemory : _records.Stored;
+    public ReadOnlySpan<byte> Value => _records is null ? ValueInMemory : ValueInRecord;
+
+    /// <summary>The length of <see cref="Value"/>. It decodes no document.</summary>
+    public int ValueLength => _documentLayers is null ? Value.Length : Document.Length;
 
     /// <summary>The whole walk is known to be short, so it needs no pause. Nodes differ in this.</summary>
     public bool IsShort => _records is null;
+
+    private StringValue Document => StringValue.OfItem(_documentLayers!, ValueLayout.DocumentTag, _records!.Stored);
+
+    private ReadOnlySpan<byte> ValueInRecord => _documentLayers is null || Document.IsWhole ? _records!.Stored : _decoded ??= Document.ToArray();
 
     private ReadOnlySpan<byte> NameInMemory => _inline is null ? _listed!.NameAt(_place) : _inline.Name;
 
@@ -61,6 +72,17 @@ public sealed class ItemCursor : IDisposable
         var cursor = TakeSpare(view);
         cursor._inline!.OpenAll(items);
         return cursor;
+    }
+
+    /// <summary>Tells the walk the type of its collection, so that it decodes a compressed document.</summary>
+    internal ItemCursor Of(KeyspaceView view, ValueKind kind)
+    {
+        if (kind == ValueLayout.DocumentTag && _records is not null)
+        {
+            _documentLayers = view.Layers;
+        }
+
+        return this;
     }
 
     /// <summary>Lets a walk over members treat those as deleted that are due by this time.</summary>
@@ -152,7 +174,7 @@ public sealed class ItemCursor : IDisposable
     {
         if (_meter is { IsOn: true })
         {
-            _meter.Visit((long)Name.Length + (_inline is null ? _records!.StoredHead : _inline.Value).Length);
+            _meter.Visit((long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength));
         }
     }
 

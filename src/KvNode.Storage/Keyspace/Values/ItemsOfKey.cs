@@ -46,7 +46,7 @@ public readonly struct ItemsOfKey
 
     /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>
-        _hasDueMembers ? Collection.ScanLive(_view, _id, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names);
+        _hasDueMembers ? Collection.ScanLive(_view, _id, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names).Of(_view, Kind);
 
     /// <summary>Reads one of these, due or not.</summary>
     public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value) =>

@@ -338,7 +338,7 @@ public abstract class KeyspaceView
         using var items = ItemsOf(key).Scan();
         for (; taken < most && items.MoveNext(); taken++)
         {
-            bytes += items.Name.Length + items.Value.Length;
+            bytes += items.Name.Length + items.ValueLength;
         }
 
         return (taken, bytes);

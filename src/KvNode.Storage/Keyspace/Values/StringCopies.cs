@@ -11,7 +11,11 @@ internal static class StringCopies
         var isLong = view.CopiesInChunks(value.Length);
         view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
         view.ReserveConversion(stored, isLong ? value.Length : 0);
-        if (isLong || value.IsInChunks)
+
+        // Chunks are not compressed, and SET with EXPIRE is common. The next change makes chunks, so a string is copied at most once more.
+        var getsFirstTime = expireAtMs != 0 && ValueHead.ExpireAt(stored) == 0;
+        var staysWhole = getsFirstTime && view.Layers.Top.Compresses && value.Length <= CompressedText.TextBytesMax;
+        if ((isLong && !staysWhole) || value.IsInChunks)
         {
             ChunkedString.Open(view, stored).Save(database, key, expireAtMs);
         }

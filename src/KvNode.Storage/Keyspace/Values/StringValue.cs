@@ -4,28 +4,42 @@ using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
 
-/// <summary>A stored string, whole or in chunks. The default is the empty string.</summary>
+/// <summary>A stored string, whole, compressed or in chunks. The default is the empty string.</summary>
 /// <remarks>It lives as long as the spans of its view, and until the writer changes the string in place. It charges the meter nothing.</remarks>
 public readonly unsafe struct StringValue
 {
     // A search copies so many bytes at a time.
     private const int WindowBytes = 64 * StringChunks.Bytes;
 
-    // The bytes of a whole string. They are in the write buffer or in LMDB's map, and neither moves.
-    private readonly byte* _whole;
+    // The bytes of a whole or compressed string. They are in the write buffer or in LMDB's map, and neither moves.
+    private readonly byte* _bytes;
+    private readonly int _compressedBytes;
 
     internal StringValue(LayerStack layers, ulong id, int length) => (Layers, Id, Length) = (layers, id, length);
 
     internal StringValue(ReadOnlySpan<byte> whole)
     {
-        _whole = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(whole));
+        _bytes = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(whole));
         Length = whole.Length;
+    }
+
+    private StringValue(LayerStack layers, ReadOnlySpan<byte> compressed)
+        : this(compressed)
+    {
+        Layers = layers;
+        _compressedBytes = compressed.Length;
+        Length = CompressedText.HasHead(compressed) ? CompressedText.LengthOf(compressed) : throw Malformed();
     }
 
     public int Length { get; }
 
     /// <summary>Nodes differ in this. It may pace a command or choose its thread, and never decides a result.</summary>
-    public bool IsInChunks => Layers is not null;
+    public bool IsInChunks => Id != 0;
+
+    /// <summary><see cref="Join"/> copies nothing. Nodes differ in this too.</summary>
+    public bool IsWhole => Layers is null;
+
+    internal bool IsCompressed => _compressedBytes != 0;
 
     internal LayerStack? Layers { get; }
 
@@ -34,13 +48,15 @@ public readonly unsafe struct StringValue
     /// <summary>The string of a stored value; empty for a collection.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static StringValue Of(LayerStack layers, ReadOnlySpan<byte> stored) =>
-        ValueHead.IsWholeString(stored) ? new StringValue(ValueHead.Payload(stored))
-        : ValueHead.IsInChunks(stored) ? new StringValue(layers, ValueHead.CollectionId(stored), StringChunks.LengthOf(stored))
-        : default;
+        ValueHead.IsWholeString(stored) ? new StringValue(ValueHead.Payload(stored)) : OfOtherForm(layers, stored);
 
-    /// <summary>All bytes in one span. Chunks are copied into a new array, so the caller has looked at <see cref="Length"/>.</summary>
+    /// <param name="kind">Of the item's collection.</param>
+    internal static StringValue OfItem(LayerStack layers, ValueKind kind, ReadOnlySpan<byte> item) =>
+        CompressedText.IsItem(kind, item) ? new StringValue(layers, item) : new StringValue(item);
+
+    /// <summary>All bytes in one span. A string that is not whole is copied into a new array, so the caller has looked at <see cref="Length"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public ReadOnlySpan<byte> Join() => IsInChunks ? ToArray() : new ReadOnlySpan<byte>(_whole, Length);
+    public ReadOnlySpan<byte> Join() => IsWhole ? new ReadOnlySpan<byte>(_bytes, Length) : ToArray();
 
     public byte[] ToArray()
     {
@@ -53,6 +69,12 @@ public readonly unsafe struct StringValue
     /// <summary>Fills the target with the bytes from an offset on. Zeros follow the end of the string.</summary>
     public void CopyTo(int offset, Span<byte> target)
     {
+        if (IsCompressed)
+        {
+            Decode(offset, target);
+            return;
+        }
+
         var filled = 0;
         using var parts = Walk(offset, target.Length);
         while (parts.MoveNext())
@@ -101,13 +123,13 @@ public readonly unsafe struct StringValue
     /// <inheritdoc cref="ValueSearch.Contains"/>
     public bool Contains(ReadOnlySpan<byte> needle)
     {
-        if (!IsInChunks)
+        if (IsWhole)
         {
             return ValueSearch.Contains(Join(), needle);
         }
 
         // Windows overlap by the length of the needle.
-        var step = Math.Max(WindowBytes, needle.Length);
+        var step = Math.Max(Math.Min(WindowBytes, Length), needle.Length);
         var buffer = ArrayPool<byte>.Shared.Rent(step + needle.Length);
         try
         {
@@ -132,7 +154,7 @@ public readonly unsafe struct StringValue
     /// <summary>Notes in <see cref="KeyspaceView.Cold"/> the next page that each chunk of a range lacks. Of a long range it warms the beginning.</summary>
     public void Warm(int offset, int count)
     {
-        if (Layers?.MayBeOnDisk(Id) != true)
+        if (!IsInChunks || !Layers!.MayBeOnDisk(Id))
         {
             return;
         }
@@ -150,4 +172,28 @@ public readonly unsafe struct StringValue
         var name = StringChunks.Name(stackalloc byte[StringChunks.NameBytes], Id, index);
         return Layers!.TryGetItem(Id, name, KeyHash.Of(Tables.Items, name), out chunk);
     }
+
+    private static StringValue OfOtherForm(LayerStack layers, ReadOnlySpan<byte> stored)
+    {
+        if (ValueHead.IsCompressed(stored))
+        {
+            return new StringValue(layers, ValueHead.Payload(stored));
+        }
+
+        return ValueHead.IsInChunks(stored) ? new StringValue(layers, ValueHead.CollectionId(stored), StringChunks.LengthOf(stored)) : default;
+    }
+
+    private void Decode(int offset, Span<byte> target)
+    {
+        var count = Math.Clamp(Length - offset, 0, target.Length);
+        if (!CompressedText.TryCopy(new ReadOnlySpan<byte>(_bytes, _compressedBytes), offset, target[..count]))
+        {
+            throw Malformed();
+        }
+
+        target[count..].Clear();
+    }
+
+    private DiskFormatException Malformed() =>
+        Layers!.Disk.Report($"the store is damaged: a value {CompressedText.Finding}, and kvnode check names its key. {DamagedRecord.Remedy}");
 }

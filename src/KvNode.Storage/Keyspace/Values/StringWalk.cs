@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace KvNode.Storage;
 
 /// <summary>Walks the stored parts of a range of a string, in ascending order. All bytes between them are zeros.</summary>
@@ -11,12 +13,16 @@ public ref struct StringWalk : IDisposable
     private readonly int _end;
     private readonly MergedCursor? _chunks;
 
+    // The decoded block of a compressed string.
+    private readonly byte[]? _block;
+
     // The bytes before it have been passed.
     private int _next;
 
     internal StringWalk(StringValue value, int offset, int end)
     {
         (_value, _next, _end) = (value, offset, end);
+        _block = value.IsCompressed ? ArrayPool<byte>.Shared.Rent(CompressedText.BlockBytes) : null;
         if (value.IsInChunks && end - offset > LookupsMax * StringChunks.Bytes)
         {
             _chunks = value.Layers!.ScanItems(value.Id, new KeyRange
@@ -41,7 +47,7 @@ public ref struct StringWalk : IDisposable
         {
             var stored = ReadNext(out var start);
             Offset = Math.Max(_next, start);
-            _next = _value.IsInChunks ? start + StringChunks.Bytes : _end;
+            _next = _value.IsWhole ? _end : start + StringChunks.Bytes;
             var end = Math.Min(_end, start + stored.Length);
             if (Offset < end)
             {
@@ -53,15 +59,30 @@ public ref struct StringWalk : IDisposable
         return false;
     }
 
-    public readonly void Dispose() => _chunks?.Dispose();
+    public readonly void Dispose()
+    {
+        _chunks?.Dispose();
+        if (_block is not null)
+        {
+            ArrayPool<byte>.Shared.Return(_block);
+        }
+    }
 
     /// <param name="start">The offset of these bytes in the string.</param>
     private readonly ReadOnlySpan<byte> ReadNext(out int start)
     {
-        if (!_value.IsInChunks)
+        if (_value.IsWhole)
         {
             start = 0;
             return _value.Join();
+        }
+
+        if (_block is not null)
+        {
+            start = _next - (_next % CompressedText.BlockBytes);
+            var block = _block.AsSpan(0, Math.Min(CompressedText.BlockBytes, _end - start));
+            _value.CopyTo(start, block);
+            return block;
         }
 
         if (_chunks is null)

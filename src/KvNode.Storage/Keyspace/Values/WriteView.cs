@@ -63,6 +63,15 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>The cluster is at level 2 or higher, so values may take forms that a program of level 1 cannot read. No result depends on it.</summary>
     public bool UsesSecondLevelForms { get; set; }
 
+    /// <summary>The cluster is at level 4 or higher, so the disk may hold compressed values. No result depends on it.</summary>
+    public bool UsesFourthLevelForms
+    {
+        set => Layers.Top.Compresses = value && Compresses;
+    }
+
+    /// <inheritdoc cref="StoreOptions.Compresses"/>
+    internal bool Compresses { get; init; }
+
     /// <summary>The commands remember here whether new collections get a <see cref="StoredOrder"/>. It is null in a new batch and after an undo.</summary>
     public bool? KeepsOrder { get; set; }
 
@@ -445,7 +454,7 @@ public sealed partial class WriteView : KeyspaceView
         else
         {
             payload.CopyTo(copy);
-            ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored)));
+            ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored), ValueHead.Kind(stored)));
             payload = copy;
         }
 
@@ -640,9 +649,9 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <inheritdoc cref="BufferItems.Put"/>
-    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    internal void PutItem(ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
     {
-        Sizes?.ChangeItem(name, value.Length, isNew);
+        Sizes?.ChangeItem(kind, name, value.Length, isNew);
         Layers.Top.Items.Put(++Layers.Sequence, name, value, isNew);
     }
 

@@ -257,6 +257,7 @@ internal sealed class FileLoad : IDisposable
     {
         var view = _store.BeginBatch();
         view.UsesSecondLevelForms = true;
+        view.UsesFourthLevelForms = _order.Level >= ClusterLevel.Fourth;
         view.IsWriting = true;
         _bufferedEnd = view.BufferedBytes + TransferLimits.SourceEntryBytes;
         _positionEnd = position + TransferLimits.SourceEntryBytes;

@@ -29,6 +29,7 @@ internal sealed class RestoredState : IDisposable
         (_options, _target, _output) = (options, target, output);
         Store = Store.Open(target.DataDirectory, new StoreOptions
         {
+            Compresses = options.Compresses,
             Layouts = DataTypes.Layouts,
             WriteBufferBytes = options.WriteBufferBytes,
             Fatal = new FatalExit().End,

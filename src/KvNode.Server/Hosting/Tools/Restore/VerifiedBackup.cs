@@ -35,12 +35,14 @@ internal sealed class VerifiedBackup
 
         // Release 0.1.0 had its own format for the engine's bytes. A new cluster needs nothing of them.
         var engineState = header.IsFirstFormat ? default : header.EngineState;
+        var level = ClusterRestore.LevelIn(engineState.Span, ClusterLevel.OfThisProgram);
         _manifest = new InstallManifest
         {
             Index = header.Index,
             Term = header.Term,
             EngineState = engineState,
-            UsesSecondLevelForms = ClusterRestore.LevelIn(engineState.Span, ClusterLevel.OfThisProgram) >= ClusterLevel.Second,
+            UsesSecondLevelForms = level >= ClusterLevel.Second,
+            UsesFourthLevelForms = level >= ClusterLevel.Fourth,
             TakesFirstFormat = true,
         };
         ClockMs = header.ClockMs;
