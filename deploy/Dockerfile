@@ -4,12 +4,13 @@
 
 # With BuildKit, --build-context program=DIRECTORY takes the place of this stage.
 FROM scratch AS program
-COPY kvnode /
+COPY kvnode LICENSE /
 
 FROM debian:bookworm-slim AS common
 # The authorities that sign the certificates of rediss:// sources and https:// mirrors, and redis-cli for the health checks of Redis's users.
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates redis-tools && rm -rf /var/lib/apt/lists/*
 COPY --from=program kvnode /usr/bin/kvnode
+COPY --from=program LICENSE* /usr/share/doc/kvnode/
 COPY *.sh *.conf /usr/lib/kvnode/
 RUN for name in docker-entrypoint.sh redis-server valkey-server; do ln -s /usr/lib/kvnode/docker-entrypoint.sh /usr/local/bin/$name; done \
     && ln -s /usr/bin/redis-cli /usr/local/bin/valkey-cli

@@ -37,6 +37,11 @@ expect_no_dead_link() { # package directory
     expect "dead links in $1" "" "$dead"
 }
 
+expect_lmdb() { # package file-with-code file-with-licences
+    expect "LMDB in $1" "LMDB 0.9.24" "$(grep -aoE 'LMDB [0-9]+\.[0-9]+\.[0-9]+' "$2" | sort -u)"
+    expect "the licences of LMDB and LightningDB in $1" 2 "$(grep -cE '^==== (liblmdb|LightningDB)' "$3")"
+}
+
 inside() { chroot "$debian" env -u TMPDIR PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
 
 redis() { redis-cli -p "$port" "$@"; }
@@ -48,6 +53,10 @@ start_node() {
         exec setpriv --reuid=kvnode --regid=kvnode --clear-groups kvnode' \
         sh "$port" 2>"$work/log" &
     node=$!
+    await_node
+}
+
+await_node() {
     local tries
     for ((tries = 0; tries < 600; tries++)); do
         [ "$(redis ping 2>/dev/null)" != PONG ] || return 0
@@ -95,6 +104,7 @@ try_deb() {
     expect "the service" enabled "$(systemctl --root="$debian" is-enabled kvnode)"
     expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
     expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
+    expect_lmdb "the .deb" "$debian/usr/bin/kvnode" "$debian/usr/share/doc/kvnode/copyright"
     expect "the chart" "" "$(diff -r "$root/deploy/chart" "$debian/usr/share/doc/kvnode/deploy/chart" 2>&1)"
     expect "the context of the image" "build: /usr/lib/kvnode/image" "$(grep -o 'build: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
     expect "the files of that context" "" "$(diff -r "$root/artifacts/release/image" "$debian/usr/lib/kvnode/image" 2>&1)"
@@ -128,21 +138,42 @@ try_tool() {
     export_dotnet_root
     expect "the tool's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tool/kvnode" --version)"
     expect_no_dead_link "the .NET tool" "$work"/tool/.store/kvnode/*/kvnode/*
+    try_lmdb_of_tool "$(realpath "$work"/tool/.store/kvnode/*/kvnode/*)"
+}
+
+try_lmdb_of_tool() { # directory
+    local folder own=x64
+    [ "$(uname -m)" != aarch64 ] || own=arm64
+    folder=$(echo "$1"/tools/*/any)
+    expect "the tool's native files" "lmdb/arm64/liblmdb.so.0 lmdb/x64/liblmdb.so.0" "$(find "$folder" -type f -name '*lmdb*' -printf '%P\n' | sort | xargs)"
+    expect_lmdb "the .NET tool for x86-64" "$folder/lmdb/x64/liblmdb.so.0" "$1/LICENSE.txt"
+    expect_lmdb "the .NET tool for arm64" "$folder/lmdb/arm64/liblmdb.so.0" "$1/LICENSE.txt"
+
+    # LightningDB by itself would load this file.
+    cp "$folder/lmdb/$own/liblmdb.so.0" "$folder/liblmdb.so"
+    "$work/tool/kvnode" --data "$work/data" --addr "127.0.0.1:$port" 2>"$work/log" &
+    node=$!
+    await_node
+    expect "the LMDB that the tool has loaded" "$folder/lmdb/$own/liblmdb.so.0" "$(grep -o '/.*liblmdb.*' "/proc/$node/maps" | sort -u)"
+    expect "SET" OK "$(redis set city Berlin)"
+    stop_node
+    quietly "$root/artifacts/release/kvnode" check "$work/data" || die 1 "the native program cannot read the tool's store (see above)"
 }
 
 try_tarball() {
     tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=tarball --strip-components=1
     expect "the tarball's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tarball/kvnode" --version)"
     expect_no_dead_link "the tarball" "$work/tarball"
+    expect_lmdb "the tarball" "$work/tarball/kvnode" "$work/tarball/LICENSE"
 }
 
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_dotnet
+need_command redis-cli redis-tools
 try_tool
 try_tarball
 [ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
 unpack_debian "$debian" || skip "debootstrap cannot make a Debian here (see above)"
-need_command redis-cli redis-tools
 need_command systemd-analyze systemd
 try_deb "$root"/artifacts/release/kvnode_*.deb
 printf 'packages: installed, used, upgraded and removed\n'

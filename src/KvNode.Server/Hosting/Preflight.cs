@@ -20,6 +20,12 @@ internal static class Preflight
             Log.Threads(log, options.Threads, Environment.ProcessorCount);
         }
 
+        NativeLibraries.Require();
+        if (NativeLibraries.UntestedVersion is { } version)
+        {
+            Log.UntestedLmdb(log, version);
+        }
+
         if (options.Archive.Keys is { } keys)
         {
             Log.BackupKeys(log, keys.Ids);

@@ -3,7 +3,8 @@
 #   kvnode                              the native program: one file that needs glibc only
 #   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
-#   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET
+#   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for x86-64 and arm64
+#   LICENSE                             the licences of all parts, which each package and image has too
 #   image/                              the context for "docker build"; the tarball and the .deb have it too
 # "./build.sh release" runs this file, and "./build.sh native" only its first step. It takes no time when nothing has changed.
 set -euo pipefail
@@ -15,6 +16,7 @@ native=$root/artifacts/native
 release=$root/artifacts/release
 new=$root/artifacts/release.new
 release_stamp=$root/artifacts/release.stamp
+tested_lmdb=0.9.24
 
 # need_archive file package: a static library, where the linker finds it.
 need_archive() {
@@ -29,6 +31,8 @@ need_tools() {
     need_command dpkg-deb dpkg
     need_archive liblmdb.a liblmdb-dev
     need_archive libssl.a libssl-dev
+    grep -qaF "LMDB $tested_lmdb:" "$(gcc -print-file-name=liblmdb.a)" ||
+        say "this machine's LMDB is not $tested_lmdb, so some optimizations of writes will be off: build on Debian 12 to have them"
 }
 
 options=(--configuration Release -p:RunAnalyzers=false "${no_servers[@]}")
@@ -50,10 +54,35 @@ unlink_sources() ( # directory
     done
 )
 
+# Debian's LMDB for another architecture. apt gets a state of its own, so this needs no root and changes nothing on the machine.
+download_lmdb() ( # architecture file
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    apt=(apt-get -o APT::Architecture="$1" -o APT::Architectures="$1" -o Dir::State::Lists="$work" -o Dir::State::status=/dev/null -o Dir::Cache="$work")
+    cd "$work" && mkdir partial && "${apt[@]}" update && "${apt[@]}" download liblmdb0 && dpkg --extract liblmdb0_*.deb files &&
+        install -D -m 644 files/usr/lib/*/liblmdb.so.0 "$2"
+)
+
+# One tool serves both architectures. The folders have .NET's names for them.
+copy_lmdb() { # directory
+    local architecture library
+    for architecture in amd64 arm64; do
+        library=$root/artifacts/lmdb/$architecture/liblmdb.so.0
+        [ "$architecture" != "$(dpkg --print-architecture)" ] || library=$(gcc -print-file-name=liblmdb.so.0)
+        if [ -f "$library" ] || quietly download_lmdb "$architecture" "$library"; then
+            install -D -m 644 "$library" "$1/${architecture/amd64/x64}/liblmdb.so.0" || return
+        else
+            say "apt has no liblmdb0 for $architecture (see above): there the .NET tool will need the system's"
+        fi
+    done
+}
+
 make_tool() {
     install -D -m 644 --target-directory "$new/tool" "$root/README.md" &&
+        cp "$new/LICENSE" "$new/tool/LICENSE.txt" &&
+        copy_lmdb "$new/tool/lmdb" &&
         unlink_sources "$new/tool" &&
-        quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:PackagedReadme="$new/tool/README.md" &&
+        quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:ToolFiles="$new/tool" &&
         rm -r "$new/tool"
 }
 
@@ -72,6 +101,8 @@ write_licences() {
         printf '\n\n==== %s, linked in ====\n\n' "$package"
         cat "/usr/share/doc/$package/copyright"
     done
+    printf '\n\n==== LightningDB by Ilya Lukyanov and Corey Kaylor, linked in ====\n\n'
+    cat "$(package_folder LightningDB)/LICENSE"
     printf '\n\n==== AWS SDK for .NET, linked in ====\n\nCopyright Amazon.com, Inc. or its affiliates. All Rights Reserved.\n'
     cat /usr/share/common-licenses/Apache-2.0
     for package in Lucene.Net J2N; do
@@ -100,7 +131,7 @@ copy_deploy() { # directory, and the parent of image/ as seen from the copy
 
 # Docker 20.10 takes files from one directory only, and follows no symbolic link out of it. A hard link costs no space.
 make_image_context() { # directory program
-    install -D -m 644 --target-directory "$1" "$root"/deploy/{Dockerfile,*.conf}
+    install -D -m 644 --target-directory "$1" "$root"/deploy/{Dockerfile,*.conf} "$new/LICENSE"
     install -m 755 --target-directory "$1" "$root"/deploy/*.sh
     ln "$2" "$1/kvnode"
 }
@@ -121,7 +152,7 @@ make_tarball() { # version
     make_image_context "$tree/image" "$tree/kvnode"
     copy_pages "$tree"
     copy_deploy "$tree" ..
-    write_licences >"$tree/LICENSE"
+    cp "$new/LICENSE" "$tree/LICENSE"
     unlink_sources "$tree"
     # A hard link would fail under --one-top-level, or when somebody extracts only the program.
     tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 --hard-dereference "$name"
@@ -140,7 +171,7 @@ make_deb() { # version
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"
     copy_deploy "$tree/usr/share/doc/kvnode" /usr/lib/kvnode
-    write_licences >"$tree/usr/share/doc/kvnode/copyright"
+    cp "$new/LICENSE" "$tree/usr/share/doc/kvnode/copyright"
     ln -s copyright "$tree/usr/share/doc/kvnode/LICENSE"
     unlink_sources "$tree/usr/share/doc/kvnode"
     install -d "$tree/DEBIAN"
@@ -157,6 +188,7 @@ make_release() {
     rm -rf "$new"
     make_program
     cp -r "$native" "$new"
+    write_licences >"$new/LICENSE"
     make_tool || die 1 "the .NET tool failed (see above)"
     version=$("$new/kvnode" --version)
     version=${version#kvnode }

@@ -13,6 +13,9 @@ public static class NativeLibraries
     /// <summary>LMDB is 0.9.24, the version of all packages. With another one, code that cannot verify a private field leaves it alone.</summary>
     internal static bool IsTestedVersion => AskVersion() is { Major: 0, Minor: 9, Build: 24 };
 
+    /// <summary>LMDB's version; null if it is the tested one.</summary>
+    public static Version? UntestedVersion => IsTestedVersion ? null : AskVersion();
+
     /// <summary>Asks LMDB for its version, so that a machine without it says so at start and not at the first
     /// use.</summary>
     /// <exception cref="NativeLibraryMissingException">LMDB is absent, or not of the 0.9 line from 0.9.24 on. The program
