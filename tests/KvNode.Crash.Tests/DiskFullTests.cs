@@ -73,6 +73,37 @@ public sealed class DiskFullTests : IDisposable
     }
 
     [Fact]
+    public void EmptyNodeIsSmallAndKeepsRoomInItsLogWhenAnotherProgramFillsTheDisk()
+    {
+        Mount("600m");
+        var data = Path.Combine(_mount, "data");
+        using var node = new NodeSlot(NodeProcess.Start(data, "--wal-segment-size", "64mb"));
+        Waiting.Until(() => Directory.GetFiles(data, "*.wal", SearchOption.AllDirectories).Length == 2, "the second segment is not made");
+        var drive = new DriveInfo(_mount);
+        Assert.InRange(drive.TotalSize - drive.TotalFreeSpace, 0, 8 << 20);
+
+        Remount("16m");
+        var filler = Path.Combine(_mount, "filler");
+        _ = Assert.Throws<IOException>(() => File.AppendAllBytes(filler, new byte[16 << 20]));
+
+        // The restart needs a vote in the log.
+        node.Current.Kill9();
+        node.Replace(node.Current.Restart());
+        using var client = node.Current.Connect();
+        Assert.Equal("+OK", client.Text("SET", "gone", "soon"));
+        Assert.Equal(":1", client.Text("DEL", "gone"));
+        var stored = FillUntilRefused(client, 0);
+        node.Current.Kill9();
+        node.Replace(node.Current.Restart());
+        using var second = node.Current.Connect();
+        AssertServesReads(second, stored);
+
+        File.Delete(filler);
+        SetWhenAccepted(second, Key(stored), Value(stored));
+        AssertServesReads(second, stored + 1);
+    }
+
+    [Fact]
     public void CompactionRefusesWithoutRoomAndGivesUpWhenTheDiskFills()
     {
         Mount("30m");

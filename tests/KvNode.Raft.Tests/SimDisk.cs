@@ -61,6 +61,8 @@ internal sealed class SimDisk : IDisk
 
     public long Operations { get; private set; }
 
+    public long BytesRead { get; private set; }
+
     public long Syncs { get; private set; }
 
     public string Location => "sim";
@@ -383,6 +385,7 @@ internal sealed class SimDisk : IDisk
                 disk.Enter(DiskOperation.Read);
                 var count = (int)Math.Clamp(inode.Content.Length - offset, 0, buffer.Length);
                 inode.Content.AsSpan((int)Math.Min(offset, inode.Content.Length), count).CopyTo(buffer);
+                disk.BytesRead += count;
                 disk.AfterRead?.Invoke();
                 return count;
             }

@@ -117,8 +117,9 @@ internal sealed class SimulationNode : IEntryFetcher
         Machine.Reopen();
         var log = WriteAheadLog.Open(
             Disk,
-            new WalOptions { SegmentBytes = swarm.SegmentBytes, SegmentBytesMin = 1024, Background = false },
-            Id);
+            new WalOptions { SegmentBytes = swarm.SegmentBytes, FirstSegmentBytes = 2048, SegmentBytesMin = 1024, Background = false },
+            Id,
+            WalRecovery.Inspect(Disk, stored: StoredEntries.Of(Machine)));
         EngineStart.TellOfSnapshot(log, Machine);
         Log = log;
         Checks.OnRecovered(this, log);

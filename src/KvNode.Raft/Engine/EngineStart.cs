@@ -16,7 +16,7 @@ internal static class EngineStart
     public static WriteAheadLog OpenOwnLog(
         IDisk disk, WalOptions options, IReplicatedStateMachine machine, NodeIdentity? identity, ulong newId)
     {
-        var image = WalRecovery.Inspect(disk);
+        var image = WalRecovery.Inspect(disk, stored: StoredEntries.Of(machine));
         OwnLog.Check(image, disk.Location, identity?.NodeId, machine.Durable.Index);
         var log = WriteAheadLog.Open(disk, options, newId, image);
         if (image.Used.Count == 0)

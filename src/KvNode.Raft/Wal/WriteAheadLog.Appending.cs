@@ -23,6 +23,7 @@ internal sealed partial class WriteAheadLog
         Invariant.Check(payloadBytes <= WalFormat.FramePayloadBytesMax);
         var layout = FrameLayout.For((int)payloadBytes);
         Reserve(layout.Bytes);
+        _ = _pool.Pace.Admit(layout.Bytes);
 
         var front = _blank ? SegmentHeader.Bytes : 0;
         var start = _blank ? 0 : _offset;
@@ -52,7 +53,7 @@ internal sealed partial class WriteAheadLog
 
         _blank = false;
         _offset = end;
-        _pool.NoteFill(_offset, _capacity);
+        _pool.Pace.NoteFill((double)_offset / _capacity);
         _chain = chain;
         _nextSequence++;
         _state = state;

@@ -36,7 +36,7 @@ internal sealed partial class WriteAheadLog
     /// Entries from first to last as they are now, in memory of their own: at least one if the first one is there, and
     /// together not more than so many bytes by <see cref="LogEntry.Size"/>. Fewer, or none, when they are not there, not
     /// yet or not any more. Any thread, while others append, cut and retire. Reads from disk, at most some 64 KiB and a
-    /// frame in vain.
+    /// frame in vain; once more than that in a segment that the start did not read.
     /// </summary>
     /// <param name="buffer">Takes the payloads that fit, in the place of new memory.</param>
     /// <exception cref="LogCorruptException">The bytes on disk are not those that were written.</exception>

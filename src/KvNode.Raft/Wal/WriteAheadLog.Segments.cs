@@ -96,7 +96,8 @@ internal sealed partial class WriteAheadLog
         _active = Disk.Open(WalFormat.SegmentName(last.Id));
         _capacity = last.Bytes & ~(long)(WalFormat.SectorBytes - 1);
         _offset = Image.End;
-        _pool.Prepare(_activeId + 1);
+        _pool.Pace.NoteFill((double)_offset / _capacity);
+        _pool.Prepare(_activeId + 1, _capacity - _offset);
     }
 
     private void Activate(ulong id, Sealed? before)
@@ -124,7 +125,7 @@ internal sealed partial class WriteAheadLog
         _offset = SegmentHeader.Bytes;
         _blank = true;
         _blankHeader = new SegmentHeader(_logId, id, _nextSequence, _state, _chain);
-        _pool.Prepare(id + 1);
+        _pool.Prepare(id + 1, _capacity);
     }
 
     private void Roll()
@@ -134,21 +135,18 @@ internal sealed partial class WriteAheadLog
         Activate(_activeId + 1, new Sealed(_activeId, _capacity, _activeIndexMax));
     }
 
-    /// <summary>Makes the blank active segment larger, for a frame larger than a segment.</summary>
+    /// <summary>Makes the blank active segment larger, for a frame that does not fit.</summary>
     private void Extend(long bytes)
     {
         Invariant.Check(_blank);
-        // An ordinary segment cut short grows back, unless the disk is nearly full.
-        var ordinary = Options.SegmentBytes - _capacity <= Disk.FreeBytes / 4 ? Options.SegmentBytes : 0;
-        var needed = Math.Max(bytes, ordinary);
-        if (needed - _capacity > Disk.FreeBytes)
+        if (bytes - _capacity > Disk.FreeBytes)
         {
-            throw DiskFullException.ForSegment(needed, Disk.FreeBytes);
+            throw DiskFullException.ForSegment(bytes, Disk.FreeBytes);
         }
 
-        // A frame larger than a segment fills all that is added. Zeros there would be written for nothing: a hole reads as zeros.
-        WriteZeros(bytes > Options.SegmentBytes ? needed - WalFormat.SectorBytes : _capacity, needed);
-        _ = Interlocked.Exchange(ref _capacity, needed);
+        // The frame fills all that is added. Zeros there would be written for nothing: a hole reads as zeros.
+        WriteZeros(bytes - WalFormat.SectorBytes, bytes);
+        _ = Interlocked.Exchange(ref _capacity, bytes);
     }
 
     /// <summary>

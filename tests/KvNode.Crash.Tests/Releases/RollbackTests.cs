@@ -53,6 +53,28 @@ public sealed class RollbackTests : IDisposable
     }
 
     [Fact]
+    public void BothProgramsContinueALogWhoseSegmentsDouble()
+    {
+        var earlier = new NodeOptions { DataDirectory = _release["young"], Arguments = ["--wal-segment-size", "16mb"], Program = _earlier };
+        var held = new NodeOptions { DataDirectory = earlier.DataDirectory, Arguments = [.. earlier.Arguments, .. Hold] };
+
+        // Larger than the second segment.
+        var value = new byte[3 << 20];
+        new Random(1).NextBytes(value);
+        NodeOptions[] starts = [held, earlier, held, earlier];
+        for (var round = 0; round < starts.Length; round++)
+        {
+            using var node = NodeProcess.Start(starts[round]);
+            using var client = node.Connect();
+            Assert.Equal("+OK", client.Text("SET", round, value));
+            Assert.All(Enumerable.Range(0, round), key => Assert.True(value.AsSpan().SequenceEqual(client.Call("GET", key).Bytes)));
+            Stop(node, isKilled: true);
+            _ = Tool.RunOk(_earlier, ["check", held.DataDirectory]);
+            _ = Tool.RunOk(Repository.NodeBinary, ["check", held.DataDirectory]);
+        }
+    }
+
+    [Fact]
     public void EarlierProgramReadsTheBackupTheArchiveAndARestoredNode()
     {
         var (archive, backup) = (_release["new-archive"], _release["state.bin"]);

@@ -35,7 +35,7 @@ public sealed class WalFaultTests
         for (var seed = 0; seed < 300; seed++)
         {
             var random = new Random(seed);
-            var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+            var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
             rig.Open();
             rig.RunRandomly(random, 4, syncAlways: true);
             for (var i = 0; i < 3; i++)
@@ -67,7 +67,7 @@ public sealed class WalFaultTests
         for (var seed = 0; seed < 200; seed++)
         {
             var random = new Random(seed);
-            var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+            var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
             rig.Open();
             rig.RunRandomly(random, 4, syncAlways: true);
 
@@ -335,7 +335,7 @@ public sealed class WalFaultTests
     private static bool FailOnce(int seed, long at, int errno, bool powerLoss)
     {
         var random = new Random((seed * 10_000) + (int)at);
-        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
         rig.Disk.PartialWrite = bytes => random.Next(bytes / 512) * 512;
         var failed = false;
         rig.Disk.Fault = (operation, number) =>

@@ -142,7 +142,7 @@ public sealed class WalPowerLossTests
     {
         var random = new Random(seed);
         var syncAlways = random.Next(2) == 0;
-        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
         for (var generation = 0; generation < 4; generation++)
         {
             var moment = rig.Disk.Operations + random.Next(1, 200);
@@ -165,7 +165,7 @@ public sealed class WalPowerLossTests
 
     private static long CountOperations(int seed, bool syncAlways)
     {
-        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
         rig.Open();
         rig.RunRandomly(new Random(seed), 25, syncAlways);
         rig.Close();
@@ -174,7 +174,7 @@ public sealed class WalPowerLossTests
 
     private static void LosePowerAt(long moment, int seed, bool syncAlways)
     {
-        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        var rig = new WalRig(new SimDisk(), WalRig.OptionsFor(seed));
         rig.Disk.Fault = (_, number) => LosePowerAfter(number, moment);
         try
         {
@@ -188,7 +188,7 @@ public sealed class WalPowerLossTests
         for (var outcome = 0; outcome < 4; outcome++)
         {
             var disk = rig.Disk.AfterPowerLoss(new Random(outcome));
-            using var log = WriteAheadLog.Open(disk, WalRig.SmallSegments, newLogId: 1);
+            using var log = WriteAheadLog.Open(disk, WalRig.OptionsFor(seed), newLogId: 1);
         }
 
         rig.Restart(rig.Disk.AfterPowerLoss(new Random((int)moment)));

@@ -90,7 +90,7 @@ public sealed class WalReadTests
     [Fact]
     public void AReadDoesNotScanTheSegment()
     {
-        var options = WalRig.SmallSegments with { SegmentBytes = 4 << 20 };
+        var options = WalRig.SmallSegments with { SegmentBytes = 4 << 20, FirstSegmentBytes = 4 << 20 };
         var disk = new SimDisk();
         using var log = WriteAheadLog.Open(disk, options, newLogId: 1);
         for (var i = 1UL; i <= 900; i++)

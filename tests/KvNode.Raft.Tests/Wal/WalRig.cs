@@ -21,6 +21,9 @@ internal sealed class WalRig(SimDisk disk, WalOptions options)
         Background = false,
     };
 
+    /// <summary>Odd seeds get a log whose segments double.</summary>
+    public static WalOptions OptionsFor(int seed) => seed % 2 == 0 ? SmallSegments : SmallSegments with { FirstSegmentBytes = 2 * 512, SegmentBytes = 32 * 512 };
+
     public SimDisk Disk { get; private set; } = disk;
 
     public WriteAheadLog? Log { get; private set; }

@@ -223,7 +223,7 @@ public sealed class WalSegmentTests
         const string Counters = "/proc/thread-self/io";
         Assert.SkipUnless(File.Exists(Counters), "this kernel does not count reads");
         using var directory = new TempDirectory();
-        using var log = WriteAheadLog.Open(FileDisk.OpenOrCreate(directory.Path), new WalOptions { SegmentBytes = 16 << 20 }, newLogId: 1);
+        using var log = WriteAheadLog.Open(FileDisk.OpenOrCreate(directory.Path), new WalOptions { SegmentBytes = 16 << 20, FirstSegmentBytes = 16 << 20 }, newLogId: 1);
         using var segment = File.OpenHandle(Path.Combine(directory.Path, WalFormat.SegmentName(1)), share: FileShare.ReadWrite);
 
         // The thread may also have to read pages of its own code.

@@ -1,3 +1,5 @@
+using System.Numerics;
+
 namespace KvNode.Raft.Wal;
 
 /// <summary>
@@ -13,8 +15,15 @@ internal sealed class SegmentPool : IDisposable
 {
     private const int ZeroChunkBytes = 512 << 10;
 
-    /// <summary>The next segment is urgent when this share of the active one is used.</summary>
-    private const double UrgentFill = 0.5;
+    // An append waits behind one step, however urgent the zeros are.
+    private const int StepBytesBesideLogMax = 1 << 20;
+    private const int StepBytesAloneMax = 4 << 20;
+
+    // A flush retires many segments at once, and the next one cannot wait for all. More than one, so that their queue shrinks under any load.
+    private const int RemovalsBeforeWanted = 2;
+
+    // A new segment takes at most one of so many parts of the free space.
+    private const int FreeParts = 4;
 
     private static readonly byte[] Zeros = new byte[ZeroChunkBytes];
 
@@ -26,11 +35,11 @@ internal sealed class SegmentPool : IDisposable
     private readonly Queue<ulong> _spares = new();
     private readonly Thread? _worker;
     private ulong _wanted;
+    private long _wantedBytes;
     private IOException? _failure;
     private Exception? _fatal;
     private volatile bool _stopping;
     private long _bytes;
-    private double _urgency;
 
     public SegmentPool(IDisk disk, WalOptions options)
     {
@@ -53,6 +62,8 @@ internal sealed class SegmentPool : IDisposable
     /// <summary>Bytes in segments that are ready or spare.</summary>
     public long Bytes => Interlocked.Read(ref _bytes);
 
+    public SegmentPace Pace { get; } = new();
+
     /// <summary>Takes over a clean blank segment found at start.</summary>
     public void AddReady(ulong id, long bytes)
     {
@@ -74,7 +85,8 @@ internal sealed class SegmentPool : IDisposable
     }
 
     /// <summary>Asks for a segment without waiting for it.</summary>
-    public void Prepare(ulong id)
+    /// <param name="roomBytes">Left in the active segment. A new file has about twice as much, so that it can be ready in time.</param>
+    public void Prepare(ulong id, long roomBytes)
     {
         lock (_gate)
         {
@@ -83,7 +95,10 @@ internal sealed class SegmentPool : IDisposable
                 return;
             }
 
-            _wanted = id;
+            var doubled = 2 * (long)BitOperations.RoundUpToPowerOf2((ulong)roomBytes);
+            _wantedBytes = Math.Min(Math.Max(doubled, _options.FirstSegmentBytes), _options.SegmentBytes);
+            Pace.NoteZeroed(0);
+            Volatile.Write(ref _wanted, id);
             _failure = null;
             Monitor.PulseAll(_gate);
         }
@@ -94,15 +109,12 @@ internal sealed class SegmentPool : IDisposable
         }
     }
 
-    /// <summary>The log has used so much of its active segment. The fuller that is, the less the work on the next one rests.</summary>
-    public void NoteFill(long usedBytes, long segmentBytes) => Volatile.Write(ref _urgency, usedBytes / (UrgentFill * segmentBytes));
-
     /// <summary>Hands out a blank segment, waiting for it if need be.</summary>
     /// <exception cref="DiskFullException">There is no room for one. Ask again later.</exception>
     public (IDiskFile File, long Bytes) Take(ulong id)
     {
-        Volatile.Write(ref _urgency, DiskShare.UrgencyMax);
-        Prepare(id);
+        Pace.NoteFill(1);
+        Prepare(id, roomBytes: 0);
         lock (_gate)
         {
             long bytes;
@@ -122,7 +134,7 @@ internal sealed class SegmentPool : IDisposable
             var file = _disk.Open(WalFormat.SegmentName(id));
             _ = _ready.Remove(id);
             _bytes -= bytes;
-            Volatile.Write(ref _urgency, 0);
+            Pace.NoteFill(0);
             return (file, bytes);
         }
     }
@@ -167,9 +179,9 @@ internal sealed class SegmentPool : IDisposable
     }
 
     /// <summary>Overwrites a range with zeros and syncs it.</summary>
-    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, static () => DiskShare.UrgencyMax);
+    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, pace: null);
 
-    private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping, Func<double> urgency)
+    private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping, SegmentPace? pace)
     {
         var dirty = 0L;
         while (from < to)
@@ -183,11 +195,14 @@ internal sealed class SegmentPool : IDisposable
             file.Write(from, Zeros.AsSpan(0, count));
             from += count;
             dirty += count;
-            if (dirty >= WriteBack.StepBytesAt(urgency()))
+            var urgency = pace?.Urgency ?? DiskShare.UrgencyMax;
+            if (dirty >= Math.Min(WriteBack.StepBytesAt(urgency), DiskShare.IsLogActive ? StepBytesBesideLogMax : StepBytesAloneMax))
             {
-                file.WriteBackStep(urgency());
+                file.WriteBackStep(urgency);
                 dirty = 0;
             }
+
+            pace?.NoteZeroed((double)from / to);
         }
 
         file.SyncData();
@@ -223,7 +238,7 @@ internal sealed class SegmentPool : IDisposable
         }
     }
 
-    /// <summary>Does all that was asked for; keeps the reason where it cannot.</summary>
+    /// <summary>Removes retired segments, and makes the wanted one; keeps the reason where it cannot.</summary>
     private void RunPending()
     {
         if (Volatile.Read(ref _fatal) is not null)
@@ -234,7 +249,7 @@ internal sealed class SegmentPool : IDisposable
 
         try
         {
-            while (TryNextRetired(out var id, out var bytes))
+            for (var count = 0; MayRemove(count) && TryNextRetired(out var id, out var bytes); count++)
             {
                 RemoveOrKeep(id, bytes);
             }
@@ -254,6 +269,9 @@ internal sealed class SegmentPool : IDisposable
             }
         }
     }
+
+    private bool MayRemove(int removed) =>
+        removed < RemovalsBeforeWanted || Volatile.Read(ref _wanted) == 0 || _disk.FreeBytes / FreeParts < _options.SegmentBytes;
 
     private bool TryNextRetired(out ulong id, out long bytes)
     {
@@ -286,8 +304,7 @@ internal sealed class SegmentPool : IDisposable
     }
 
     /// <summary>The next segment waits for this thread, or the disk is nearly full.</summary>
-    private bool IsDeletionUrgent() =>
-        _stopping || (Volatile.Read(ref _wanted) != 0 && Volatile.Read(ref _urgency) >= 1) || _disk.FreeBytes < _options.SegmentBytes;
+    private bool IsDeletionUrgent() => _stopping || Pace.Urgency >= 1 || _disk.FreeBytes < _options.SegmentBytes;
 
     private void MakeWanted(ulong id)
     {
@@ -306,6 +323,7 @@ internal sealed class SegmentPool : IDisposable
         {
             _wanted = 0;
             _failure = failure;
+            Pace.NoteZeroed(1);
             if (failure is null && bytes > 0)
             {
                 _ready.Add(id, bytes);
@@ -338,7 +356,7 @@ internal sealed class SegmentPool : IDisposable
         {
             using (file)
             {
-                if (!WriteZeros(file, 0, bytes, () => _stopping, () => Volatile.Read(ref _urgency)))
+                if (!WriteZeros(file, 0, bytes, () => _stopping, Pace))
                 {
                     return 0;
                 }
@@ -383,8 +401,8 @@ internal sealed class SegmentPool : IDisposable
     private long ChooseBytes()
     {
         var free = _disk.FreeBytes;
-        var bytes = _options.SegmentBytes;
-        while (bytes > free / 4 && bytes / 2 >= _options.SegmentBytesMin)
+        var bytes = _wantedBytes;
+        while (bytes > free / FreeParts && bytes / 2 >= _options.SegmentBytesMin)
         {
             bytes = WalFormat.RoundUpToSector(bytes / 2);
         }

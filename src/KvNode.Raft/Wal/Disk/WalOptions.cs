@@ -6,6 +6,9 @@ internal sealed record WalOptions
     /// <summary>Size of an ordinary segment, a multiple of the sector.</summary>
     public long SegmentBytes { get; init; } = 64 << 20;
 
+    /// <summary>Segments double from this size up to the ordinary one. A multiple of the sector.</summary>
+    public long FirstSegmentBytes { get; init; } = 1 << 20;
+
     /// <summary>On a nearly full disk segments get smaller, but not smaller than this (or an ordinary one).</summary>
     public long SegmentBytesMin { get; init; } = 256 << 10;
 

@@ -107,6 +107,28 @@ internal sealed class LogMap
         }
     }
 
+    /// <summary>A segment that nobody has read continues the log up to this entry, all in its term. It has one mark until <see cref="AddMark"/>.</summary>
+    public void AddSegment(ulong segment, EntryId last)
+    {
+        Add(last with { Index = Last.Index + 1 }, segment, SegmentHeader.Bytes, ordinal: 0);
+        Last = last;
+    }
+
+    /// <summary>A reader has found the first entry of a frame. It gets a mark if it is still in the log, and far from the mark before it.</summary>
+    public void AddMark(EntryId entry, ulong segment, long frameOffset)
+    {
+        if (entry.Index <= BeforeFirst.Index || !Contains(entry))
+        {
+            return;
+        }
+
+        var before = MarkOf(entry.Index);
+        if (_marks[before].Segment == segment && frameOffset - _marks[before].Offset >= MarkEveryBytes)
+        {
+            _marks.Insert(before + 1, new LogMark(entry.Index, segment, frameOffset, Record: 0, Jumps: false));
+        }
+    }
+
     /// <summary>The log begins after this entry and is empty.</summary>
     public void Restart(EntryId position)
     {

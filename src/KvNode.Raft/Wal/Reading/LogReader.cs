@@ -67,9 +67,20 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
         using (file)
         {
             var reader = new PieceReader(file, logId, piece, window);
+            var marked = piece.Start.Offset;
             while (true)
             {
-                switch (reader.Next(out var record))
+                var status = reader.Next(out var record);
+                if (status == PieceStatus.Entry && reader.FrameOffset - marked >= LogMap.MarkEveryBytes)
+                {
+                    marked = reader.FrameOffset;
+                    lock (gate)
+                    {
+                        map.AddMark(record.Id, piece.Start.Segment, marked);
+                    }
+                }
+
+                switch (status)
                 {
                     case PieceStatus.NeedsRefill:
                         reader.Refill();

@@ -27,6 +27,9 @@ internal sealed class PieceReader(IDiskFile file, ulong logId, LogPiece piece, b
     /// <summary>The reader's position, for messages.</summary>
     public long Offset => _reader.Offset;
 
+    /// <summary>The position of the last entry's frame.</summary>
+    public long FrameOffset => (long)_reader.Header.Place * WalFormat.SectorBytes;
+
     /// <param name="record">Valid until <see cref="Refill"/>.</param>
     public PieceStatus Next(out WalRecord record)
     {

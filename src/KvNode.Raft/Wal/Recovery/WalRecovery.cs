@@ -19,6 +19,7 @@ internal sealed class WalRecovery
 
     private readonly IDisk _disk;
     private readonly bool _isEarlier;
+    private readonly StoredEntries _stored;
     private readonly WalImage _image = new();
     private readonly List<long> _frameOffsets = [];
     private byte[] _window = [];
@@ -26,14 +27,15 @@ internal sealed class WalRecovery
     private ulong _firstSegment;
     private ulong _lastSegment;
 
-    private WalRecovery(IDisk disk, bool isEarlier) => (_disk, _isEarlier) = (disk, isEarlier);
+    private WalRecovery(IDisk disk, bool isEarlier, StoredEntries stored = default) => (_disk, _isEarlier, _stored) = (disk, isEarlier, stored);
 
     /// <summary>Reads and checks the whole log. Changes nothing.</summary>
     /// <param name="isEarlier">The log must have an earlier format, and not today's.</param>
+    /// <param name="stored">Of the segments that these cover, only the headers are read. The image does not count their frames.</param>
     /// <exception cref="LogCorruptException">The log is damaged.</exception>
-    public static WalImage Inspect(IDisk disk, bool isEarlier = false)
+    public static WalImage Inspect(IDisk disk, bool isEarlier = false, StoredEntries stored = default)
     {
-        var recovery = new WalRecovery(disk, isEarlier);
+        var recovery = new WalRecovery(disk, isEarlier, stored);
         recovery.InspectAll();
         return recovery._image;
     }
@@ -95,7 +97,7 @@ internal sealed class WalRecovery
             _window = WindowFor(file.Length, _window);
             if (TryReadHeader(file, ids[i], out var header))
             {
-                InspectUsed(file, ids[i], header);
+                InspectUsed(file, ids[i], header, hasNext: i + 1 < ids.Count && ids[i + 1] == ids[i] + 1);
             }
             else
             {
@@ -176,7 +178,7 @@ internal sealed class WalRecovery
         return true;
     }
 
-    private void InspectUsed(IDiskFile file, ulong id, in SegmentHeader header)
+    private void InspectUsed(IDiskFile file, ulong id, in SegmentHeader header, bool hasNext)
     {
         if (_image.Used.Count == 0)
         {
@@ -190,6 +192,11 @@ internal sealed class WalRecovery
         else
         {
             CheckContinues(header);
+        }
+
+        if (hasNext && TrySkip(file, header))
+        {
+            return;
         }
 
         var reader = new SegmentReader(file, header, _window);
@@ -207,6 +214,29 @@ internal sealed class WalRecovery
                 ? Describe(WalFormat.SegmentName(id), end, "a frame's first sector was never written")
                 : null;
         _image.Used.Add(new UsedSegment(id, file.Length, header, _indexMax));
+    }
+
+    /// <summary>Takes the content of a stored segment from its header and the next one. A later reader checks its frames.</summary>
+    private bool TrySkip(IDiskFile file, in SegmentHeader header)
+    {
+        if (header.Previous.Index >= _stored.Durable)
+        {
+            return false;
+        }
+
+        var id = header.SegmentId;
+        using var nextFile = _disk.Open(WalFormat.SegmentName(id + 1), readOnly: true);
+        if (!TryReadHeader(nextFile, id + 1, out var next) || !_stored.Cover(header.Before, next.Before))
+        {
+            return false;
+        }
+
+        _image.Map.AddSegment(id, next.Previous);
+        _image.State = next.Before;
+        _image.NextSequence = next.FirstSequence;
+        _image.Chain = next.Chain;
+        _image.Used.Add(new UsedSegment(id, file.Length, header, next.Previous.Index));
+        return true;
     }
 
     /// <summary>

@@ -365,7 +365,7 @@ internal sealed class CommandLine
     {
         _ = AddNumber("--snapshots-keep", Limits.SnapshotsKeep, "Snapshots kept; older ones are removed.",
             static (options, value) => options with { SnapshotsKeep = value });
-        _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one segment of the Raft log.",
+        _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one segment of the Raft log. The first ones are smaller: they double from 1mb.",
             static (options, value) => options with { WalSegmentBytes = value });
         _ = AddChoice("--flush-bridges", [("auto", BridgeMode.Auto), ("always", BridgeMode.Always), ("never", BridgeMode.Never)], "auto",
             "On ext4 and XFS, a flush merges nearby writes by rewriting the pages between them. `auto` does so while the disk is short of IOPS.",
