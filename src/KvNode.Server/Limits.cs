@@ -302,6 +302,12 @@ internal static class Limits
     /// </summary>
     public const int StreamKeptBuffersMax = 4;
 
+    /// <summary>A start looks up so many replayed keys to count them, and fewer if each may need a read from the disk.</summary>
+    public const int StartLookupsMax = 1_000_000;
+
+    /// <inheritdoc cref="StartLookupsMax"/>
+    public const int StartColdLookupsMax = 2000;
+
     /// <summary>A client that was waited for no longer than this, in milliseconds, is not cut off for what its reply
     /// keeps.</summary>
     public const int StreamWaitMilliseconds = 2_000;

@@ -23,6 +23,9 @@ internal static partial class Log
         "The memory limit is {LimitMiB} MiB ({Source}). With a write buffer of {WriteBufferMiB} MiB the node takes up to {BoundMiB} MiB, without its clients' buffers")]
     public static partial void Memory(ILogger logger, long limitMiB, string source, int writeBufferMiB, long boundMiB);
 
+    [LoggerMessage(1110, LogLevel.Information, "The next line counts the keys as of the last flush. The log has changed up to {Keys} keys since, and DBSIZE counts all")]
+    public static partial void ReplayedKeysUncounted(ILogger logger, long keys);
+
     [LoggerMessage(1002, LogLevel.Information,
         "Recovered {Keys} keys up to entry {Index} of term {Term}, {Replayed} entries of it from the log, in {Milliseconds} ms")]
     public static partial void Recovered(

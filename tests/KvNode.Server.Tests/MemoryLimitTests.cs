@@ -35,6 +35,14 @@ public sealed class MemoryLimitTests
     public void WithoutALowerLimitTheMachinesMemoryCounts(string mounts, string groups, string file) =>
         Assert.Equal(new MemoryLimit(4096 * MiB, "machine"), Read(mounts, groups, [file]));
 
+    [Theory]
+    [InlineData(V2, "0::/a", 4096, 2048)]
+    [InlineData(V2, "0::/a", 1000, 900)]
+    [InlineData(V2, "0::/a/b", 4096, 256, "a/memory.max=536870912", "a/memory.stat=anon 268435456\nfile 9")]
+    [InlineData(V1, "4:memory:/a", 4096, 256, "memory/a/memory.limit_in_bytes=536870912", "memory/a/memory.stat=rss 5\ntotal_rss 268435456")]
+    public void MemoryThatAnyProcessHoldsIsNotAvailable(string mounts, string groups, long limitMiB, long availableMiB, params string[] files) =>
+        Assert.Equal(availableMiB * MiB, Read(mounts, groups, files, new MemoryLimit(limitMiB * MiB, "flag").ReadAvailable));
+
     [Fact]
     public void WithoutProcTheRuntimeKnowsTheMemory()
     {
@@ -101,11 +109,14 @@ public sealed class MemoryLimitTests
 
     private static Hosting.NodeOptions Options(params string[] arguments) => Assert.IsType<Invocation.RunNode>(Parse(arguments)).Options;
 
+    private static MemoryLimit Read(string mounts, string groups, string[] files) => Read(mounts, groups, files, MemoryLimit.Read);
+
     /// <param name="files">Each is a path below <c>/sys/fs/cgroup</c>, an equals sign and the content.</param>
-    private static MemoryLimit Read(string mounts, string groups, string[] files)
+    private static T Read<T>(string mounts, string groups, string[] files, Func<string, T> read)
     {
         using var root = new TempDirectory("cgroup");
-        string[] ofProcess = ["proc/meminfo=MemTotal:        4194304 kB\nMemFree: 1 kB", "proc/self/mountinfo=" + mounts, "proc/self/cgroup=" + groups];
+        string[] ofProcess = ["proc/meminfo=MemTotal:        4194304 kB\nMemAvailable: 2097152 kB", "proc/self/status=RssAnon:\t  102400 kB",
+            "proc/self/mountinfo=" + mounts, "proc/self/cgroup=" + groups];
         foreach (var file in files.Select(static file => "sys/fs/cgroup/" + file).Concat(ofProcess).Select(static file => file.Split('=', 2)))
         {
             var path = Path.Join(root.Path, file[0]);
@@ -113,6 +124,6 @@ public sealed class MemoryLimitTests
             File.WriteAllText(path, file[1] + "\n");
         }
 
-        return MemoryLimit.Read(root.Path);
+        return read(root.Path);
     }
 }

@@ -14,6 +14,7 @@ public sealed class ColdStoreTests : IDisposable
 
     private readonly DiskTestDirectory _directory = new();
     private Store _store;
+    private long _availableBytes;
 
     public ColdStoreTests()
     {
@@ -108,6 +109,37 @@ public sealed class ColdStoreTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData(20, 2, true)]
+    [InlineData(20, 1, false)]
+    [InlineData(32, 2, false)]
+    public void AFlushThatNeedsManyPagesReadsAFileThatFitsIntoMemory(int step, int filesInMemory, bool readsAll)
+    {
+        _availableBytes = filesInMemory * _store.Status.FileBytes;
+        var disk = new ColdDisk(_store);
+        Write(step, new byte[400]);
+        _store.Checkpoint();
+        Assert.Equal(readsAll, disk.Reads >= Leaves);
+        Assert.InRange(disk.MostInFlight, 1, 128);
+    }
+
+    [Fact]
+    public void AReplayThatIsBlockedReadsTheFile()
+    {
+        _availableBytes = long.MaxValue;
+        var disk = new ColdDisk(_store);
+        _store.BeginReplay();
+        for (var batch = 0; batch < 600 && disk.Reads < Leaves; batch++)
+        {
+            Write(step: Keys, [1]);
+
+            // In the place of page faults.
+            Thread.Sleep(100);
+        }
+
+        Assert.InRange(disk.Reads, Leaves, 2 * Leaves);
+    }
+
     /// <summary>The kernel's own cache. A file system that keeps all in memory has nothing to drop.</summary>
     [Fact]
     public unsafe void ALookupBringsOnlyItsOwnPagesFromTheDisk()
@@ -139,6 +171,7 @@ public sealed class ColdStoreTests : IDisposable
     private Store Open() => Store.Open(_directory.Path, new StoreOptions
     {
         Layouts = TestLayouts.All,
+        AvailableMemory = () => _availableBytes,
         FlushInterval = TimeSpan.FromHours(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

@@ -1,3 +1,4 @@
+using KvNode.Native;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -10,7 +11,7 @@ public sealed class FlushPaceTests
     private const int FlushMs = 15_000;
 
     private readonly Clock _clock = new();
-    private readonly BufferSize _size = new(BufferBytes);
+    private readonly BufferSize _size = new("", new StoreOptions { Layouts = TestLayouts.All, WriteBufferBytes = BufferBytes, Fatal = static _ => { } }, new SpareMemory(0));
     private readonly FlushPace _pace;
 
     public FlushPaceTests() => _pace = new FlushPace(_size, _clock);

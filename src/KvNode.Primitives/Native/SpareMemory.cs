@@ -5,7 +5,6 @@ namespace KvNode.Native;
 /// <summary>Keeps the mappings that one <see cref="SpillingMemory"/> has given back for the next one. Any thread.</summary>
 /// <remarks>The first touch of a fresh page is a page fault. In a virtual machine whose host has taken the page back, a huge page takes
 /// several milliseconds.</remarks>
-/// <param name="bytesMax">It keeps spare mappings only as far as they and those in use stay within this together.</param>
 public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
 {
     // Other sizes are seldom asked for twice, or take too long to clear.
@@ -17,6 +16,13 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
     private long _spareBytes;
     private long _usedBytes;
     private bool _isClosed;
+
+    /// <summary>It keeps spare mappings only as far as they and those in use stay within this together.</summary>
+    public long BytesMax
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = bytesMax;
 
     /// <summary>Bytes that nobody uses.</summary>
     public long SpareBytes => Volatile.Read(ref _spareBytes);
@@ -32,7 +38,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
             return memory;
         }
 
-        Trim(bytesMax);
+        Trim(BytesMax);
         try
         {
             return Libc.MapMemory((nuint)bytes);
@@ -91,7 +97,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
     }
 
     private bool MayKeep(long bytes) =>
-        !_isClosed && bytes is >= MappingBytesMin and <= MappingBytesMax && BitOperations.IsPow2(bytes) && _usedBytes + _spareBytes + bytes <= bytesMax;
+        !_isClosed && bytes is >= MappingBytesMin and <= MappingBytesMax && BitOperations.IsPow2(bytes) && _usedBytes + _spareBytes + bytes <= BytesMax;
 
     private int IndexOf(long bytes)
     {

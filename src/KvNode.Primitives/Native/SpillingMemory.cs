@@ -4,9 +4,16 @@ using static KvNode.Native.Linux;
 namespace KvNode.Native;
 
 /// <summary>The bound of a <see cref="SpillingMemory"/>, and the place of its file.</summary>
-/// <param name="FromBytes">It takes at most so much memory of the process, as long as the disk has room.</param>
 /// <param name="Spares">The source of the process's own memory; null: the kernel.</param>
-public sealed record MemorySpill(string Directory, long FromBytes, SpareMemory? Spares = null);
+public sealed record MemorySpill(string Directory, long FromBytes, SpareMemory? Spares = null)
+{
+    /// <summary>It takes at most so much memory of the process, as long as the disk has room. Any thread.</summary>
+    public long FromBytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = FromBytes;
+}
 
 /// <summary>Memory that is given back as a whole: the process's own up to a bound, and beyond it a mapped file without a name.</summary>
 /// <remarks>The kernel can write the file's pages out and take them back, so a small node can hold far more than its limit. Nobody syncs the file.

@@ -80,22 +80,7 @@ internal sealed class Node : IAsyncDisposable
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
         var fatal = new FatalExit();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
-        _store = Store.Open(options.DataDirectory, new StoreOptions
-        {
-            Compresses = options.Compresses,
-            Layouts = DataTypes.Layouts,
-            WriteBufferBytes = options.WriteBufferBytes,
-            BatchBytesInMemory = options.Memory.SpillFromBytes,
-            FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
-            Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
-            EnsureLogDurable = index => _engine!.EnsureLogDurable(index),
-            Fatal = e =>
-            {
-                // The users are read from the store before there is an engine.
-                _engine?.Fail(e);
-                fatal.End(e);
-            },
-        });
+        _store = Store.Open(options.DataDirectory, StoreOptionsOf(options, fatal));
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
@@ -199,6 +184,24 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
+    private StoreOptions StoreOptionsOf(NodeOptions options, FatalExit fatal) => new()
+    {
+        Compresses = options.Compresses,
+        Layouts = DataTypes.Layouts,
+        WriteBufferBytes = options.WriteBufferBytes,
+        BatchBytesInMemory = options.Memory.SpillFromBytes,
+        AvailableMemory = () => options.Memory.Limit.ReadAvailable(),
+        FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
+        Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
+        EnsureLogDurable = index => _engine.EnsureLogDurable(index),
+        Fatal = e =>
+        {
+            // The users are read from the store before there is an engine.
+            _engine?.Fail(e);
+            fatal.End(e);
+        },
+    };
+
     private RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users) => new()
     {
         LogDirectory = options.LogDirectory,
@@ -286,7 +289,9 @@ internal sealed class Node : IAsyncDisposable
         var durable = _store.DurableIndex;
         SkippedEntryNote.Check(_options, durable, _log);
         _lostDisk.Prepare();
+        _store.BeginReplay();
         await _engine.StartAsync(_machine, CancellationToken.None);
+        _store.EndReplay();
         if (!_options.HasTcp && _engine.Status.Members.Count > 1)
         {
             throw new TextFileException("port 0: this node is one of several members, and the others need its TCP port");
@@ -302,7 +307,7 @@ internal sealed class Node : IAsyncDisposable
         }
 
         var store = _store.Status;
-        (_stats.KeysAtStart, _stats.LogBaseBytes) = (_store.CountKeys(), _engine.Status.LogBytes);
+        (_stats.KeysAtStart, _stats.LogBaseBytes) = (CountRecoveredKeys(store.BufferKeys), _engine.Status.LogBytes);
         Log.Recovered(
             _log,
             _stats.KeysAtStart,
@@ -313,6 +318,18 @@ internal sealed class Node : IAsyncDisposable
         Log.Promises(
             _log, NodeSettings.Name(_options.Durability), NodeSettings.Meaning(_options.Durability),
             NodeSettings.Name(_options.Consistency));
+    }
+
+    private long CountRecoveredKeys(long replayedKeys)
+    {
+        if (replayedKeys <= Limits.StartColdLookupsMax || (replayedKeys <= Limits.StartLookupsMax && !_store.HasColdPages))
+        {
+            return _store.CountKeys();
+        }
+
+        Log.ReplayedKeysUncounted(_log, replayedKeys);
+        using var view = _store.OpenView();
+        return view.FlushedKeys;
     }
 
     private async Task ListenAsync(Action requestStop)

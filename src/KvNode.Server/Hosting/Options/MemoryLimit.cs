@@ -22,6 +22,22 @@ internal sealed record MemoryLimit(long Bytes, string Source)
         return group < machine ? new MemoryLimit(group, OfGroup) : new MemoryLimit(machine, OfMachine);
     }
 
+    /// <summary>The memory that no process holds now: within this limit, in each control group, and on the machine. The page cache counts as available.</summary>
+    /// <param name="root">As for <see cref="Read"/>.</param>
+    public long ReadAvailable(string root = "/")
+    {
+        var own = (ValueOf("RssAnon:", Path.Join(root, "proc/self/status")) ?? 0) * 1024;
+        var available = Math.Min(Bytes - own, (ValueOf("MemAvailable:", Path.Join(root, "proc/meminfo")) ?? 0) * 1024);
+        foreach (var directory in GroupDirectories(root))
+        {
+            var statistics = Path.Join(directory, "memory.stat");
+            var held = ValueOf("anon ", statistics) ?? ValueOf("total_rss ", statistics) ?? own;
+            available = Math.Min(available, LimitsIn(directory).DefaultIfEmpty(long.MaxValue).Min() - held);
+        }
+
+        return Math.Max(0, available);
+    }
+
     /// <summary>A part of this limit, for one of several nodes that have it together.</summary>
     /// <param name="text">Such as <c>30%</c>.</param>
     /// <returns>Null, or the reason why there is none.</returns>

@@ -92,7 +92,7 @@ internal sealed class FlushPace(BufferSize size, TimeProvider time)
     /// <summary>A batch has added so many bytes to the active buffer.</summary>
     public void Charge(long bytes, long activeBytes)
     {
-        if (!_isRunning)
+        if (!_isRunning || size.IsReplaying)
         {
             return;
         }

@@ -48,8 +48,8 @@ internal sealed class FlushPass
     private readonly ValueCompressor _compressor;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
-    /// <param name="progress">Told now and then which part of the work is done, from 0 to 1.</param>
-    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases, Action<double> progress)
+    /// <param name="progress">Told now and then which part of the work is done, from 0 to 1, and how many cold pages it has read.</param>
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, DatabaseTables databases, Action<double, long> progress)
     {
         _writer = writer;
         _layouts = layouts;
@@ -58,7 +58,7 @@ internal sealed class FlushPass
         _databases = databases;
         _counts = writer.ReadCounts();
         _sizes = new FlushSizes(writer, databases);
-        _progress = new FlushProgress(progress);
+        _progress = new FlushProgress(part => progress(part, _warmer.ColdReads));
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
         _compressor = new ValueCompressor(writer, disk.Map.PageBytes);
     }

@@ -9,6 +9,9 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
     private readonly ColdPages _cold = new();
     private readonly KeyList _next = new();
 
+    /// <summary>The scattered reads so far.</summary>
+    public long ColdReads => _cold.Fetched;
+
     /// <summary>Warms the keys of a buffer from a position on.</summary>
     public void Warm(FlushCursor position)
     {

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Numerics;
-using KvNode.Native;
 using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
@@ -12,7 +11,6 @@ public sealed partial class Store
     // The flush thread then looks whether the store is being closed.
     private const int BatchWaitMilliseconds = 100;
 
-    private readonly BufferSize _bufferSize;
     private readonly FlushPace _pace;
 
     // Held during each attempt to flush.
@@ -79,15 +77,17 @@ public sealed partial class Store
     public string? FlushError => Volatile.Read(ref _flushError);
 
     /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
-    public bool BatchMayWait => _layers.Active.Bytes >= _bufferSize.Bytes || !HasRoom || IsOverBudget;
+    public bool BatchMayWait => _layers.Active.Bytes >= BufferSize.Bytes || !HasRoom || IsOverBudget;
 
     private bool IsOverBudget => _budget is { } budget && _layers.Active is var active && !budget.Covers(active.Bytes, active.Records);
 
-    private bool IsPastHardLimit => _layers.Active.Bytes >= _bufferSize.BytesMax;
+    private bool IsPastHardLimit => _layers.Active.Bytes >= BufferSize.BytesMax;
 
     private bool HasRoom => !_pace.IsInDebt && !IsPastHardLimit;
 
-    private TimeSpan WritersWaited => new(Interlocked.Read(ref _waitedTicks));
+    internal BufferSize BufferSize { get; }
+
+    internal TimeSpan WritersWaited => new(Interlocked.Read(ref _waitedTicks));
 
     /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
     /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
@@ -322,7 +322,7 @@ public sealed partial class Store
             return null;
         }
 
-        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index, _spill, active.Records)
+        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index, BufferSize.Spill, active.Records)
         {
             Notes = _layers.Active.Notes,
         };
@@ -337,6 +337,7 @@ public sealed partial class Store
             _sealedState = durable with { State = _published, EngineState = _publishedEngine.ToArray() };
             _layers = new Layers(fresh, active, _layers.Disk);
             _sealRequested = false;
+            BufferSize.NoteSealed(active.Bytes);
             Monitor.PulseAll(_gate);
         }
 
@@ -386,6 +387,7 @@ public sealed partial class Store
                 _flushMicroseconds += (long)Stopwatch.GetElapsedTime(began).TotalMicroseconds;
                 _lastFlushUnixMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
                 _layers = _layers with { Sealed = null };
+                BufferSize.NoteFlushed();
             }
 
             // A batch that finds these tables free begins with the layers of now, in which nothing is left of them. A swap that waits
@@ -457,15 +459,14 @@ public sealed partial class Store
     {
         var sealedState = _sealedState;
         var state = sealedState.State;
-        var (watch, waitedBefore) = (ThreadWatch.Start(), WritersWaited);
-        _pace.Begin(buffer?.Bytes ?? 0, FlushShare);
+        var run = new FlushRun(this, _pace, buffer?.Bytes ?? 0);
         var writer = _layers.Disk.BeginWrite();
         try
         {
             writer.Urgency = FindUrgency;
             writer.ExpectChanges((buffer?.Records ?? 0) + (_hasRemovals ? FlushPass.RemovalsMax : 0));
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
-            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, _pace.Report);
+            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, run.Report);
             if (buffer is not null)
             {
                 pass.Write(buffer);
@@ -496,8 +497,7 @@ public sealed partial class Store
             throw;
         }
 
-        _pace.End(hasCommitted: true);
-        _pace.IsOverloaded = new FlushTimes(watch.Elapsed, watch.ReadBlocked(), WritersWaited - waitedBefore).IsDiskTheLimit(_options.WriteBufferBytes);
+        run.End();
     }
 
     private sealed class StopRetryingException : Exception;

@@ -89,6 +89,8 @@ public sealed partial class Store
 
     internal long WriteBufferBytes => _options.WriteBufferBytes;
 
+    internal StoreOptions Options => _options;
+
     internal long MapBytes => _options.MapBytes;
 
     internal bool Compresses => _options.Compresses;
@@ -323,8 +325,9 @@ public sealed partial class Store
         Volatile.WriteBarrier();
         lock (_gate)
         {
-            _layers = new Layers(new WriteBuffer(state.State.NextCollectionId, spill: _spill), Sealed: null, disk);
+            _layers = new Layers(new WriteBuffer(state.State.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
             _durable = _sealedState = state;
+            BufferSize.NoteFlushed();
             _flushError = null;
         }
 

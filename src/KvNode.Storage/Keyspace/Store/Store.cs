@@ -24,14 +24,14 @@ public sealed partial class Store : IDisposable
     private readonly StoreOptions _options;
     private readonly string _directory;
     private readonly DirectoryLock _lock;
-    private readonly MemorySpill _spill;
-    private readonly SpareMemory _spares;
+    private readonly SpareMemory _spares = new(bytesMax: 0);
 
     // Held by the applying thread from BeginBatch to Publish, and by the flush thread while it seals: a buffer is only
     // ever sealed between batches.
     private readonly Lock _batchLock = new();
     private bool _isBatchOpen;
     private long _bytesBeforeBatch;
+    private ReplayWarmer? _replayWarmer;
 
     // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
     private readonly object _gate = new();
@@ -96,10 +96,8 @@ public sealed partial class Store : IDisposable
     {
         _directory = directory;
         _options = options;
-        _bufferSize = new BufferSize(options.WriteBufferBytes);
-        _pace = new FlushPace(_bufferSize, TimeProvider.System);
-        _spares = new SpareMemory(2 * _bufferSize.BytesMax);
-        _spill = new MemorySpill(directory, _bufferSize.BytesMax + options.BatchBytesInMemory, _spares);
+        BufferSize = new BufferSize(directory, options, _spares);
+        _pace = new FlushPace(BufferSize, TimeProvider.System);
         _lock = directoryLock;
         _durable = _sealedState = ReadDurable(disk, out var tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
@@ -109,7 +107,7 @@ public sealed partial class Store : IDisposable
         _published = _durable.State;
         _pinned = _published.Pinned;
         _publishedEngine.Set(_durable.EngineState.Span);
-        _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: _spill), Sealed: null, disk);
+        _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
         _writer = new WriteView(_notes, Layouts) { Compresses = Compresses };
         Compactor = new StoreCompactor(this);
         _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
@@ -191,12 +189,29 @@ public sealed partial class Store : IDisposable
     /// <summary>Index of the last published batch.</summary>
     public ulong AppliedIndex => ReadPublished().Index;
 
+    /// <summary>The batches until <see cref="EndReplay"/> come from the log. They wait for no flush as long as they fit into both buffers.</summary>
+    public void BeginReplay()
+    {
+        _replayWarmer = new ReplayWarmer(_options);
+        BufferSize.BeginReplay();
+    }
+
+    public void EndReplay()
+    {
+        _replayWarmer = null;
+        lock (_gate)
+        {
+            BufferSize.EndReplay(_layers.Active.Bytes);
+        }
+    }
+
     /// <summary>
     /// Begins a batch; the view it returns writes and reads the batch's own writes. Nobody else sees them before
     /// <see cref="Publish"/>, which must follow on the same thread. Blocks while both buffer generations are full.
     /// </summary>
     public WriteView BeginBatch()
     {
+        _replayWarmer?.Look(_layers.Disk);
         WaitForRoom();
         _batchLock.Enter();
         _isBatchOpen = true;
@@ -239,7 +254,7 @@ public sealed partial class Store : IDisposable
         _publishedEngine.Set(engineState);
         var active = _layers.Active;
         _pace.Charge(active.RecordBytes - _bytesBeforeBatch, active.Bytes);
-        if (active.Bytes >= _bufferSize.Bytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || active.IsWornOut)
+        if (BufferSize.IsFull(active.Bytes, isFirst: _sealedAt == 0) || active.IsWornOut)
         {
             // Within the batch, so that the request cannot hit the next buffer.
             RequestSeal();

@@ -18,6 +18,9 @@ public sealed record StoreOptions
     /// <remarks>A batch cannot be flushed before its end, and a node cannot refuse a committed entry.</remarks>
     public long BatchBytesInMemory { get; init; } = 64L * 1024 * 1024;
 
+    /// <summary>The memory that the process and its page cache can have now, beside what processes hold. Any thread.</summary>
+    public Func<long> AvailableMemory { get; init; } = static () => 0;
+
     /// <summary>The first buffer is sealed at this part of that size. Nodes that choose it at random do not flush at the same moments.</summary>
     public double FirstBufferPart { get; init; } = 1;
 

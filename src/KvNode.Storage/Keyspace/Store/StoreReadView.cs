@@ -23,11 +23,14 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         Math.Max(Layers.Disk.LiveBytes, Layers.Disk.IsOfFourthLevel ? _store.Size.Bytes : 0) + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
 
     /// <summary>The keys on disk and those in the buffers, deleted ones included. It looks nothing up.</summary>
-    public long KeysAtMost
+    public long KeysAtMost => FlushedKeys + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0);
+
+    /// <summary>The keys on disk. It looks nothing up.</summary>
+    public long FlushedKeys
     {
         get
         {
-            var keys = (long)Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0);
+            var keys = 0L;
             foreach (var database in DatabaseTables.List())
             {
                 keys += Layers.Disk.CountKeys(DatabaseTables[database]).Keys;

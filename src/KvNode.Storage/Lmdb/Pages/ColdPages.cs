@@ -24,6 +24,9 @@ public sealed class ColdPages
     /// <summary>The size of all parts; some may count twice.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>The reads of all calls of <see cref="Fetch"/>.</summary>
+    public long Fetched { get; private set; }
+
     /// <summary>All parts are in memory by now.</summary>
     public unsafe bool HaveArrived
     {
@@ -88,6 +91,7 @@ public sealed class ColdPages
             _file!.WaitFor(_parts[waited].Offset, _parts[waited].Bytes);
         }
 
+        Fetched += Count;
         Clear();
     }
 

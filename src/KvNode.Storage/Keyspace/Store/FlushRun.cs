@@ -1,0 +1,72 @@
+using KvNode.Native;
+
+namespace KvNode.Storage;
+
+/// <summary>Follows the progress of one <see cref="FlushPass"/>, and adapts the store to the speed of the disk. The flush thread.</summary>
+internal sealed class FlushRun
+{
+    // Fewer reads say little about the rest of the flush.
+    private const int ColdReadsMin = 512;
+
+    private readonly Store _store;
+    private readonly FlushPace _pace;
+    private readonly long _sealedBytes;
+    private readonly long _fileBytes;
+    private readonly double _roomShare;
+    private readonly TimeSpan _waitedBefore;
+    private readonly ThreadWatch _watch = ThreadWatch.Start();
+    private bool _mayPreload = true;
+
+    // The progress at which the pace began anew.
+    private double _pacedFrom;
+
+    /// <param name="sealedBytes">0: the pass only removes.</param>
+    public FlushRun(Store store, FlushPace pace, long sealedBytes)
+    {
+        _store = store;
+        _pace = pace;
+        _sealedBytes = sealedBytes;
+        _fileBytes = store.Disk.FileBytes;
+        _roomShare = store.FlushShare;
+        _waitedBefore = store.WritersWaited;
+        pace.Begin(sealedBytes, _roomShare);
+    }
+
+    /// <param name="progress">0 to 1.</param>
+    /// <param name="coldReads">The scattered reads that the pass has needed so far.</param>
+    public void Report(double progress, long coldReads)
+    {
+        Advance((progress - _pacedFrom) / (1 - _pacedFrom));
+        if (_mayPreload && coldReads >= ColdReadsMin && progress > 0 && Preload.IsCheaper(_fileBytes, coldReads * (1 - progress) / progress))
+        {
+            _mayPreload = false;
+            PreloadIfItFits(progress);
+        }
+    }
+
+    /// <summary>The pass has committed.</summary>
+    public void End()
+    {
+        _pace.End(hasCommitted: true);
+        if (_sealedBytes > 0)
+        {
+            _pace.IsOverloaded = IsDiskTheLimit();
+        }
+    }
+
+    private bool IsDiskTheLimit() =>
+        new FlushTimes(_watch.Elapsed, _watch.ReadBlocked(), _store.WritersWaited - _waitedBefore).IsDiskTheLimit(_store.Options.WriteBufferBytes);
+
+    private void PreloadIfItFits(double progress)
+    {
+        if (Preload.Fits(_fileBytes, _store.Options))
+        {
+            _pace.Begin(sealedBytes: 0, _roomShare / 2);
+            Preload.Run(_store.Disk, Advance);
+            _pace.Begin(sealedBytes: 0, _roomShare);
+            _pacedFrom = progress;
+        }
+    }
+
+    private void Advance(double progress) => _pace.Report(progress);
+}
