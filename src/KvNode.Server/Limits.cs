@@ -331,6 +331,9 @@ internal static class Limits
     /// <summary><c>--snapshots-keep</c>: snapshots left in the directory after a new one is complete.</summary>
     public static Bounds SnapshotsKeep { get; } = new(1, 3, 1_000);
 
+    /// <summary>A node that stops flushes for so long. The chart and the unit allow 60 seconds for the whole stop.</summary>
+    public static TimeSpan StopFlushTimeMax { get; } = TimeSpan.FromSeconds(25);
+
     /// <summary><c>--write-buffer</c>: writes gathered in memory before they are flushed into LMDB in one commit.</summary>
     public static Bounds WriteBufferBytes { get; } = new(1 * MiB, 128 * MiB, 1024 * MiB);
 

@@ -97,6 +97,9 @@ internal static partial class Log
     [LoggerMessage(1034, LogLevel.Warning, "The node uses {UsedMiB} of its {LimitMiB} MiB. If the system ends it now: {Need}")]
     public static partial void MemoryNearLimit(ILogger logger, long usedMiB, long limitMiB, string need);
 
+    [LoggerMessage(1111, LogLevel.Information, "The last flush has not finished. The Raft log keeps its {Entries} entries, and the next start replays them")]
+    public static partial void LeftUnflushed(ILogger logger, ulong entries);
+
     [LoggerMessage(1013, LogLevel.Information, "Handing over and ending the clients took {ClientsMs} ms, the log {LogMs} ms, the store {StoreMs} ms")]
     public static partial void Ended(ILogger logger, long clientsMs, long logMs, long storeMs);
 

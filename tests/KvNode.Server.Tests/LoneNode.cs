@@ -47,7 +47,7 @@ internal sealed class LoneNode : IDisposable
             new Proposer(_engine, new FailureReplies(table, moved: false)) { Latency = new BatchLatency(table, stats) },
             executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store, Stats = stats }, stats, new RespLimits(),
             new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero) { HandOverWait = TimeSpan.FromMinutes(5) },
-            new ChunkedReplies(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
+            new ChunkedReplies(Store, static () => 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
     }
 
     public Store Store { get; }

@@ -94,6 +94,15 @@ public sealed class MemoryLimitTests
     public void AWrongLimitIsRefused(string memory) =>
         Assert.Contains($"'{memory}' is not a size of 160mb or more", Assert.IsType<Invocation.Refuse>(Parse("--memory", memory)).Reason, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData(1024, "--memory", "64gb")]
+    [InlineData(256, "--memory", "4gb")]
+    [InlineData(128, "--memory", "1536mb")]
+    [InlineData(64, "--memory", "1535mb")]
+    [InlineData(128, "--memory", "64gb", "--write-buffer", "128mb")]
+    public void OnlyTheDefaultBufferOfALargeMemoryMayGrow(int mebibytes, params string[] arguments) =>
+        Assert.Equal(mebibytes * MiB, Options(arguments).WriteBufferBytesMax);
+
     [Fact]
     public void AShareIsThatPartOfTheSystemsLimit()
     {

@@ -74,7 +74,7 @@ internal sealed class PortNode : IAsyncDisposable
             _stats,
             new RespLimits(),
             new SessionSettings(64 << 20, ReadLevel.Linearizable, clientsMax, TimeSpan.FromSeconds(300)) { Loops = 3 },
-            new ChunkedReplies(_store, 1 << 20, _stats, log, TimeProvider.System));
+            new ChunkedReplies(_store, static () => 1 << 20, _stats, log, TimeProvider.System));
     }
 
     public async ValueTask DisposeAsync()

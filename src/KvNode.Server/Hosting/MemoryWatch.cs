@@ -27,7 +27,7 @@ internal sealed class MemoryWatch : IDisposable
     private const int RetryMillisecondsMax = 60_000;
 
     private readonly long _limitBytes;
-    private readonly long _boundBytes;
+    private readonly Func<long> _boundBytes;
     private readonly long _stepBytes;
     private readonly ClientList _clients;
     private readonly Func<EntryNeed?> _presentNeed;
@@ -42,7 +42,7 @@ internal sealed class MemoryWatch : IDisposable
     private int _fruitlessShrinks;
     private long _warnedAtMs = long.MinValue / 2;
 
-    public MemoryWatch(MemoryPlan plan, long boundBytes, ClientList clients, Func<EntryNeed?> presentNeed, ILogger log)
+    public MemoryWatch(MemoryPlan plan, Func<long> boundBytes, ClientList clients, Func<EntryNeed?> presentNeed, ILogger log)
     {
         (_presentNeed, _log) = (presentNeed, log);
         (_limitBytes, _boundBytes, _stepBytes, _clients) = (plan.Limit.Bytes, boundBytes, 2 * plan.QueueBytes, clients);
@@ -71,14 +71,14 @@ internal sealed class MemoryWatch : IDisposable
 
             // Both ways stop all threads. So each waits until it has enough to gain, also when more than the bound is in use.
             var gain = WorthwhileBytes();
-            if (bytes > Math.Max(_boundBytes - _stepBytes, _inUseBytes + gain) || (IsNearLimit(bytes) && Environment.TickCount64 >= _retryAtMs))
+            if (bytes > Math.Max(_boundBytes() - _stepBytes, _inUseBytes + gain) || (IsNearLimit(bytes) && Environment.TickCount64 >= _retryAtMs))
             {
                 Shrink(bytes);
                 _inUseBytes = gauge.Read();
                 _fruitlessShrinks = bytes - _inUseBytes < gain ? _fruitlessShrinks + 1 : 0;
                 _retryAtMs = Environment.TickCount64 + (long)new Backoff(RetryMillisecondsMin, RetryMillisecondsMax).After(_fruitlessShrinks).TotalMilliseconds;
             }
-            else if (bytes > _boundBytes - (3 * _stepBytes) && GC.GetTotalMemory(forceFullCollection: false) > _heapBytes + Math.Max(gain, _heapBytes / 4))
+            else if (bytes > _boundBytes() - (3 * _stepBytes) && GC.GetTotalMemory(forceFullCollection: false) > _heapBytes + Math.Max(gain, _heapBytes / 4))
             {
                 // This takes a few milliseconds. The heap keeps its memory and uses it again.
                 GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);

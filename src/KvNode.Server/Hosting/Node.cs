@@ -83,7 +83,7 @@ internal sealed class Node : IAsyncDisposable
         _store = Store.Open(options.DataDirectory, StoreOptionsOf(options, fatal));
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
-            _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
+            _store, () => _store.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
         ScriptLog.Connect(_executor.State.Scripts, log);
@@ -122,7 +122,7 @@ internal sealed class Node : IAsyncDisposable
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
         _lostDisk = new LostDiskWatch(options, _engine, _store, _gate, log, Strand) { MayHaveRemotePeers = !security.LoopbackOnly };
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
-        _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
+        _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
 
     /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
@@ -130,6 +130,8 @@ internal sealed class Node : IAsyncDisposable
 
     /// <summary>The node has stopped, and no feature has work left on its log.</summary>
     public bool IsDrained { get; private set; }
+
+    private long MemoryBoundBytes => _options.Memory.BoundBytes(_store.WriteBufferBytes);
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     /// <param name="stop">Its completion ends a load of Redis's files.</param>
@@ -189,6 +191,9 @@ internal sealed class Node : IAsyncDisposable
         Compresses = options.Compresses,
         Layouts = DataTypes.Layouts,
         WriteBufferBytes = options.WriteBufferBytes,
+        WriteBufferBytesMax = options.WriteBufferBytesMax,
+        LogDirectory = options.LogDirectory,
+        StopTime = Limits.StopFlushTimeMax,
         BatchBytesInMemory = options.Memory.SpillFromBytes,
         AvailableMemory = () => options.Memory.Limit.ReadAvailable(),
         FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
@@ -277,6 +282,11 @@ internal sealed class Node : IAsyncDisposable
         _lostDisk.OrderIfUnused(_rejoin);
         _machine.Dispose();
         _store.Dispose();
+        if (_store.AppliedIndex > _store.DurableIndex)
+        {
+            Log.LeftUnflushed(_log, _store.AppliedIndex - _store.DurableIndex);
+        }
+
         Log.Ended(_log, clients, log - clients, clock.ElapsedMilliseconds - log);
         EachFeature(feature => feature.Close(_options.DataDirectory));
         _logLock?.Dispose();
@@ -340,7 +350,7 @@ internal sealed class Node : IAsyncDisposable
             Log.ClientsLowered(_log, allowed, _options.MaxClients, OpenFiles.Max());
         }
 
-        _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, _options.MemoryBoundBytes);
+        _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, MemoryBoundBytes);
         var proposer = new Proposer(
             _engine,
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved)
@@ -531,6 +541,7 @@ internal sealed class Node : IAsyncDisposable
         // The raft thread does so too, but it sleeps on a single node to which nobody writes.
         SocketLoop.ReplaceIfStuck();
         _stats.Measure(_control!.DatasetBytes);
+        _stats.Memory = _stats.Memory with { BoundBytes = MemoryBoundBytes };
 
         // CONFIG SET applies them at once. A snapshot may bring others.
         _stats.Apply(ClusterSettings.Of(_store));

@@ -17,7 +17,7 @@ namespace KvNode.Server.Sessions;
 /// </remarks>
 /// <param name="keptBytesFloor">Bytes that the views may always keep.</param>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerStats stats, ILogger log, TimeProvider time, int repliesMax = Limits.StreamsMax)
+internal sealed class ChunkedReplies(Store store, Func<long> keptBytesFloor, ServerStats stats, ILogger log, TimeProvider time, int repliesMax = Limits.StreamsMax)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _slots = new(repliesMax);
@@ -64,7 +64,8 @@ internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerSta
             return;
         }
 
-        var keptMax = store.KeptBufferBytes > keptBytesFloor ? keptBytesFloor : Math.Max(keptBytesFloor, store.LiveBytes);
+        var floor = keptBytesFloor();
+        var keptMax = store.KeptBufferBytes > floor ? floor : Math.Max(floor, store.LiveBytes);
         foreach (var reply in replies)
         {
             var kept = store.ReplacedBytes - reply.BeganAt;

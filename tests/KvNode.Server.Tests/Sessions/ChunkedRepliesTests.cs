@@ -32,7 +32,7 @@ public sealed class ChunkedRepliesTests : IDisposable
             WriteBufferBytes = MiB,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
-        _answers = new ChunkedReplies(_store, KeptBytesFloor, _stats, _log, _clock);
+        _answers = new ChunkedReplies(_store, static () => KeptBytesFloor, _stats, _log, _clock);
     }
 
     public void Dispose()

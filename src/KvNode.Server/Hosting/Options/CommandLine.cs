@@ -319,7 +319,7 @@ internal sealed class CommandLine
         Add<MemoryLimit?>("--memory", "SIZE", "",
             "Memory that the node may use; without it, the limit of its container or the machine's memory. 30% is a share of that.", ValueParsers.Memory),
         AddSize("--write-buffer", Limits.WriteBufferBytes,
-            "Writes held in memory before they are flushed into the store. The default is smaller with less than 1536mb of memory."));
+            "Writes held in memory before they are flushed into the store. The default is smaller with less than 1536mb of memory, and grows on a slow disk."));
 
     private void AddSecurity()
     {
@@ -513,6 +513,7 @@ internal sealed class CommandLine
             OutputBufferBytes = BufferBytes(result, _outputBuffer),
             Memory = memory,
             WriteBufferBytes = writeBuffer,
+            WriteBufferBytesMax = IsSet(result, _writeBuffer) ? writeBuffer : memory.WriteBufferBytesMax,
         };
         foreach (var take in _takes)
         {

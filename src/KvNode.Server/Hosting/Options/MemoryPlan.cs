@@ -39,6 +39,9 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary><c>--write-buffer</c> when nobody sets it.</summary>
     public int WriteBufferBytes => (int)(Limits.WriteBufferBytes.Default >> Halvings);
 
+    /// <summary>That buffer may grow to this size on a slow disk.</summary>
+    public int WriteBufferBytesMax => Halvings > 0 ? WriteBufferBytes : (int)Math.Clamp(Limit.Bytes / 16, WriteBufferBytes, Limits.WriteBufferBytes.Max);
+
     /// <summary>Bytes of writes that wait for the log.</summary>
     public long QueueBytes => Limits.FullQueueBytes >> Halvings;
 
@@ -64,7 +67,7 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     public int StreamsMax => (int)Math.Clamp(ClientBytes / Limits.StreamClientBytes, 1, Limits.StreamsMax);
 
     /// <summary>The most memory that the node itself takes under any load of writes, without its clients' buffers.</summary>
-    public long BoundBytes(int writeBufferBytes) => FixedBytes + (WriteBuffers * (long)writeBufferBytes) + (Queues * QueueBytes);
+    public long BoundBytes(long writeBufferBytes) => FixedBytes + (WriteBuffers * writeBufferBytes) + (Queues * QueueBytes);
 
     /// <summary>A sentence for the log if the bound is above the limit; else none.</summary>
     public string[] Warnings(int writeBufferBytes)

@@ -177,6 +177,9 @@ internal sealed record NodeOptions
     /// <summary><c>--write-buffer</c>.</summary>
     public int WriteBufferBytes { get; init; }
 
+    /// <summary>The size to which the buffer may grow.</summary>
+    public int WriteBufferBytesMax { get; init; }
+
     /// <summary><c>--memory</c>, or what the system allows.</summary>
     public MemoryPlan Memory { get; init; } = MemoryPlan.Ample;
 

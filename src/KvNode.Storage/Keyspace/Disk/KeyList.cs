@@ -12,7 +12,9 @@ internal sealed class KeyList
     public int Count => _keys.Count;
 
     /// <summary>The owner should work through the list and clear it now, so that its memory stays bounded.</summary>
-    public bool IsFull => _bytes.Count + (_keys.Count * 2 * sizeof(int)) >= 4 << 20;
+    public bool IsFull => Bytes >= 4 << 20;
+
+    public long Bytes => _bytes.Count + (_keys.Count * 2L * sizeof(int));
 
     public int TableAt(int index) => ShortNumber.Read(BytesOf(_keys[index]));
 

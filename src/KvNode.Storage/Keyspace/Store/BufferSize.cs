@@ -3,7 +3,8 @@ using KvNode.Native;
 namespace KvNode.Storage;
 
 /// <summary>Decides how large the active write buffer may become. Any thread.</summary>
-/// <remarks>A crash may leave two full buffers in the log. The replay takes both without a wait, and the first writers need room beyond that.
+/// <remarks>A larger buffer needs fewer page writes for each record, but more memory and a longer replay. So it is large only while a slow disk needs that.
+/// A crash may leave two full buffers in the log. The replay takes both without a wait, and the first writers need room beyond that.
 /// So while a replayed buffer is flushed, the two generations have one limit together.</remarks>
 internal sealed class BufferSize
 {
@@ -12,6 +13,9 @@ internal sealed class BufferSize
     private const double FillMin = 0.5;
     private const double BothInReplay = 3.25;
     private const double BothAfterReplay = 3.5;
+
+    // The size shrinks to this multiple of what was written during a flush.
+    private const int Headroom = 4;
 
     private readonly Lock _lock = new();
     private readonly StoreOptions _options;
@@ -37,6 +41,10 @@ internal sealed class BufferSize
     /// <summary>The active buffer does not grow beyond this by more than a batch, unless the disk is full.</summary>
     public long BytesMax => Volatile.Read(ref _bytesMax);
 
+    public bool MayGrow => _options.WriteBufferBytesMax > _options.WriteBufferBytes;
+
+    public bool HasGrown => Bytes > _options.WriteBufferBytes;
+
     public bool IsReplaying => _isReplaying;
 
     /// <summary>For all buffers. Its bounds follow the size.</summary>
@@ -47,6 +55,24 @@ internal sealed class BufferSize
     {
         var part = isFirst ? _options.FirstBufferPart : 1;
         return activeBytes >= Bytes * (_isReplaying ? FillMax : part);
+    }
+
+    /// <summary>During a flush. A smaller size may stop the writers until its end, so only a severe shortage lowers it now.</summary>
+    /// <param name="affordableBytes">See <see cref="BufferMeans"/>.</param>
+    public void Adapt(long affordableBytes, bool isTooSmall)
+    {
+        if ((isTooSmall && affordableBytes > Bytes) || affordableBytes < Bytes / 2)
+        {
+            Resize(affordableBytes);
+        }
+    }
+
+    /// <summary>At the end of a flush.</summary>
+    /// <param name="activeBytes">The writes that came during the flush.</param>
+    public void Settle(long affordableBytes, bool isTooSmall, long activeBytes)
+    {
+        var wanted = isTooSmall ? long.MaxValue : Math.Min(Bytes, Headroom * activeBytes);
+        Resize(Math.Min(wanted, affordableBytes));
     }
 
     public void BeginReplay() => _isReplaying = true;
@@ -77,6 +103,15 @@ internal sealed class BufferSize
         lock (_lock)
         {
             _sealedReplayedBytes = 0;
+            SetLimits();
+        }
+    }
+
+    private void Resize(long bytes)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _bytes, Math.Max(_options.WriteBufferBytes, Math.Min(bytes, _options.WriteBufferBytesMax)));
             SetLimits();
         }
     }

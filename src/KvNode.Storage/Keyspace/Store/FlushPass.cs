@@ -24,6 +24,8 @@ internal sealed class FlushPass
     // Ids that wait in memory while a range is deleted.
     private const int LostIdsMax = 512 * 1024;
 
+    private const int BufferBytesPerListByte = 32;
+
     // A change of the index of expiry counts as this part of its key's work.
     private const double ExpiryWork = 0.25;
 
@@ -62,6 +64,9 @@ internal sealed class FlushPass
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
         _compressor = new ValueCompressor(writer, disk.Map.PageBytes);
     }
+
+    /// <summary>The size of a write buffer. The lists of keys grow with it, because each full list is one more pass over its table.</summary>
+    public long BufferBytes { get; init; }
 
     /// <summary>As of the work so far. The caller writes them.</summary>
     public DiskSizes Sizes => _sizes.Sizes;
@@ -189,7 +194,7 @@ internal sealed class FlushPass
     /// <param name="isIndexed">False: the caller has taken the old value out of the index of expiry.</param>
     private void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isIndexed = true)
     {
-        if (_oldExpiries.IsFull || _newExpiries.IsFull)
+        if (IsFull(_oldExpiries) || IsFull(_newExpiries))
         {
             WriteExpiries();
         }
@@ -267,6 +272,8 @@ internal sealed class FlushPass
         }
     }
 
+    private bool IsFull(KeyList keys) => keys.IsFull && keys.Bytes >= BufferBytes / BufferBytesPerListByte;
+
     private void Defer(KeyList expiries, int table, ReadOnlySpan<byte> key)
     {
         expiries.Add(table, key);
@@ -334,7 +341,7 @@ internal sealed class FlushPass
                     doomed.Add(Tables.Items, range.TwinOf(items.Key));
                 }
 
-                if (doomed.IsFull)
+                if (IsFull(doomed))
                 {
                     Visit(doomed, listed, (_, name) => DeleteItem(name));
                     listed = 0;

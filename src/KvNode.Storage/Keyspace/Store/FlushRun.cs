@@ -8,6 +8,8 @@ internal sealed class FlushRun
     // Fewer reads say little about the rest of the flush.
     private const int ColdReadsMin = 512;
 
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
+
     private readonly Store _store;
     private readonly FlushPace _pace;
     private readonly long _sealedBytes;
@@ -16,6 +18,7 @@ internal sealed class FlushRun
     private readonly TimeSpan _waitedBefore;
     private readonly ThreadWatch _watch = ThreadWatch.Start();
     private bool _mayPreload = true;
+    private TimeSpan _nextLook = LookInterval;
 
     // The progress at which the pace began anew.
     private double _pacedFrom;
@@ -32,6 +35,8 @@ internal sealed class FlushRun
         pace.Begin(sealedBytes, _roomShare);
     }
 
+    public TimeSpan Elapsed => _watch.Elapsed;
+
     /// <param name="progress">0 to 1.</param>
     /// <param name="coldReads">The scattered reads that the pass has needed so far.</param>
     public void Report(double progress, long coldReads)
@@ -45,14 +50,22 @@ internal sealed class FlushRun
     }
 
     /// <summary>The pass has committed.</summary>
-    public void End()
+    public void End(long activeBytes)
     {
         _pace.End(hasCommitted: true);
-        if (_sealedBytes > 0)
+        if (_sealedBytes == 0)
         {
-            _pace.IsOverloaded = IsDiskTheLimit();
+            return;
+        }
+
+        _pace.IsOverloaded = IsDiskTheLimit();
+        if (MayResize(_pace.IsOverloaded))
+        {
+            _store.BufferSize.Settle(_store.ReadAffordableBuffer(), _pace.IsOverloaded, activeBytes);
         }
     }
+
+    private bool MayResize(bool isTooSmall) => isTooSmall ? _store.BufferSize.MayGrow : _store.BufferSize.HasGrown;
 
     private bool IsDiskTheLimit() =>
         new FlushTimes(_watch.Elapsed, _watch.ReadBlocked(), _store.WritersWaited - _waitedBefore).IsDiskTheLimit(_store.Options.WriteBufferBytes);
@@ -68,5 +81,20 @@ internal sealed class FlushRun
         }
     }
 
-    private void Advance(double progress) => _pace.Report(progress);
+    private void Advance(double progress)
+    {
+        _store.ThrowIfStopIsLate();
+        _pace.Report(progress);
+        if (Elapsed < _nextLook)
+        {
+            return;
+        }
+
+        _nextLook = Elapsed + LookInterval;
+        var isTooSmall = IsDiskTheLimit();
+        if (MayResize(isTooSmall))
+        {
+            _store.BufferSize.Adapt(_store.ReadAffordableBuffer(), isTooSmall);
+        }
+    }
 }

@@ -24,6 +24,10 @@ public sealed partial class Store
     private bool _sealRequested;
     private long _sealedAt;
     private bool _stopping;
+    private long _stopBeganAt;
+
+    // See FlushTimer. The flush thread's.
+    private TimeSpan _pause;
 
     // Threads that wait for a checkpoint, and whether the applying thread waits for room.
     private int _checkpoints;
@@ -93,11 +97,29 @@ public sealed partial class Store
     /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
     public void LimitFlushes(FlushBudget? budget) => _budget = budget;
 
+    /// <summary>The greatest size of a buffer for which there is memory and disk space now.</summary>
+    internal long ReadAffordableBuffer() => _budget is null ? BufferMeans.Read(_directory, _options, Status, SpareBytes).BufferBytes : 0;
+
+    /// <summary>Ends the flush in progress after <see cref="StoreOptions.StopTime"/>. The flush thread.</summary>
+    internal void ThrowIfStopIsLate()
+    {
+        if (Volatile.Read(ref _stopping) && Stopwatch.GetElapsedTime(_stopBeganAt) >= _options.StopTime)
+        {
+            throw new FlushAbandonedException();
+        }
+    }
+
     private void WaitForRoom()
     {
         if (HasRoom && !IsOverBudget)
         {
             return;
+        }
+
+        if (BufferSize is { IsReplaying: true, MayGrow: true } && _layers.Sealed is not null && IsPastHardLimit)
+        {
+            // The buffers had grown before the crash.
+            BufferSize.Adapt(ReadAffordableBuffer(), isTooSmall: true);
         }
 
         lock (_gate)
@@ -192,7 +214,8 @@ public sealed partial class Store
                 return false;
             }
 
-            _stopping = true;
+            _stopBeganAt = Stopwatch.GetTimestamp();
+            Volatile.Write(ref _stopping, true);
             Monitor.PulseAll(_gate);
         }
 
@@ -209,13 +232,13 @@ public sealed partial class Store
                 FlushUntilDone(buffer);
             }
         }
-        catch (Exception e) when (e is not StopRetryingException)
+        catch (Exception e) when (e is not FlushAbandonedException)
         {
             _options.Fatal(e);
         }
-        catch (StopRetryingException)
+        catch (FlushAbandonedException)
         {
-            // Stopping with a full disk: what is not flushed stays in the log.
+            // Stopping with a full or slow disk: what is not flushed stays in the log.
         }
         finally
         {
@@ -239,11 +262,11 @@ public sealed partial class Store
             {
                 if (!_sealRequested && !_stopping && !_hasRemovals)
                 {
-                    isDue = !Monitor.Wait(_gate, _options.FlushInterval);
+                    isDue = AwaitTimer();
                 }
 
                 // While something is left to remove, no pass waits. A small buffer still does.
-                mustSeal = _sealRequested || _stopping || !_hasRemovals || Stopwatch.GetElapsedTime(_sealedAt) >= _options.FlushInterval;
+                mustSeal = _sealRequested || _stopping || !_hasRemovals || Stopwatch.GetElapsedTime(_sealedAt) >= _pause;
                 _sealRequested = false;
                 while (_swapping)
                 {
@@ -282,6 +305,26 @@ public sealed partial class Store
                 Monitor.PulseAll(_gate);
             }
         }
+    }
+
+    // Under _gate. False: somebody has asked for a flush. An interval without writes ends the pause early.
+    private bool AwaitTimer()
+    {
+        for (var left = _pause; left > TimeSpan.Zero; left -= _options.FlushInterval)
+        {
+            var bytes = _layers.Active.Bytes;
+            if (Monitor.Wait(_gate, left < _options.FlushInterval ? left : _options.FlushInterval) || _sealRequested || _stopping)
+            {
+                return false;
+            }
+
+            if (_layers.Active.Bytes == bytes)
+            {
+                break;
+            }
+        }
+
+        return true;
     }
 
     private WriteBuffer? TrySeal()
@@ -360,7 +403,7 @@ public sealed partial class Store
             {
                 if (_stopping)
                 {
-                    throw new StopRetryingException();
+                    throw new FlushAbandonedException();
                 }
 
                 Monitor.PulseAll(_gate);
@@ -466,7 +509,7 @@ public sealed partial class Store
             writer.Urgency = FindUrgency;
             writer.ExpectChanges((buffer?.Records ?? 0) + (_hasRemovals ? FlushPass.RemovalsMax : 0));
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
-            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, run.Report);
+            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases, run.Report) { BufferBytes = BufferSize.Bytes };
             if (buffer is not null)
             {
                 pass.Write(buffer);
@@ -497,8 +540,12 @@ public sealed partial class Store
             throw;
         }
 
-        run.End();
+        run.End(_layers.Active.Bytes);
+        if (buffer is not null)
+        {
+            _pause = FlushTimer.PauseAfter(run.Elapsed, _options.FlushInterval);
+        }
     }
 
-    private sealed class StopRetryingException : Exception;
+    private sealed class FlushAbandonedException : Exception;
 }

@@ -87,8 +87,6 @@ public sealed partial class Store
     /// <summary>The last flush has left records that nobody can see, and the next ones remove them.</summary>
     internal bool HasRemovals => Volatile.Read(ref _hasRemovals);
 
-    internal long WriteBufferBytes => _options.WriteBufferBytes;
-
     internal StoreOptions Options => _options;
 
     internal long MapBytes => _options.MapBytes;

@@ -96,6 +96,7 @@ public sealed partial class Store : IDisposable
     {
         _directory = directory;
         _options = options;
+        _pause = options.FlushInterval;
         BufferSize = new BufferSize(directory, options, _spares);
         _pace = new FlushPace(BufferSize, TimeProvider.System);
         _lock = directoryLock;
@@ -180,6 +181,9 @@ public sealed partial class Store : IDisposable
 
     /// <summary>The state's own clock: the greatest leader time published, milliseconds since the Unix epoch.</summary>
     public long ClockMs => ReadPublished().ClockMs;
+
+    /// <summary>The size at which a write buffer is sealed now. Any thread.</summary>
+    public long WriteBufferBytes => BufferSize.Bytes;
 
     public LiveSize Size { get; }
 
@@ -395,7 +399,7 @@ public sealed partial class Store : IDisposable
         }
     }
 
-    /// <summary>Flushes everything and closes. The views must be gone, and an install that was begun disposed.</summary>
+    /// <summary>Flushes for up to <see cref="StoreOptions.StopTime"/>, and closes. The views must be gone, and an install that was begun disposed.</summary>
     /// <exception cref="InvalidOperationException">They are not. The files then stay open.</exception>
     public void Dispose()
     {

@@ -14,6 +14,15 @@ public sealed record StoreOptions
     /// </summary>
     public long WriteBufferBytes { get; init; } = 128L * 1024 * 1024;
 
+    /// <summary>That size may grow up to this one while a slow disk holds the writers up. 0: it is fixed.</summary>
+    public long WriteBufferBytesMax { get; init; }
+
+    /// <summary>The log holds all unflushed writes, so a larger buffer needs space there. Null: the store's directory.</summary>
+    public string? LogDirectory { get; init; }
+
+    /// <summary>A store that is closed gives up flushing after this long, and leaves the rest to the log.</summary>
+    public TimeSpan StopTime { get; init; } = TimeSpan.MaxValue;
+
     /// <summary>One batch may take so much memory beside a full buffer. The rest of it goes into a file (<see cref="SpillingMemory"/>).</summary>
     /// <remarks>A batch cannot be flushed before its end, and a node cannot refuse a committed entry.</remarks>
     public long BatchBytesInMemory { get; init; } = 64L * 1024 * 1024;
@@ -25,7 +34,7 @@ public sealed record StoreOptions
     public double FirstBufferPart { get; init; } = 1;
 
     /// <summary>
-    /// A buffer that is not full is flushed after this long. Nothing is at stake but memory and the time to replay the
+    /// A buffer that is not full is flushed after this long, or later on a slow disk (<see cref="FlushTimer"/>). Nothing is at stake but memory and the time to replay the
     /// log: durability is the log's. A small buffer flushed often costs far more, for each flush of scattered keys
     /// rewrites about a page per key.
     /// </summary>
