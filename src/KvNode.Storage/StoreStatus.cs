@@ -37,6 +37,12 @@ public sealed record StoreStatus
     public required long FlushMicroseconds { get; init; }
     public required long LastFlushUnixMs { get; init; }
 
+    /// <summary>The size at which a write buffer is flushed now.</summary>
+    public long BufferSizeBytes { get; init; }
+
+    /// <summary>The time that batches have waited for room in the write buffer, since the start.</summary>
+    public long StallMicroseconds { get; init; }
+
     /// <summary>Why the last flush failed; null when it succeeded.</summary>
     public required string? FlushError { get; init; }
     public required int Readers { get; init; }

@@ -17,6 +17,8 @@ tests:
       - { series: 'kvnode_raft_member_lag_entries{instance="ill", member="a:1"}', values: 10001x30 }
       - { series: 'kvnode_raft_term{instance="well"}', values: 1x27 2 3 4 }
       - { series: 'kvnode_raft_term{instance="ill"}', values: 1x26 2 3 4 5 }
+      - { series: 'kvnode_store_write_stall_seconds_total{instance="well"}', values: 0+5x30 }
+      - { series: 'kvnode_store_write_stall_seconds_total{instance="ill"}', values: 0+7x30 }
       # Of 1000 writes in a minute, 5 or 20 wait 600 ms.
       - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="write", le="0.25"}', values: 0+995x30 }
       - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="write", le="1"}', values: 0+1000x30 }
@@ -67,6 +69,7 @@ tests:
           - { labels: '{alertname="KvNodeElectsOften", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeIsSlow", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeLogSyncIsSlow", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeDiskLimitsWrites", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeDiskIsNearlyFull", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeArchiveFails", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeArchiveIsLate", instance="ill"}', value: 1 }

@@ -66,6 +66,25 @@ public sealed class BufferSizeTests : IDisposable
     }
 
     [Fact]
+    public async Task AStallCountsWhileItLasts()
+    {
+        using var store = Store.Open(_directory.Path, Options);
+        var writer = Task.CompletedTask;
+        await WithoutFlushAsync(store, () =>
+        {
+            FillTo(store, 0.5);
+            Assert.True(_flushes.TryFind((int)Patience.TotalMilliseconds));
+            store.BeginBatch().SetString("long"u8, new byte[2 * MiB]);
+            store.Publish(store.AppliedIndex + 1, 1, 1);
+            Assert.Equal(0, store.Status.StallMicroseconds);
+            writer = Task.Run(() => Write(store), TestContext.Current.CancellationToken);
+            Assert.True(SpinWait.SpinUntil(() => store.Status.StallMicroseconds > 0, Patience));
+            Assert.False(writer.IsCompleted);
+        });
+        await writer;
+    }
+
+    [Fact]
     public void TheSizeFollowsTheNeedAndTheMeans()
     {
         using var spares = new SpareMemory(0);

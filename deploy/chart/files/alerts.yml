@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: "The p99 of the wait for the log's disk at {{ $labels.instance }} is above 100 ms."
 
+      - alert: KvNodeDiskLimitsWrites
+        expr: rate(kvnode_store_write_stall_seconds_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Writes at {{ $labels.instance }} wait for flushes more than a tenth of the time. The disk is the limit, unless the CPUs are saturated."
+
       - alert: KvNodeDiskIsNearlyFull
         expr: kvnode_disk_free_bytes / kvnode_disk_size_bytes < 0.1
         for: 5m

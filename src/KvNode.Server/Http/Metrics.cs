@@ -151,6 +151,8 @@ internal static class Metrics
         text.Begin("kvnode_store_flush_seconds", "summary", "Time that it took to write them into the store.");
         text.Add("", store.FlushMicroseconds * Microsecond, "_sum");
         text.Add("", store.Flushes, "_count");
+        text.Gauge("kvnode_store_buffer_size_bytes", "The size at which a write buffer is flushed.", store.BufferSizeBytes);
+        text.Counter("kvnode_store_write_stall_seconds_total", "Time that writes have waited for flushes.", store.StallMicroseconds * Microsecond);
     }
 
     /// <summary>An age that is not known is left out, because 0 would look healthy.</summary>

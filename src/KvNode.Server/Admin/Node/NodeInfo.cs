@@ -224,9 +224,11 @@ internal static class NodeInfo
         to.Add("store_map_bytes", store.MapBytes);
         to.Add("store_buffer_bytes", store.BufferBytes);
         to.Add("store_buffer_keys", store.BufferKeys);
+        to.Add("store_buffer_size", store.BufferSizeBytes);
         to.Add("store_key_changes", store.KeyChanges);
         to.Add("store_flushes", store.Flushes);
         to.Add("store_flush_usec", store.FlushMicroseconds);
+        to.Add("store_write_stall_usec", store.StallMicroseconds);
         to.Add("store_last_flush_unix_ms", store.LastFlushUnixMs);
         to.Add("store_flush_error", store.FlushError ?? "");
         to.Add("store_readers", store.Readers);

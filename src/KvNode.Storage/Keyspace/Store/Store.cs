@@ -392,6 +392,8 @@ public sealed partial class Store : IDisposable
                     ExpiredKeys = Interlocked.Read(ref _expiredKeys),
                     FlushMicroseconds = _flushMicroseconds,
                     LastFlushUnixMs = _lastFlushUnixMs,
+                    BufferSizeBytes = BufferSize.Bytes,
+                    StallMicroseconds = (long)WritersWaited.TotalMicroseconds,
                     FlushError = _flushError,
                     Readers = disk.ReadersInUse,
                 };
