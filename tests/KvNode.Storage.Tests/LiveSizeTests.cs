@@ -115,7 +115,7 @@ public sealed class LiveSizeTests : IDisposable
             while (keys.MoveNext())
             {
                 var head = HeadSize.Of(keys.Key.Length, keys.Records.StoredHead);
-                walked += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : Collection.MeasureItems(view, head.Id).Bytes), head.ExpireAtMs);
+                walked += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : Collection.MeasureItems(view, head.Id, head.Kind).Bytes), head.ExpireAtMs);
             }
         }
 
