@@ -12,6 +12,7 @@
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
 #   RandomCopyTests   copies of slots while random commands change them: equal keys and revisions
 #   LongStringTests   random changes of strings in chunks: the same results as with whole strings
+#   CompressionTests  random commands on compressed strings and documents: the same results as without compression
 #   EqualWorkTests    100,000 random writes of large values: nodes with other batches and buffers have the same loads and states
 #   PacingTests       slow writes of many clients, and 10,000 appends to one document: entries stay short
 #   LargeDeletionTests collections of 10 million members: deleted within a millisecond; takes its own time
@@ -66,7 +67,7 @@ cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests Containers.KubernetesTests"
-soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
+soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"
@@ -141,7 +142,7 @@ for class in $classes; do
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         ArqTests | BalancerTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
-        EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests)
+        EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | CompressionTests | Archive.S3ServiceTests)
             project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
         HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests | CollectionOrderTests) project=KvNode.Conformance ;;

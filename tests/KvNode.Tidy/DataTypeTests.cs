@@ -16,6 +16,9 @@ public sealed partial class DataTypeTests
     // The store knows the tag of a collection whose members expire, because such a key goes with its last member.
     private const string OfItemTimes = "src/KvNode.Storage/Keyspace/ItemTimes.cs";
 
+    // The store knows the tag of documents, because it compresses their text.
+    private const string OfDocuments = "src/KvNode.Storage/Keyspace/ValueLayout.cs";
+
     // Search is defined on hashes and JSON. Its index is a hash of its own, whose postings it writes without a lookup.
     private const string OfSearch = "src/KvNode.Commands/Search/Records/";
 
@@ -46,7 +49,7 @@ public sealed partial class DataTypeTests
         var named = new Regex(
             $@"(?<![\w.])(?:{types})Type\.\w|\b(?:is|as|new) (?:{types})Type\b|\b(?:{values})Value\b|\b(?:cx|\w*[dD]b|\w*[vV]iew)\.(?:{values})\(|\(ValueKind\)\d",
             RegexOptions.None, TimeSpan.FromMinutes(1));
-        SourceTree.ExpectNone(SourceTree.LinesWhere(Outside.Where(static file => file != OfItemTimes), named.IsMatch));
+        SourceTree.ExpectNone(SourceTree.LinesWhere(Outside.Where(static file => file is not (OfItemTimes or OfDocuments)), named.IsMatch));
     }
 
     [Fact]
