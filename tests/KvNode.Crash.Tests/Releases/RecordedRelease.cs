@@ -68,11 +68,8 @@ internal sealed class RecordedRelease : IDisposable
     /// <summary>The node answers the recorded reads as the release did.</summary>
     public void AssertHasAll(NodeProcess node)
     {
-        using (var client = node.Connect(TimeSpan.FromSeconds(60)))
-        {
-            Waiting.Until(() => !client.Call("DBSIZE").IsError, "the node finds no leader");
-        }
-
+        // A node without a leader closes the connection after its error, so each try has its own.
+        Waiting.Until(() => !UpgradeSteps.Ask(node, "DBSIZE").IsError, "the node finds no leader");
         string[] address = ["-h", node.Options.Address.ToString(), "-p", node.Port.ToString()];
         Assert.Equal(File.ReadAllText(this["expected"]), Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
     }
