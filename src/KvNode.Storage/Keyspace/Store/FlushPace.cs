@@ -38,7 +38,7 @@ internal sealed class FlushPace(BufferSize size, TimeProvider time)
     private double _settledAt;
     private double _urgentUntil;
 
-    /// <summary>The disk has held the writers up during the last flush. They get no head start then, which they would pay for with longer waits.</summary>
+    /// <summary>The disk has held the writers up during this flush or the last. They get no head start then, which they would pay for with longer waits.</summary>
     public bool IsOverloaded
     {
         get => Volatile.Read(ref field);

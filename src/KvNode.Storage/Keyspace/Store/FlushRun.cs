@@ -92,6 +92,9 @@ internal sealed class FlushRun
 
         _nextLook = Elapsed + LookInterval;
         var isTooSmall = IsDiskTheLimit();
+
+        // A buffer that has just grown is nearly empty, and the flush must not rest for that.
+        _pace.IsOverloaded |= isTooSmall;
         if (MayResize(isTooSmall))
         {
             _store.BufferSize.Adapt(_store.ReadAffordableBuffer(), isTooSmall);
