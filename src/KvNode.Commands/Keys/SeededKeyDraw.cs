@@ -18,7 +18,7 @@ internal static class SeededKeyDraw
         key = [];
         for (var isGroup = true; isGroup;)
         {
-            var end = EndOf(key);
+            var end = KeyRange.EndOf(key);
             using var first = Open(db, key, end);
             using var last = Open(db, key, end, descending: true);
             if (!first.MoveNext() || !last.MoveNext())
@@ -67,7 +67,7 @@ internal static class SeededKeyDraw
                 drawn = (group, true);
             }
 
-            start = EndOf(group);
+            start = KeyRange.EndOf(group);
         }
 
         return drawn;
@@ -78,7 +78,4 @@ internal static class SeededKeyDraw
         db.Meter.Visit(start.Length, SeekVisits);
         return db.Scan(new KeyRange { Start = start, End = end, HasEnd = end is not null, Descending = descending });
     }
-
-    /// <summary>The least name behind all that have this prefix; null: there is none.</summary>
-    private static byte[]? EndOf(ReadOnlySpan<byte> prefix) => prefix.TrimEnd(byte.MaxValue) is [.. var front, var last] ? [.. front, (byte)(last + 1)] : null;
 }

@@ -74,7 +74,7 @@ public static class Dialer
 
     private static async Task<Socket> AttemptAsync(IPAddress address, int port, bool isUnseen, bool isFromLoopback, CancellationToken cancellation)
     {
-        var target = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
+        var target = new IPEndPoint(address.Unmapped(), port);
         var socket = new Socket(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {

@@ -52,7 +52,7 @@ internal sealed record AccessRule(IPNetwork? Network, string? Login, NamedComman
 {
     public bool IsFor(IPAddress? address, string? login) =>
         (Login is null || Login == login)
-        && (Network is not { } network || (address is not null && network.Contains(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address)));
+        && (Network is not { } network || (address is not null && network.Contains(address.Unmapped())));
 }
 
 /// <summary>Names of commands; <c>*</c> is every command.</summary>

@@ -256,11 +256,9 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             return true;
         }
 
-        var caller = Unmapped(source.Address);
-        return IPAddress.IsLoopback(Unmapped(target.Address)) ? IPAddress.IsLoopback(caller) : caller.Equals(IPAddress.Loopback) || caller.Equals(IPAddress.IPv6Loopback);
+        var caller = source.Address.Unmapped();
+        return IPAddress.IsLoopback(target.Address.Unmapped()) ? IPAddress.IsLoopback(caller) : caller.Equals(IPAddress.Loopback) || caller.Equals(IPAddress.IPv6Loopback);
     }
-
-    private static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
 
     private static async Task RefuseAsync(ConnectionContext connection, byte[] error)
     {
@@ -279,7 +277,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     private static string Text(EndPoint? endPoint) => endPoint switch
     {
         UnixDomainSocketEndPoint socket => $"{socket}:0",
-        IPEndPoint internet => new IPEndPoint(Unmapped(internet.Address), internet.Port).ToString(),
+        IPEndPoint internet => new IPEndPoint(internet.Address.Unmapped(), internet.Port).ToString(),
         _ => endPoint?.ToString() ?? "?:0",
     };
 }

@@ -18,4 +18,7 @@ public readonly ref struct KeyRange
 
     /// <summary>Walk from the last key of the range to the first.</summary>
     public bool Descending { get; init; }
+
+    /// <summary>The least name behind all that begin with the prefix; null: there is none.</summary>
+    public static byte[]? EndOf(ReadOnlySpan<byte> prefix) => prefix.TrimEnd(byte.MaxValue) is [.. var front, var last] ? [.. front, (byte)(last + 1)] : null;
 }

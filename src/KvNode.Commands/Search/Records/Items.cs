@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Search.Schemas;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Search.Records;
 
@@ -71,12 +72,7 @@ internal static class Items
         ((long)BinaryPrimitives.ReadUInt16BigEndian(name[^NumberBytes..]) << 32) | BinaryPrimitives.ReadUInt32BigEndian(name[^sizeof(uint)..]);
 
     /// <summary>The first name behind all that begin so.</summary>
-    public static byte[] EndOf(ReadOnlySpan<byte> start)
-    {
-        var end = start.TrimEnd(byte.MaxValue).ToArray();
-        end[^1]++;
-        return end;
-    }
+    public static byte[] EndOf(ReadOnlySpan<byte> start) => KeyRange.EndOf(start)!;
 }
 
 /// <summary>The counters of an index. PERSISTED: <see cref="Packed"/> numbers, in this order.</summary>

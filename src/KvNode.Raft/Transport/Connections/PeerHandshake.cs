@@ -213,7 +213,7 @@ internal static class PeerHandshake
 
     private static bool IsLoopback(EndPoint? remote) =>
         remote is IPEndPoint { Address: var address }
-        && IPAddress.IsLoopback(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address);
+        && IPAddress.IsLoopback(address.Unmapped());
 
     private static PeerRefusal Judge(PeerHello hello, PeerIdentity self, PeerChannel channel, TransportSecurity security)
     {

@@ -147,7 +147,7 @@ internal sealed class SentinelNames : IFeature
         try
         {
             return Uri.CheckHostName(host) == UriHostNameType.Unknown ? []
-                : (await Resolver.FindAsync(host, gone)).Select(static address => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address);
+                : (await Resolver.FindAsync(host, gone)).Select(static address => address.Unmapped());
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {

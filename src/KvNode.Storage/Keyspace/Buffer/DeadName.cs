@@ -60,8 +60,7 @@ internal struct DeadName
         }
 
         // The number of the table stands in front, and is never 65,535.
-        var above = Bytes.TrimEnd(byte.MaxValue).ToArray();
-        above[^1]++;
+        var above = KeyRange.EndOf(Bytes)!;
         return above.Length < TableBytes ? [.. above, 0] : above;
     }
 

@@ -295,12 +295,11 @@ internal sealed class MergedCursor(
         }
 
         var prefix = buffer.Key[..DeadPrefixBytes];
-        if (!_disk!.KeyBeside(prefix).StartsWith(prefix) || IsDiskPastEnd() || prefix.TrimEnd(byte.MaxValue).ToArray() is not [_, ..] end)
+        if (!_disk!.KeyBeside(prefix).StartsWith(prefix) || IsDiskPastEnd() || KeyRange.EndOf(prefix) is not { } end)
         {
             return;
         }
 
-        end[^1]++;
         if (!_dead.TryCover(prefix, end))
         {
             LearnIfDead(new KeyRange { Start = prefix, End = end, HasEnd = true });
