@@ -5,6 +5,7 @@
 #   1m-1kb            the same, scaled
 #   128mb             the same with a write buffer of 128 MiB
 #   10m-100b 10m-1kb  SET, ten million keys
+#   10m-128mb         10m-1kb with a write buffer of 128 MiB
 #   setex zadd hset   other writes
 #   three             1m-1kb on three nodes, each on its own disk
 #   restart restart-1gb   the first reply after kill -9 under overload, with a write buffer of 128 MiB and of 1 GiB
@@ -17,20 +18,20 @@
 #   SCALE=            divides the keys and all servers' buffers; without it each row has its own
 #   SLOWER=1          for a busy machine: slows the disk by this whole number, multiplies the rates by it, and divides the times
 #   FLUSHES=5 ROW_SECONDS=12   a row has at least so many whole flushes, and takes at least so long
-#   WARM_FLUSHES=15   the warm-up ends when the store's file has not grown for two flushes, or after so many
+#   WARM_FLUSHES=40   the warm-up ends when the store's file has not grown for two flushes, or after so many
 #   IOPS=3000 MIB_A_SECOND=125 LATENCY_MS=1 GIB=32   the disk, as for slow-disk.sh
 set -euo pipefail
 # shellcheck source=bench/common.sh
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-rate_rows="full 1m-1kb 128mb 10m-100b 10m-1kb setex zadd hset three"
+rate_rows="full 1m-1kb 128mb 10m-100b 10m-1kb 10m-128mb setex zadd hset three"
 restart_rows="restart restart-1gb"
 rows=${*:-$rate_rows $restart_rows empty}
 SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline} valkey kvrocks}
 SLOWER=${SLOWER:-1}
 FLUSHES=${FLUSHES:-5}
 ROW_SECONDS=${ROW_SECONDS:-12}
-WARM_FLUSHES=${WARM_FLUSHES:-15}
+WARM_FLUSHES=${WARM_FLUSHES:-40}
 KEYS=0 DATA=$work
 # shellcheck source=bench/stores.sh
 . bench/stores.sh
@@ -45,6 +46,7 @@ declare -A plan=(
     [128mb]="set 1000000 1000 128 8 SET, 1M x 1 KB, buffer of 128 MiB"
     [10m-100b]="set 10000000 100 1024 32 SET, 10M x 100 B, buffer of 1 GiB"
     [10m-1kb]="set 10000000 1000 1024 48 SET, 10M x 1 KB, buffer of 1 GiB"
+    [10m-128mb]="set 10000000 1000 128 32 SET, 10M x 1 KB, buffer of 128 MiB"
     [setex]="setex 1000000 300 128 16 SET EX, 1M x 300 B, buffer of 128 MiB"
     [zadd]="zadd 10000000 0 128 32 ZADD, 10M members, buffer of 128 MiB"
     [hset]="hset 1000000 300 128 16 HSET, 1M x 300 B, buffer of 128 MiB"
@@ -159,12 +161,12 @@ await_flush() {
     give_up "the load or the node ended, or no flush did within $PATIENCE_SECONDS s"
 }
 
-# Fails if the store's file has grown by more than 2 % beyond file_bytes, its largest size so far.
+# Fails if the store's file has grown by more than 1 % beyond file_bytes, its largest size so far.
 is_file_steady() {
     local before=$file_bytes now
     now=$(info "$leader" persistence store_file_bytes)
     file_bytes=$((now > before ? now : before))
-    [ $((now * 100)) -le $((before * 102)) ]
+    [ $((now * 100)) -le $((before * 101)) ]
 }
 
 warm_up() {
@@ -270,7 +272,7 @@ empty_row() { # name
 }
 
 # The peers have no such write buffer and no such cluster.
-is_measured() { is_kvnode "$2" || ! has "128mb three restart-1gb" "$1"; } # row name
+is_measured() { is_kvnode "$2" || ! has "128mb 10m-128mb three restart-1gb" "$1"; } # row name
 
 table() { # function rows heading
     local row name heading=$3

@@ -3,7 +3,7 @@
 #
 # It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values cost counts feed search latency large etcd cache shards failover disk restart
+# With names, it measures and writes only these parts: values cost counts feed search latency large etcd cache shards failover disk restart compression
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
@@ -12,7 +12,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values cost counts feed search latency large etcd cache shards failover disk restart"
+all_parts="values cost counts feed search latency large etcd cache shards failover disk restart compression"
 parts=${*:-$all_parts}
 
 measure() { # part [variable=value...] command...
@@ -35,8 +35,9 @@ measure_all() {
     measure cache REPS=1 SETS=500000 bench/cache.sh
     measure shards bench/shards.sh move
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
-    measure disk bench/disk.sh "${DISK_ROWS:-full 128mb 10m-100b 10m-1kb setex zadd hset three}"
+    measure disk bench/disk.sh "${DISK_ROWS:-full 128mb 10m-100b 10m-1kb 10m-128mb setex zadd hset three}"
     measure restart bench/disk.sh restart restart-1gb empty
+    measure compression bench/compression.sh
 }
 
 # table part number [columns [pattern]]: one table of a part's output, without the rows that match the pattern. Columns count from 1.
@@ -93,6 +94,10 @@ write_part() { # part
             table feed 2 "1 2 4 5" XADD | place delay
             ;;
         shards) table shards 1 "1 2 4 7" | place resharding ;;
+        compression)
+            table compression 1 | place space
+            table compression 2 | sed -E 's/, [0-9.]+ s\/M//g; s/p99 //g' | place compressed
+            ;;
         restart)
             table restart 1 "1 2 4 6" | place restart
             table restart 2 | place empty

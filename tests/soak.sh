@@ -4,6 +4,7 @@
 # MINUTES is the time of each open-ended test. CLASS is one of
 #   KillTests         one node: kill -9 loops
 #   PowerLossTests    one node: power loss
+#   BridgeTests       power loss during a flush that rewrites committed pages
 #   RestoreCrashTests kvnode restore under kill -9, power loss and a full disk; takes its own time
 #   SlowCommandTests  random commands of the table: none keeps others waiting
 #   CommandBoundsTests
@@ -67,7 +68,7 @@ cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests Containers.KubernetesTests"
-soaks="EqualWorkTests PacingTests KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests
+soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests CommandBoundsTests HeavyInputTests Image Parsers"

@@ -64,7 +64,7 @@ public sealed class DiskVerifierTests
         Finds("key \"a\" has a value of 0 bytes, too short", "d"u8, "a"u8, []);
         Finds("key \"a\" does not match its checksum", "d"u8, "a"u8, TableZero.Record("b"u8, "x"u8));
         Finds("the tag 0x07 that", "d"u8, "a"u8, TableZero.Seal("a"u8, [7, .. new byte[24]]));
-        Finds("the tag 0x20 that", "d"u8, "a"u8, TableZero.Seal("a"u8, [0x20, .. new byte[24]]));
+        Finds("has compressed bytes that cannot be decoded", "d"u8, "a"u8, TableZero.Seal("a"u8, [0x20, .. new byte[24]]));
         Finds("the tag 0x01 that", "d"u8, "a"u8, TableZero.Seal("a"u8, [1, .. new byte[23]]));
     }
 

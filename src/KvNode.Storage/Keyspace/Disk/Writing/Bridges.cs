@@ -15,11 +15,10 @@ internal sealed class Bridges(SafeFileHandle file)
     private readonly byte[] _gap = new byte[StepSize.RequestBytes];
 
     /// <param name="runs">The pages that LMDB has just written, ascending.</param>
-    /// <returns>The step as it has turned out. A gap that is not in the page cache stays open, because its read would cost the saved request.</returns>
-    /// <exception cref="IOException">The file holds what it held.</exception>
-    public StepPlan Write(ReadOnlySpan<PageRun> runs, MappedFile map)
+    /// <param name="plan">Becomes the step as it has turned out. A gap that is not in the page cache stays open: its read would cost the saved request.</param>
+    /// <returns>0 or an errno. The file holds what it held in either case.</returns>
+    public int Write(ReadOnlySpan<PageRun> runs, MappedFile map, ref StepPlan plan)
     {
-        var plan = StepPlan.Of(runs, map.PageBytes, mayBridge: true);
         var longestLeft = plan.LongestGaps;
         for (var i = 1; i < runs.Length; i++)
         {
@@ -29,13 +28,20 @@ internal sealed class Bridges(SafeFileHandle file)
                 continue;
             }
 
-            if (!TryRewrite(gap, map))
+            try
             {
-                plan = plan with { Requests = plan.Requests + 1, Bytes = plan.Bytes - (gap.Count * map.PageBytes) };
+                if (!TryRewrite(gap, map))
+                {
+                    plan = plan with { Requests = plan.Requests + 1, Bytes = plan.Bytes - (gap.Count * map.PageBytes) };
+                }
+            }
+            catch (IOException e) when (e.HResult > 0)
+            {
+                return e.HResult;
             }
         }
 
-        return plan;
+        return 0;
     }
 
     /// <summary>A cold gap may be a free page. <see cref="MappedFile"/> would count the whole store as cold for it.</summary>

@@ -157,15 +157,11 @@ internal sealed class PageWriter
     /// <exception cref="SyncFailedException">The disk lost a write.</exception>
     public int Step(double urgency)
     {
-        StepPlan step;
-        try
+        var spilled = FindSpilled();
+        var step = StepPlan.Of(spilled, _map.PageBytes, MayBridge);
+        if (step.LongestGap > 0 && _bridges!.Write(spilled, _map, ref step) is not 0 and var error)
         {
-            var spilled = FindSpilled();
-            step = MayBridge ? _bridges!.Write(spilled, _map) : StepPlan.Of(spilled, _map.PageBytes, mayBridge: false);
-        }
-        catch (IOException e) when (e.HResult > 0)
-        {
-            return e.HResult;
+            return error;
         }
 
         Requests += step.Requests;
