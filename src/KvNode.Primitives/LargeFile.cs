@@ -27,6 +27,19 @@ public static class LargeFile
         }
     }
 
+    /// <summary>Renames a file over another one, durably.</summary>
+    /// <inheritdoc cref="Delete"/>
+    public static void Replace(string source, string target, Func<bool>? isUrgent = null)
+    {
+        using var old = TryOpenLarge(target);
+        File.Move(source, target, overwrite: true);
+        Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
+        if (old is not null)
+        {
+            Close(old, isUrgent);
+        }
+    }
+
     /// <summary>Deletes a directory with all that is in it.</summary>
     /// <inheritdoc cref="Delete"/>
     public static void DeleteDirectory(string path, Func<bool>? isUrgent = null)

@@ -31,6 +31,17 @@ public sealed class LargeFileTests : IDisposable
         Assert.InRange(_steps, 3, 75);
     }
 
+    [Theory]
+    [InlineData("cp", true)]
+    [InlineData("ln", false)]
+    public void AReplacedFileShrinksInStepsUnlessItReplacesItself(string tool, bool shrinks)
+    {
+        _ = Tool.RunOk(tool, [_path, _path + ".new"]);
+        LargeFile.Replace(_path + ".new", _path, CountStep);
+        Assert.Equal(Bytes, new FileInfo(_path).Length);
+        Assert.Equal(shrinks, _steps > 0);
+    }
+
     [Fact]
     public void AReaderKeepsAllOfTheFile()
     {

@@ -25,8 +25,7 @@ internal static class DumpFile
 
             // Scripts judge a backup by its age, and SAVE writes no new one for the same state.
             File.SetLastWriteTimeUtc(draft, DateTime.UtcNow);
-            File.Move(draft, path, overwrite: true);
-            Libc.SyncDirectory(dataDirectory);
+            LargeFile.Replace(draft, path);
         }
         catch (Exception e) when (e is (IOException and not SyncFailedException) or UnauthorizedAccessException)
         {
