@@ -4,8 +4,8 @@ namespace KvNode;
 public sealed class StepSize
 {
     /// <summary>A rented volume limits both requests and bytes. With requests of about this size they run out together.</summary>
-    /// <remarks>The default volumes of the large clouds allow 40 to 50 KiB for a request. The log takes more of the bytes than of the requests.</remarks>
-    public const int RequestBytes = 32 << 10;
+    /// <remarks>AWS gp3 allows 3,000 requests and 125 MiB a second by default.</remarks>
+    public const int RequestBytes = 40 << 10;
 
     private const double CalmMilliseconds = 5;
     private const double UrgentMilliseconds = 15;

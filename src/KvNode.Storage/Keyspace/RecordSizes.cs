@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>Bytes of live data, and the part of them that belongs to keys which expire.</summary>
@@ -27,6 +29,7 @@ internal static class SizeSlots
 internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs, ValueKind Kind = ValueKind.String)
 {
     /// <param name="stored">Empty: there is no key.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored)
     {
         if (stored.IsEmpty)

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>The tables of the store by number. The write buffer puts the number in front of each key.</summary>
@@ -93,6 +95,7 @@ public readonly record struct KeyCounts(long Keys, long Expiring)
         new(left.Keys - right.Keys, left.Expiring - right.Expiring);
 
     /// <summary>One key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static KeyCounts Of(ReadOnlySpan<byte> stored) => new(1, ValueHead.ExpireAt(stored) == 0 ? 0 : 1);
 }
 

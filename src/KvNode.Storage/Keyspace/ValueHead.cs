@@ -87,6 +87,7 @@ internal static class ValueHead
     public static bool IsCompressed(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == CompressedFlag;
 
     /// <summary>The length that the value has in the write buffer, where nothing is compressed.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static int PlainLength(ReadOnlySpan<byte> stored) =>
         IsCompressed(stored) ? stored.Length - Payload(stored).Length + CompressedText.LengthOf(Payload(stored)) : stored.Length;
 
@@ -114,6 +115,7 @@ internal static class ValueHead
         stored[((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax)..];
 
     /// <summary>The id of the items or chunks that the value owns; 0 for other strings, and for inline items.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong CollectionId(ReadOnlySpan<byte> stored) =>
         IsWholeString(stored) || IsInline(stored) || IsCompressed(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
 

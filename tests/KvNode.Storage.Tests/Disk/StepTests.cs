@@ -30,9 +30,9 @@ public sealed class StepTests
 
     [Theory]
     [InlineData(0, 1, 90)]
-    [InlineData(1, 20, 160)]
-    [InlineData(8, 51, 402)]
-    [InlineData(9, 90, 90)]
+    [InlineData(1, 17, 163)]
+    [InlineData(10, 50, 490)]
+    [InlineData(11, 90, 90)]
     public void BridgesEndWhenBytesAreAsScarceAsRequests(int gap, int requests, int pages)
     {
         var plan = StepPlan.Of([.. Enumerable.Range(0, 90).Select(i => new PageRun(2 + (i * (gap + 1)), 1))], Page, mayBridge: true);

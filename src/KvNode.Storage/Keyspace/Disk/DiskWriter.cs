@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using KvNode.Storage.Lmdb;
 using LightningDB;
 
@@ -120,7 +121,7 @@ internal sealed partial class DiskWriter : IDisposable
         if (Pages.AnnounceValue(value.Length + tail.Length))
         {
             // This has the size of the page number that will stand in the leaf. So the second put takes no page but those of the value.
-            PutRecord(table, key, stackalloc byte[sizeof(long)], default);
+            PutRecord(table, key, [0, 0, 0, 0, 0, 0, 0, 0], default);
             Pages.OfferRun(value.Length + tail.Length);
         }
 
@@ -318,6 +319,7 @@ internal sealed partial class DiskWriter : IDisposable
         _watcher?.Begin();
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void PutRecord(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
     {
         if (key.IsEmpty)
@@ -368,14 +370,18 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <summary>Follows a change. Writes the changed pages to the file and the disk, when they are enough for a step.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void WriteIfDue(int valueBytes)
     {
         Pages.OfferPages();
-        if (!Pages.TryFillStep(valueBytes))
+        if (Pages.TryFillStep(valueBytes))
         {
-            return;
+            WriteStep();
         }
+    }
 
+    private void WriteStep()
+    {
         // The commit stores this record anew.
         Span<byte> state = stackalloc byte[Layout.StateBytes + RecordChecksum.Bytes];
         using (var cursor = Active().OpenCursor(_databases.System))
@@ -393,7 +399,10 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
-    private TableCursor Cursor(int table) => _cursors[table] ??= new TableCursor(Active().OpenCursor(_databases[table]));
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private TableCursor Cursor(int table) => _cursors[table] ?? OpenCursor(table);
+
+    private TableCursor OpenCursor(int table) => _cursors[table] = new TableCursor(Active().OpenCursor(_databases[table]));
 
     private LmdbTransaction Active() =>
         _transaction ?? throw new InvalidOperationException("the disk writer has no transaction");

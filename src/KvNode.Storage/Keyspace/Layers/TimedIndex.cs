@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>A node's own index of the keys with <see cref="ItemTimes"/>. Its records are items of the id 0, which no collection has. PERSISTED.</summary>
@@ -19,6 +21,7 @@ internal static class TimedIndex
         stored.IsEmpty || !ValueHead.HasItemTimes(stored) ? 0 : ValueHead.Times(stored).IndexedMs(ValueHead.Info(stored).ExpireAtMs);
 
     /// <summary>The part of a stored value in the counts.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static KeyCounts CountOf(ReadOnlySpan<byte> stored) => stored.IsEmpty || !ValueHead.HasItemTimes(stored) ? default : CountOf(ValueHead.Info(stored));
 
     public static KeyCounts CountOf(in KeyInfo info) => info.Kind != ItemTimes.Tag ? default : new(1, info is { ExpireAtMs: 0, EndMs: not 0 } ? 1 : 0);

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
@@ -272,6 +273,7 @@ internal sealed class FlushPass
         }
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool IsFull(KeyList keys) => keys.IsFull && keys.Bytes >= BufferBytes / BufferBytesPerListByte;
 
     private void Defer(KeyList expiries, int table, ReadOnlySpan<byte> key)

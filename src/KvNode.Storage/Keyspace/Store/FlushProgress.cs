@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>Counts the work of a <see cref="FlushPass"/> in records, and reports now and then which part is done.</summary>
@@ -16,6 +18,7 @@ internal sealed class FlushProgress(Action<double> report)
     public void Defer(double records) => _done -= records;
 
     /// <param name="bytes">The length of the record that is written next.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Step(double records = 1, int bytes = 0)
     {
         if (_steps++ % FlushWarmer.Keys == 0 || bytes >= LongBytes)

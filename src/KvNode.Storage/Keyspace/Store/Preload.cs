@@ -3,12 +3,10 @@ namespace KvNode.Storage;
 /// <summary>Reads a cold data file into the page cache in order. A rented disk reads many neighboring pages in the time of a single one.</summary>
 internal static class Preload
 {
-    // So many bytes in order take about as long as one scattered read.
-    private const long BytesPerRead = 32 << 10;
     private const long StepBytes = 512 << 10;
 
     /// <summary>So many scattered reads would take longer than the whole file.</summary>
-    public static bool IsCheaper(long fileBytes, double reads) => reads * BytesPerRead >= fileBytes;
+    public static bool IsCheaper(long fileBytes, double reads) => reads * StepSize.RequestBytes >= fileBytes;
 
     public static bool Fits(long fileBytes, StoreOptions options) => fileBytes <= options.AvailableMemory() / 4 * 3;
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using KvNode.Native;
 using KvNode.Storage.Lmdb;
@@ -114,6 +115,7 @@ internal sealed class PageWriter
 
     /// <summary>Precedes each put of a value.</summary>
     /// <returns>True: the caller brings the record's leaf into its final form, and then calls <see cref="OfferRun"/>.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool AnnounceValue(int bytes)
     {
         if (bytes <= _map.PageBytes - PageFile.HeaderBytes)
@@ -133,22 +135,12 @@ internal sealed class PageWriter
 
     /// <summary>Counts a change.</summary>
     /// <returns>True: the caller lets LMDB spill its pages, and then calls <see cref="Step"/>.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryFillStep(int valueBytes)
     {
         _valueBytes += valueBytes;
-        var dirty = _transaction.Dirty;
-        var bytes = Math.Max(_valueBytes, (long)(dirty.Count - _pagesKept) * _map.PageBytes);
-        if (bytes < _lookAtBytes)
-        {
-            return false;
-        }
-
-        dirty.CopyTo(_changed);
-        var spareRequests = _stepRequests + _pagesKept - StepPlan.Of(CollectionsMarshal.AsSpan(_changed), _map.PageBytes, MayBridge).Cost;
-
-        // A page adds one request at most. Each look passes over all pages, so a large step may overshoot by an eighth.
-        _lookAtBytes = Math.Min(_stepBytes, bytes + Math.Max(spareRequests * _map.PageBytes, bytes / 8));
-        return bytes >= _stepBytes || spareRequests <= 0;
+        var bytes = Math.Max(_valueBytes, (long)(_transaction.Dirty.Count - _pagesKept) * _map.PageBytes);
+        return bytes >= _lookAtBytes && LookAtStep(bytes);
     }
 
     /// <summary>Has the disk take the spilled pages.</summary>
@@ -197,6 +189,17 @@ internal sealed class PageWriter
         _stepBytes = _options.StepBytes ?? WriteBack.StepBytesAt(_writeBack.Urgency);
         _stepRequests = _writeBack.StepRequests;
         _lookAtBytes = _options.StepBytes ?? Math.Min(_stepBytes, (long)_stepRequests * _map.PageBytes);
+    }
+
+    /// <returns>True when it is full.</returns>
+    private bool LookAtStep(long bytes)
+    {
+        _transaction.Dirty.CopyTo(_changed);
+        var spareRequests = _stepRequests + _pagesKept - StepPlan.Of(CollectionsMarshal.AsSpan(_changed), _map.PageBytes, MayBridge).Cost;
+
+        // A page adds one request at most. Each look passes over all pages, so a large step may overshoot by an eighth.
+        _lookAtBytes = Math.Min(_stepBytes, bytes + Math.Max(spareRequests * _map.PageBytes, bytes / 8));
+        return bytes >= _stepBytes || spareRequests <= 0;
     }
 
     /// <summary>A spill leaves out the pages that cursors stand on.</summary>
