@@ -12,7 +12,7 @@ internal sealed class FlushForecast
     private const double LearningRate = 0.75;
 
     // One for each mark from no progress to all, and one for the end of the commit.
-    private static readonly double[] EvenShares = [.. Enumerable.Range(0, Marks + 1).Select(static mark => double.Lerp(0.02, 0.9, (double)mark / Marks)), 1];
+    private static readonly double[] EvenShares = MakeEvenShares();
 
     private readonly double[] _learnedShares = [.. EvenShares];
     private readonly double[] _reachedAt = new double[Marks + 1];
@@ -78,4 +78,16 @@ internal sealed class FlushForecast
     }
 
     private double TotalAfter(double seconds) => (seconds + (ExpectationWeight * _expectedSeconds)) / (Share + ExpectationWeight);
+
+    private static double[] MakeEvenShares()
+    {
+        var shares = new double[Marks + 2];
+        for (var mark = 0; mark <= Marks; mark++)
+        {
+            shares[mark] = double.Lerp(0.02, 0.9, (double)mark / Marks);
+        }
+
+        shares[^1] = 1;
+        return shares;
+    }
 }
