@@ -76,17 +76,17 @@ public sealed class ExtentTests
 
     /// <summary>Single pages must not cut up the runs that long values need.</summary>
     [Theory]
-    [InlineData(1, 9000)]
-    [InlineData(10, 60_000)]
-    [InlineData(100, 600_000)]
-    public void LongValuesFindTheirRuns(int oneIn, int bytesMax)
+    [InlineData(1, 9000, 1.15)]
+    [InlineData(50, 60_000, 1.03)]
+    [InlineData(100, 200_000, 1.08)]
+    public void LongValuesFindTheirRuns(int oneIn, int bytesMax, double growthMax)
     {
-        Assert.InRange(Settle(Fast), 1, Settle(Plain) * 1.15);
+        Assert.InRange(Settle(Fast), 1, Settle(Plain) * growthMax);
 
         long Settle(PageOptions options)
         {
-            using var disk = new ChurnedDisk(options, keys: 3000, version => version % oneIn == 0 ? bytesMax - (version / oneIn % (bytesMax / 2)) : 1000);
-            _ = disk.Flush(times: 60, FlushKeys);
+            using var disk = new ChurnedDisk(options, keys: 8000, version => version % oneIn == 0 ? bytesMax - (version / oneIn % (bytesMax / 2)) : 1000);
+            _ = disk.Flush(times: 120, FlushKeys);
             disk.Verify();
             return disk.Disk.Statistics().UsedBytes;
         }
