@@ -13,7 +13,7 @@ namespace KvNode.Server.Tests;
 /// <summary>What a command has cost, in counts that no machine changes.</summary>
 /// <param name="Work">Units of the meter.</param>
 /// <param name="Steps">Records that walks have met, deleted ones included.</param>
-/// <param name="Bytes">Managed memory that was allocated, and the growth of the write buffer.</param>
+/// <param name="Bytes">Managed memory that was allocated, and new records in the write buffer. Its index grows for all commands together.</param>
 internal readonly record struct CountedCost(long Work, long Steps, long Bytes)
 {
     public CountedCost Min(CountedCost other) => new(Math.Min(Work, other.Work), Math.Min(Steps, other.Steps), Math.Min(Bytes, other.Bytes));
@@ -216,5 +216,5 @@ internal sealed class SizedKeyspace : IDisposable
         return new(after.Work - before.Work, after.Steps - before.Steps, after.Bytes - before.Bytes);
     }
 
-    private static CountedCost Now(KeyspaceView view) => new(view.Meter.Work, view.Layers.Steps, GC.GetAllocatedBytesForCurrentThread() + view.Layers.Top.Bytes);
+    private static CountedCost Now(KeyspaceView view) => new(view.Meter.Work, view.Layers.Steps, GC.GetAllocatedBytesForCurrentThread() + view.Layers.Top.RecordBytes);
 }
