@@ -97,6 +97,9 @@ internal static partial class Log
     [LoggerMessage(1034, LogLevel.Warning, "The node uses {UsedMiB} of its {LimitMiB} MiB. If the system ends it now: {Need}")]
     public static partial void MemoryNearLimit(ILogger logger, long usedMiB, long limitMiB, string need);
 
+    [LoggerMessage(1112, LogLevel.Warning, "Writes have waited for flushes during {Percent} % of the last {Seconds} s. If CPUs are idle, the disk is the limit")]
+    public static partial void WritesStalled(ILogger logger, long percent, int seconds);
+
     [LoggerMessage(1111, LogLevel.Information, "The last flush has not finished. The Raft log keeps its {Entries} entries, and the next start replays them")]
     public static partial void LeftUnflushed(ILogger logger, ulong entries);
 

@@ -94,7 +94,7 @@ public sealed class NodeProcess : IDisposable
         var environment = new Dictionary<string, string>(options.Environment, StringComparer.Ordinal);
         _ = environment.TryAdd("KVNODE_THREADS", Environment.GetEnvironmentVariable("KVNODE_THREADS") ?? $"{options.Threads}");
 
-        // With the default, each new node writes 128 MiB of zeros. The soaks, the services of the rehearsal and the transcripts keep it.
+        // Small segments take less space and roll more often. The soaks, the services of the rehearsal and the transcripts keep the default.
         if (!Soak.IsOn)
         {
             _ = environment.TryAdd("KVNODE_WAL_SEGMENT_SIZE", "4mb");

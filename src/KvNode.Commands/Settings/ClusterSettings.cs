@@ -202,7 +202,8 @@ internal sealed record ClusterSettings
         "proto-max-bulk-len", "client-query-buffer-limit", "loglevel",
         "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
-        "tls-ca-cert-file", "aclfile", "protected-mode", "io-threads",
+        "tls-ca-cert-file", "aclfile", "protected-mode", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
+        "backup-to", "backup-every", "backup-keep-days", "backup-key-file", "flush-bridges", "flush-extents", "store-slack", "compression",
     ], ClusterSetting.Fixed);
 
     // PERSISTED: the order of the lines. Release 1.0.0 writes two of the rows among the idle settings.

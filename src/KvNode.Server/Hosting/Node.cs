@@ -563,9 +563,10 @@ internal sealed class Node : IAsyncDisposable
         _sentinel.Poll(_addresses.ForClients(status));
         _addresses.Poll(status, _engine);
         _executor.Channels.Others?.Notify();
-        _troubles.Poll(status);
+        var store = _store.Status;
+        _troubles.Poll(status, store.StallMicroseconds);
         _rejoin.EndIfJoined();
-        _probes.Poll(status, _store.Status.FileBytes);
+        _probes.Poll(status, store.FileBytes);
         _outages.Poll(status);
         _staleRoles.Poll(status);
     }

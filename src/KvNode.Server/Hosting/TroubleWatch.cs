@@ -5,10 +5,11 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, of refused writes, and of a held cluster level.</summary>
+/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, of stalled or refused writes, and of a held cluster level.</summary>
 internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientList clients, ILogger log)
 {
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private readonly StallWatch _stalls = new(Environment.TickCount64);
     private string? _refusal;
     private long _rejectedLogged;
     private long _evictedLogged;
@@ -16,12 +17,16 @@ internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientL
     private int _heldLevelLogged;
 
     /// <summary>Once a second.</summary>
-    public void Poll(NodeStatus status)
+    public void Poll(NodeStatus status, long stalledMicroseconds)
     {
         MeasureLog();
         WatchConnections();
         WatchRefusals(status.WriteRefusal);
         WatchLevelHold(status);
+        if (_stalls.TryWarn(Environment.TickCount64, stalledMicroseconds, out var percent))
+        {
+            Log.WritesStalled(log, percent, StallWatch.WindowSeconds);
+        }
     }
 
     /// <summary>A node that was down may learn only from the leader that its hold comes too late.</summary>

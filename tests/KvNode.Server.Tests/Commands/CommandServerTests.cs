@@ -198,6 +198,7 @@ public class CommandServerTests
     [InlineData("CONFIG GET nope", 2, "*0\r\n")]
     [InlineData("CONFIG GET nope", 3, "%0\r\n")]
     [InlineData("CONFIG GET", 2, "-ERR wrong number of arguments for 'config|get' command\r\n")]
+    [InlineData("CONFIG SET compression no", 2, "-ERR CONFIG SET failed (possibly related to argument 'compression') - can't set immutable config\r\n")]
     [InlineData("CONFIG SET databases x", 2, "-ERR CONFIG SET failed (possibly related to argument 'databases') - can't set immutable config\r\n")]
     [InlineData("CONFIG SET save \"\" appendonly yes", 2, "+OK\r\n")]
     [InlineData("CONFIG SET maxmemory-policy oldest", 2,

@@ -25,7 +25,7 @@ internal static class PersistenceCommands
             Complexity = "O(N) where N is the number of keys.",
             Routing = new() { CatchesUp = static _ => true },
         },
-        new LocalCommand("BGREWRITEAOF", 1, Admin, "server", "Begins to drop the log that the store covers.", ShrinkLater)
+        new LocalCommand("BGREWRITEAOF", 1, Admin, "server", "Begins to flush the store, and to drop the log that it covers.", ShrinkLater)
         {
             Complexity = "O(N) where N is the number of keys not yet flushed.",
         },

@@ -221,7 +221,7 @@ internal sealed class CommandLine
 
         if (result.Errors.Count > 0)
         {
-            return new Invocation.Refuse(WithoutPasswords(result.Errors[0].Message, arguments));
+            return new Invocation.Refuse(WithoutPasswords(FindWrongSwitch(arguments, result) ?? result.Errors[0].Message, arguments));
         }
 
         if (MisplacedLogin(result) is { } misplaced)
@@ -372,9 +372,9 @@ internal sealed class CommandLine
             static (options, value) => options with { Pages = options.Pages with { Bridges = value } });
         AddSwitch("--flush-extents", "true", "A flush fills the emptiest parts of the store file, so that its writes are neighbors.",
             static (options, value) => options with { Pages = options.Pages with { UsesExtents = value } });
-        _ = AddNumber("--store-slack", Limits.StoreSlackPercent,
-            "Free space that the store file may take while the disk is short of IOPS, in percent of its live pages.",
-            static (options, value) => options with { Pages = options.Pages with { SlackPercent = value } });
+        _ = Add("--store-slack", "PERCENT", $"{Limits.StoreSlackPercent.Default}",
+            $"Free space that the store file may take while the disk is short of IOPS: 0 to {Limits.StoreSlackPercent.Max} percent of its live pages.",
+            ValueParsers.Percent(Limits.StoreSlackPercent), static (options, value) => options with { Pages = options.Pages with { SlackPercent = value } });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
             "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });
@@ -574,7 +574,6 @@ internal sealed class CommandLine
     /// <summary>The parser takes only <c>true</c> and <c>false</c> as the value of a switch, so <c>yes</c> and <c>no</c> become these.</summary>
     private string[] TrueOrFalse(string[] arguments)
     {
-        bool IsSwitch(string flag) => _settings.Exists(setting => setting.Flag == flag && setting.Alone is not null);
         static string Word(string text) => ValueParsers.TrueOrFalse(text, out var value) is null ? value ? "true" : "false" : text;
 
         return
@@ -585,6 +584,23 @@ internal sealed class CommandLine
                 : argument),
         ];
     }
+
+    /// <summary>The parser takes any other word behind a switch for an unknown command.</summary>
+    private string? FindWrongSwitch(string[] arguments, ParseResult result)
+    {
+        string[] words = [.. arguments.SelectMany(static argument => argument.Split('=', 2))];
+        for (var i = 1; i < words.Length; i++)
+        {
+            if (IsSwitch(words[i - 1]) && !words[i].StartsWith('-') && result.UnmatchedTokens.Contains(words[i], StringComparer.Ordinal))
+            {
+                return $"{words[i - 1]} takes true or false, and not '{words[i]}'";
+            }
+        }
+
+        return null;
+    }
+
+    private bool IsSwitch(string flag) => _settings.Exists(setting => setting.Flag == flag && setting.Alone is not null);
 
     private bool IsOneDashFlag(string argument)
     {

@@ -73,6 +73,8 @@ internal static class ValueParsers
     public static string? Announced(string text, out string value) => OptionalAddress(text, out value)
         ?? (ListenAddress.TryParse(text, out var address) is null && address.Port == 0 ? $"'{text}' has port 0, which no client can call" : null);
 
+    public static ValueParser<int> Percent(Bounds bounds) => (string text, out int value) => Number(bounds)(text.EndsWith('%') ? text[..^1] : text, out value);
+
     public static string? TrueOrFalse(string text, out bool value) =>
         OneOf(text, out value, [("true", true), ("false", false), ("yes", true), ("no", false)]);
 
