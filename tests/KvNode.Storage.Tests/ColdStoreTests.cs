@@ -109,6 +109,24 @@ public sealed class ColdStoreTests : IDisposable
         }
     }
 
+    /// <summary>One or two leaves in ten are cold, so 64 keys would have about one read.</summary>
+    [Fact]
+    public void AFlushReadsTogetherAlsoIfFewPagesAreCold()
+    {
+        var disk = new ColdDisk(_store);
+        using (var view = _store.OpenView())
+        {
+            Assert.All(Enumerable.Range(0, Keys).Where(static i => i % 90 >= 18), i => Assert.True(view.Exists(Key(i))));
+        }
+
+        var (reads, roundTrips) = (disk.Reads, disk.RoundTrips);
+        Write(step: 1, new byte[400]);
+        disk.ShowColdPage();
+        _store.Checkpoint();
+        Assert.InRange(disk.Reads - reads, Leaves / 12, Leaves / 4);
+        Assert.InRange(disk.RoundTrips - roundTrips, 1, 30);
+    }
+
     [Theory]
     [InlineData(20, 2, true)]
     [InlineData(20, 1, false)]

@@ -39,7 +39,7 @@ internal sealed class ColdDisk : IColdDisk
     public int Waiters { get; private set; }
 
     /// <summary>Empties the cache and clears the counters. The store notices it.</summary>
-    public unsafe void Evict()
+    public void Evict()
     {
         lock (_gate)
         {
@@ -50,8 +50,11 @@ internal sealed class ColdDisk : IColdDisk
         }
 
         _map.Forget();
-        _ = _map.IsCached(_map.Start);
+        ShowColdPage();
     }
+
+    /// <summary>The store counts as cold for the next seconds.</summary>
+    public unsafe void ShowColdPage() => _ = _map.IsCached(_map.Start);
 
     /// <summary>From now on a read takes until the next <see cref="Answer"/>.</summary>
     public void Hold()

@@ -235,6 +235,10 @@ internal sealed unsafe class FlushCursor(nint[] keys)
         foreach (var key in keys.AsSpan(_at, Math.Min(count, keys.Length - _at)))
         {
             list.Add(((BufferKey*)key)->Table, BufferKey.Bytes((BufferKey*)key));
+            if (list.IsFull)
+            {
+                return;
+            }
         }
     }
 

@@ -240,12 +240,12 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
             cancellation.ThrowIfCancellationRequested();
             if (i % ColdPages.ReadsMax == 0 && source.HasColdPages)
             {
-                _changed.Warm(i, reader, _cold);
+                _ = _changed.Warm(i, reader, _cold);
             }
 
             if (i % ColdPages.ReadsMax == 0 && target.HasColdPages)
             {
-                _changed.Warm(i, writer.Before, _cold);
+                _ = _changed.Warm(i, writer.Before, _cold);
             }
 
             CopyAgain(reader, writer, _changed.TableAt(i), _changed.KeyAt(i));

@@ -29,18 +29,25 @@ internal sealed class KeyList
     }
 
     /// <summary>Brings the pages of <see cref="ColdPages.ReadsMax"/> keys into memory, all at the same time.</summary>
-    public void Warm(int first, DiskReader reader, ColdPages cold)
+    /// <param name="keysMax">It goes on to so many keys while their cold pages are too few to keep the disk busy.</param>
+    /// <returns>The number of keys that it has warmed.</returns>
+    public int Warm(int first, DiskReader reader, ColdPages cold, int keysMax = ColdPages.ReadsMax)
     {
+        var keys = Math.Min(keysMax, Count - first);
         reader.Cold = cold;
         for (var round = 0; cold.BeginRound(round); round++)
         {
-            for (var i = first; i < Math.Min(first + ColdPages.ReadsMax, Count); i++)
+            var done = 0;
+            for (; done < keys && (done < ColdPages.ReadsMax || !cold.KeepsDiskBusy); done++)
             {
-                _ = reader.Find(TableAt(i), KeyAt(i), out _);
+                _ = reader.Find(TableAt(first + done), KeyAt(first + done), out _);
             }
+
+            keys = done;
         }
 
         reader.Cold = null;
+        return keys;
     }
 
     public void Sort() => _keys.Sort((left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)));

@@ -215,7 +215,7 @@ internal sealed class KeyCounter(bool isOfTimed)
             next.Add(table, WriteBuffer.KeyAt(key));
         }
 
-        next.Warm(0, disk, new ColdPages());
+        _ = next.Warm(0, disk, new ColdPages());
     }
 
     private KeyCounts CountOf(ReadOnlySpan<byte> stored) => isOfTimed ? TimedIndex.CountOf(stored) : KeyCounts.Of(stored);

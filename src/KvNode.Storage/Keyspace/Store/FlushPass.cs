@@ -142,11 +142,12 @@ internal sealed class FlushPass
     private void WriteKeys(WriteBuffer buffer, RangeFlush ranges)
     {
         var keys = buffer.OpenFlush();
+        var warmed = 0;
         for (var done = 0; keys.MoveNext(); done++)
         {
-            if (done % FlushWarmer.Keys == 0)
+            if (done == warmed)
             {
-                _warmer.Warm(keys);
+                warmed += _warmer.Warm(keys);
             }
 
             _progress.Step(bytes: keys.IsTombstone ? 0 : keys.Value.Length);
@@ -302,11 +303,12 @@ internal sealed class FlushPass
     private void Visit(KeyList keys, double work, Action<int, ReadOnlySpan<byte>> change)
     {
         keys.Sort();
+        var warmed = 0;
         for (var i = 0; i < keys.Count; i++)
         {
-            if (i % FlushWarmer.Keys == 0)
+            if (i == warmed)
             {
-                _warmer.Warm(keys, i);
+                warmed += _warmer.Warm(keys, i);
             }
 
             _progress.Step(work / keys.Count);
@@ -358,11 +360,12 @@ internal sealed class FlushPass
     {
         var items = new FlushItems(buffer, _written);
         var ahead = new FlushItems(buffer, _written);
+        var warmed = 0;
         for (var done = 0; items.MoveNext(); done++)
         {
-            if (done % FlushWarmer.Keys == 0)
+            if (done == warmed)
             {
-                _warmer.Warm(ahead, items);
+                warmed += _warmer.Warm(ahead, items);
             }
 
             _progress.Step(bytes: items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));

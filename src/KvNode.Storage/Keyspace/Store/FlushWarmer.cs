@@ -3,53 +3,65 @@ namespace KvNode.Storage;
 /// <summary>Brings the pages into memory that a flush is about to change, many at a time. LMDB would wait for one after the other.</summary>
 internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
 {
-    /// <summary>Each call warms so many keys.</summary>
+    /// <summary>A call passes so many keys, or more if few of them have a cold page.</summary>
     public const int Keys = ColdPages.ReadsMax;
+
+    private const int KeysMax = 32 * Keys;
 
     private readonly ColdPages _cold = new();
     private readonly KeyList _next = new();
+    private int _keysAhead = Keys;
 
     /// <summary>The scattered reads so far.</summary>
     public long ColdReads => _cold.Fetched;
 
     /// <summary>Warms the keys of a buffer from a position on.</summary>
-    public void Warm(FlushCursor position)
+    /// <returns>The next call is due after so many.</returns>
+    public int Warm(FlushCursor position)
     {
-        if (disk.HasColdPages)
+        if (!disk.HasColdPages)
         {
-            _next.Clear();
-            position.ListAhead(_next, Keys);
-            Warm(_next, 0);
+            return Keys;
         }
+
+        _next.Clear();
+        position.ListAhead(_next, _keysAhead);
+        return Warm(_next, 0);
     }
 
     /// <summary>Warms the items from a position on. Items of a new collection go behind all others, so they need no old page.</summary>
     /// <param name="ahead">A cursor for this method's own use.</param>
-    public void Warm(FlushItems ahead, FlushItems position)
+    /// <inheritdoc cref="Warm(FlushCursor)" path="/returns"/>
+    public int Warm(FlushItems ahead, FlushItems position)
     {
         if (position.IsOfNewCollection || !disk.HasColdPages)
         {
-            return;
+            return Keys;
         }
 
         _next.Clear();
-        for (var more = ahead.MoveTo(position); more && _next.Count < Keys; more = ahead.MoveNext())
+        for (var more = ahead.MoveTo(position); more && _next.Count < _keysAhead && !_next.IsFull; more = ahead.MoveNext())
         {
             // The rounds end long before the chain of a long name does.
             var name = ahead.Current.Key;
             _next.Add(Tables.Items, name[..Math.Min(name.Length, Layout.TableKeyBytesMax)]);
         }
 
-        Warm(_next, 0);
+        return Warm(_next, 0);
     }
 
     /// <summary>Warms the keys of a list from an index on.</summary>
-    public void Warm(KeyList keys, int first)
+    /// <inheritdoc cref="Warm(FlushCursor)" path="/returns"/>
+    public int Warm(KeyList keys, int first)
     {
-        if (first < keys.Count && disk.HasColdPages)
+        if (first >= keys.Count || !disk.HasColdPages)
         {
-            keys.Warm(first, writer.Before, _cold);
+            return Keys;
         }
+
+        var warmed = keys.Warm(first, writer.Before, _cold, _keysAhead);
+        _keysAhead = Math.Clamp(2 * warmed, Keys, KeysMax);
+        return warmed;
     }
 
     /// <summary>Warms the first records of a table that begin so, before they are removed.</summary>

@@ -27,6 +27,8 @@ public sealed class ColdPages
     /// <summary>The reads of all calls of <see cref="Fetch"/>.</summary>
     public long Fetched { get; private set; }
 
+    internal bool KeepsDiskBusy => StepSize.CostOf(Count, Bytes) >= ReadsMax;
+
     /// <summary>All parts are in memory by now.</summary>
     public unsafe bool HaveArrived
     {
