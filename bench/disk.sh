@@ -89,6 +89,7 @@ device_counts() { awk '{printf "%.0f %.0f\n", $1 + $5, ($3 + $7) * 512}' "${coun
 kill_server() {
     local node
     [ -z "${pid[load]:-}" ] || stop load KILL || true
+    [ -z "${pid[cache]:-}" ] || stop cache TERM || true
     for node in "${!counters[@]}"; do
         [ -n "${pid[$node]:-}" ] || continue
         pkill -KILL -P "${pid[$node]}" || true
@@ -206,6 +207,7 @@ sustain_peer() {
 rate_row() { # name
     local requests_before bytes_before requests bytes rate writes p999 silence
     prepare
+    hold_stores "$server"
     limit_disks
     start_load
     if is_kvnode "$server"; then warm_up; else sleep 2; fi
@@ -293,7 +295,7 @@ table() { # function rows heading
 check_words "${!plan[*]}" "$rows"
 check_words "${!title[*]}" "$SERVERS"
 [[ $SLOWER,${SCALE:-1} =~ ^[1-9][0-9]*,[1-9][0-9]*$ ]] || { say "bench: SLOWER and SCALE must be whole numbers from 1 on"; exit 64; }
-set_up keyload
+set_up keyload holdcache
 trap 'remove_disks; cleanup' EXIT
 table rate_row "$rate_rows" \
     "| load | server | scale | writes a second | p99.9 ms | longest silence ms | device bytes a write | requests a write | file / live pages | flushes or rewrites |"

@@ -40,19 +40,12 @@ FLUSHES=${FLUSHES:-$((WRITE_PERCENT ? 2 : 0))}
 declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
     [steady]="" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
 
-# Every run begins alike: nothing is dirty, and the stores are locked in the page cache. Some hosts of virtual machines evict idle files.
+# Every run begins alike: nothing is dirty, and the stores are locked in the page cache.
 start_warm() {
-    local node stores=()
+    local node
     sync -f "$data"
-    for node in $(nodes "$server"); do
-        evict "$(directory "$node")"
-        if is_kvnode "$server"; then stores+=("$(directory "$node")/lmdb/data.mdb"); fi
-    done
-    if is_kvnode "$server"; then
-        : >"$work/cache.log"
-        launch cache "$work/holdcache" "${stores[@]}"
-        await "the reading of the stores" grep -qs held "$work/cache.log"
-    fi
+    for node in $(nodes "$server"); do evict "$(directory "$node")"; done
+    hold_stores "$server"
     start_server "$server"
     (paced "$WARM_SECONDS") >/dev/null
 }
@@ -126,7 +119,7 @@ run_jobs() {
         row join join_nodes "$server" 1
         remove_joiners "$server" 1
     fi
-    stop cache TERM # a compaction cannot free a file that another process maps
+    [ -z "${pid[cache]:-}" ] || stop cache TERM # a compaction cannot free a file that another process maps
     has "$parts" compact || return 0
     if [ -n "$(info "$leader" persistence store_compact_in_progress)" ]; then row compact compact; else say "$server has no RAFT COMPACT"; fi
 }

@@ -191,6 +191,21 @@ forget_joiners() { # server
     rm -rf "$data"/joiner-* "$dir.joined"
 }
 
+# Locks the stores of one server, or all, in the page cache. Some virtual machines evict idle files, which doubles the cost of a read.
+hold_stores() { # [server]
+    local node stores=()
+    if [ $# = 0 ]; then
+        mapfile -t stores < <(find "$data" -name data.mdb)
+    else
+        is_kvnode "$1" || return 0
+        for node in $(nodes "$1"); do stores+=("$(directory "$node")/lmdb/data.mdb"); done
+    fi
+    : >"$work/cache.log"
+    launch cache "$work/holdcache" "${stores[@]}"
+    await "an answer of holdcache" test -s "$work/cache.log"
+    grep -q held "$work/cache.log" || { say "bench: the stores are not locked in the page cache: $(<"$work/cache.log")"; unset 'pid[cache]'; }
+}
+
 take_snapshot() {
     ask "$leader" raftsnapshot >/dev/null
     await "the end of the snapshot" info_is "$leader" persistence rdb_bgsave_in_progress 0

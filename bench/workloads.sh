@@ -100,12 +100,3 @@ flush() { # server
     is_kvnode "$1" || return 0
     for node in $(nodes "$1"); do ask "$node" raftshrinklog >/dev/null; done
 }
-
-# A store that the kernel has evicted doubles the cost of a read.
-hold_stores() {
-    local stores
-    mapfile -t stores < <(find "$data" -name data.mdb)
-    launch cache "$work/holdcache" "${stores[@]}"
-    await "an answer of holdcache" test -s "$work/cache.log"
-    grep -q held "$work/cache.log" || { say "bench: the stores are not locked in the page cache: $(<"$work/cache.log")"; unset 'pid[cache]'; }
-}
