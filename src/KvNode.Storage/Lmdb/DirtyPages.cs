@@ -21,8 +21,7 @@ internal readonly unsafe struct DirtyPages(nint transaction)
     // LMDB sorts its whole list of spilled pages after each spill.
     private const int SpilledMax = 8192;
 
-    // LMDB before 0.9.25 never frees that list.
-    private static readonly bool s_leaksList = NativeLibraries.IsTestedVersion;
+    private static readonly bool s_isTestedVersion = NativeLibraries.IsTestedVersion;
 
     private readonly uint* _room = *(uint*)(transaction + RoomAt) == RoomMax ? (uint*)(transaction + RoomAt) : null;
     private readonly nint** _spilled = (nint**)(transaction + SpilledAt);
@@ -35,7 +34,7 @@ internal readonly unsafe struct DirtyPages(nint transaction)
     public void CopyTo(List<PageRun> runs)
     {
         runs.Clear();
-        if (_room == null || !NativeLibraries.IsTestedVersion)
+        if (_room == null || !s_isTestedVersion)
         {
             return;
         }
@@ -75,7 +74,8 @@ internal readonly unsafe struct DirtyPages(nint transaction)
     /// <summary>The transaction has ended.</summary>
     public void End()
     {
-        if (s_leaksList && _room != null && *_spilled != null)
+        // LMDB 0.9.24 never frees the list of spilled pages, and later versions do.
+        if (s_isTestedVersion && _room != null && *_spilled != null)
         {
             // The allocation begins with the list's capacity.
             NativeMemory.Free(*_spilled - 1);

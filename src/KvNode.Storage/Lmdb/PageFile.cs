@@ -75,6 +75,9 @@ internal sealed class PageFile : IDisposable
 
     public static int DepthOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt16LittleEndian(tree[6..]);
 
+    /// <summary>The pages of a value that does not stand in its leaf.</summary>
+    public static int PagesOfValue(int valueBytes, int pageBytes) => (int)(((long)valueBytes + HeaderBytes + pageBytes - 1) / pageBytes);
+
     /// <summary>The child of a node in a branch.</summary>
     public static ulong ChildOf(byte[] page, int node) =>
         ReadShort(page, node) | ((ulong)ReadShort(page, node + 2) << 16) | ((ulong)ReadShort(page, node + 4) << 32);

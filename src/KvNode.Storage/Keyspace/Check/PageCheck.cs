@@ -152,7 +152,7 @@ internal sealed class PageCheck
     private void CheckValue(ulong number, int length)
     {
         var header = new byte[PageFile.HeaderBytes];
-        var pages = ((ulong)length + PageFile.HeaderBytes + (ulong)_file.PageBytes - 1) / (ulong)_file.PageBytes;
+        var pages = (ulong)PageFile.PagesOfValue(length, _file.PageBytes);
         if (!TryEnter(number, pages, header, PageFile.ValuePage))
         {
             return;

@@ -1,12 +1,13 @@
+using KvNode.Storage.Lmdb;
+
 namespace KvNode.Storage;
 
 /// <summary>Compresses the strings and documents of a flush or an install where that saves a page, or brings a record into its leaf.</summary>
 /// <remarks>A result is valid until the next call, and the caller stores it in the writer's present transaction.</remarks>
 internal sealed class ValueCompressor(DiskWriter writer, int pageBytes)
 {
-    // LMDB's: the header of a page, and that of a record with its offset.
-    private const int PageHeadBytes = 16;
-    private const int RecordHeadBytes = 10;
+    // A node's header, and its offset.
+    private const int RecordHeadBytes = PageFile.NodeBytes + sizeof(ushort);
 
     private byte[] _record = [];
     private bool _hasRaisedLevel;
@@ -71,7 +72,7 @@ internal sealed class ValueCompressor(DiskWriter writer, int pageBytes)
     private int PagesOf(int nameBytes, int storedBytes)
     {
         var bytes = storedBytes + RecordChecksum.Bytes;
-        var isInLeaf = RecordHeadBytes + Math.Min(nameBytes, Layout.LinkBytes) + bytes <= (pageBytes - PageHeadBytes) / 2;
-        return isInLeaf ? 0 : (PageHeadBytes + bytes + pageBytes - 1) / pageBytes;
+        var isInLeaf = RecordHeadBytes + Math.Min(nameBytes, Layout.LinkBytes) + bytes <= (pageBytes - PageFile.HeaderBytes) / 2;
+        return isInLeaf ? 0 : PageFile.PagesOfValue(bytes, pageBytes);
     }
 }

@@ -180,7 +180,7 @@ internal sealed class PageWriter
 
     public void OnCommitted() => _hasCommitted = true;
 
-    private int PagesOf(int valueBytes) => ((valueBytes + PageFile.HeaderBytes - 1) / _map.PageBytes) + 1;
+    private int PagesOf(int valueBytes) => PageFile.PagesOfValue(valueBytes, _map.PageBytes);
 
     private void BeginStep()
     {
