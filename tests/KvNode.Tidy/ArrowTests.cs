@@ -100,7 +100,7 @@ public sealed partial class ArrowTests
     public void ProtocolKnowsNoStoreAndCommandsKnowNoConsensus()
     {
         Assert.Equal(["KvNode.Primitives"], BeyondSystem(typeof(Protocol.ProtocolLimits)));
-        Assert.Equal(["KvNode.Primitives", "KvNode.Protocol", "KvNode.Scripts", "KvNode.Storage", "Lucene.Net.Analysis.Common"], BeyondSystem(typeof(Commands.CommandLimits)));
+        Assert.Equal(["KvNode.Primitives", "KvNode.Protocol", "KvNode.Scripts", "KvNode.Storage"], BeyondSystem(typeof(Commands.CommandLimits)));
 
         static IEnumerable<string> BeyondSystem(Type type) => type.Assembly.GetReferencedAssemblies().Select(static name => name.Name!)
             .Where(static name => !name.StartsWith("System.", StringComparison.Ordinal)).Order(StringComparer.Ordinal);
@@ -151,6 +151,6 @@ public sealed partial class ArrowTests
         return folder;
     }
 
-    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Transfer|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Search|Transfer|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
     private static partial Regex OfTheFramework();
 }

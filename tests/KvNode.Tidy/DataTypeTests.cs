@@ -20,7 +20,7 @@ public sealed partial class DataTypeTests
     private const string OfDocuments = "src/KvNode.Storage/Keyspace/ValueLayout.cs";
 
     // Search is defined on hashes and JSON. Its index is a hash of its own, whose postings it writes without a lookup.
-    private const string OfSearch = "src/KvNode.Commands/Search/Records/";
+    private const string OfSearch = "src/KvNode.Search/Records/";
 
     // These serve all types alike, and know the meaning of no item.
     private static readonly string[] ItemCarriers =

@@ -3,7 +3,7 @@ using Xunit;
 
 namespace KvNode.Tidy;
 
-/// <summary>The layout of the five projects that are the program. A new type of value or a new feature of Transfer needs no line here.</summary>
+/// <summary>The layout of the projects that are the program. A new type of value or a new feature of Transfer needs no line here.</summary>
 public sealed partial class LayoutTests
 {
     private const string Server = "src/KvNode.Server";
@@ -14,7 +14,8 @@ public sealed partial class LayoutTests
     private static readonly Dictionary<string, string[]> Layers = new(StringComparer.Ordinal)
     {
         ["src/KvNode.Protocol"] = ["", "Resp", "Rdb", "Client"],
-        ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Projections", "Feeds", "Search", "Scripting"],
+        ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Projections", "Feeds", "Scripting"],
+        ["src/KvNode.Search"] = ["", "Schemas", "Records", "Queries", "Aggregates", "Indexes"],
         ["src/KvNode.Transfer"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
         [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],

@@ -3,13 +3,13 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Projections;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Scripting.Subscribers;
-using KvNode.Commands.Search;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Users;
+using KvNode.Search.Indexes;
 using KvNode.Server.Admin;
 
 namespace KvNode.Server.Hosting;

@@ -1,7 +1,8 @@
 using KvNode.Commands;
 using KvNode.Commands.Projections;
-using KvNode.Commands.Search;
 using KvNode.Commands.Table;
+using KvNode.Search;
+using KvNode.Search.Indexes;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

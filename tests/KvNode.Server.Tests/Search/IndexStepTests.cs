@@ -1,5 +1,5 @@
 using KvNode.Commands;
-using KvNode.Commands.Search;
+using KvNode.Search;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;
 

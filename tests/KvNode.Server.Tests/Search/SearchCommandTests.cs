@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using KvNode.Commands;
-using KvNode.Commands.Search;
+using KvNode.Search;
+using KvNode.Search.Indexes;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;
 

@@ -1,7 +1,7 @@
 using KvNode.Commands.Settings;
 using KvNode.Storage;
 using Xunit;
-using static KvNode.Commands.Search.SearchLimits;
+using static KvNode.Search.SearchLimits;
 using static KvNode.Server.Tests.SearchNode;
 
 namespace KvNode.Server.Tests;

@@ -1,11 +1,12 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 using KvNode.Commands;
-using KvNode.Commands.Search;
-using KvNode.Commands.Search.Records;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Search;
+using KvNode.Search.Indexes;
+using KvNode.Search.Records;
 using KvNode.Testing;
 using Xunit;
 

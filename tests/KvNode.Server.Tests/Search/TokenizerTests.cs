@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
-using KvNode.Commands.Search.Queries;
-using KvNode.Commands.Search.Schemas;
+using KvNode.Search.Queries;
+using KvNode.Search.Schemas;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,4 +1,4 @@
-using KvNode.Commands.Search;
+using KvNode.Search;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;
 

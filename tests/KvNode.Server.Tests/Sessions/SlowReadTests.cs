@@ -1,5 +1,5 @@
-using KvNode.Commands.Search;
 using KvNode.Commands.Table.Costs;
+using KvNode.Search.Indexes;
 using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Xunit;

@@ -1,13 +1,13 @@
 using System.Buffers.Binary;
 using KvNode.Archive.Format;
 using KvNode.Commands;
-using KvNode.Commands.Search;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;
+using KvNode.Search;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 

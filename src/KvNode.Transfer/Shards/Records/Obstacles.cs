@@ -1,7 +1,7 @@
 using KvNode.Commands;
-using KvNode.Commands.Search;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
+using KvNode.Search;
 using KvNode.Storage;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;

@@ -1,0 +1,93 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Search.Records;
+
+namespace KvNode.Search.Indexes;
+
+/// <summary>The commands that change indexes and aliases. Each answers when its backfill or deletion has ended. The leader ends these without the client too.</summary>
+/// <remarks>They do not have the flag of a write, so a cluster that follows a Redis can have its indexes ready before it takes over.</remarks>
+internal static class IndexCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        Row("FT.CREATE", -5, "name [ON <HASH | JSON>] [PREFIX count prefix [prefix ...]] [option [option ...]] <SCHEMA> field kind [word [word ...]]",
+            "Creates a search index, and answers when it has all documents."),
+        Row("FT.ALTER", -6, "name [SKIPINITIALSCAN] <SCHEMA> <ADD> field kind [word [word ...]]", "Adds fields to an index."),
+        Row("FT.DROPINDEX", -2, "name [DD]", "Removes an index, and with DD its documents.", AclCategories.Dangerous),
+        Row("FT.DROP", -2, "name [KEEPDOCS]", "Removes an index, and without KEEPDOCS its documents.", AclCategories.Dangerous),
+        Row("FT.ALIASADD", 3, "alias name", "Gives an index a further name."),
+        Row("FT.ALIASUPDATE", 3, "alias name", "Gives an index a further name, which another one may have had."),
+        Row("FT.ALIASDEL", 2, "alias", "Removes a further name of an index."),
+    ];
+
+    private static AsyncCommand Row(string name, int arity, string syntax, string summary, AclCategories acl = AclCategories.None) =>
+        new(name, arity, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, summary, cx => RunAsync(cx, name))
+        {
+            Syntax = syntax,
+            Complexity = arity < 0 ? "O(N) where N is the number of documents that are indexed or deleted." : "O(1)",
+            Level = ClusterLevel.Third,
+            Acl = AclCategories.Search | AclCategories.Write | acl,
+
+            // It runs after the transaction's writes, and would delete those that the client has put behind it.
+            Routing = new()
+            {
+                MayQueue = (args, _, _, reply) => !(name == "FT.DROP" ? !args.HasWord(from: 2, "KEEPDOCS"u8) : name == "FT.DROPINDEX" && args.HasWord(from: 2, "DD"u8))
+                    || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
+            },
+        };
+
+    private static async ValueTask RunAsync(AsyncContext cx, string verb)
+    {
+        if (!await cx.CatchUpAsync())
+        {
+            return;
+        }
+
+        var (name, creates) = (cx.Args[1].ToText(), verb == "FT.CREATE");
+        try
+        {
+            // A client that hears "Index already exists" queries it next.
+            await (creates ? WaitAsync(cx, name) : default);
+            var reply = await cx.RunAsync(Check(cx, [verb.ToBytes(), .. cx.Args[1..]], grows: creates || verb == "FT.ALTER", ref name));
+            await (creates || reply is [(byte)'+', ..] ? WaitAsync(cx, name) : default);
+            cx.Reply.Raw(reply);
+        }
+        catch (SearchException e)
+        {
+            e.WriteTo(cx.Reply);
+        }
+    }
+
+    /// <param name="name">Gets the index's own name in place of an alias.</param>
+    /// <returns>The command for the log.</returns>
+    private static byte[][] Check(AsyncContext cx, byte[][] words, bool grows, ref string name)
+    {
+        using var view = cx.Node.OpenView();
+        view.Database = cx.Client.Database;
+        var change = new IndexChange(words, view, cx.Node.State);
+        foreach (var schema in change.Subjects)
+        {
+            cx.Node.State.Feature<SearchFeature>().CheckRights(cx.Client.User, CommandReader.Parse(CommandArgs.Encode(words)), schema, writes: true);
+            name = schema.Name;
+        }
+
+        return grows && cx.Node.IsFull ? throw new SearchException(RespError.OutOfMemory.ToText()) : [IndexChange.LoggedName.ToBytes(), change.Prefixes, .. words];
+    }
+
+    /// <summary>Waits while an index is being built or dropped.</summary>
+    private static async ValueTask WaitAsync(AsyncContext cx, string name)
+    {
+        while (IsBusy())
+        {
+            await Task.Delay(CommandLimits.FollowPollMilliseconds, cx.Gone);
+        }
+
+        bool IsBusy()
+        {
+            using var view = cx.Node.OpenView();
+            return !IndexCatalog.DefinitionOf(view, name).IsEmpty
+                && (IndexCatalog.TimesOf(name).NextOfWalk(view) is not null || new IndexItems(view, name).State is { IsDropping: true });
+        }
+    }
+}

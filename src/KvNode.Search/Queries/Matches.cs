@@ -1,0 +1,33 @@
+namespace KvNode.Search.Queries;
+
+/// <summary>The documents that match a clause, and whose keys exist. All documents of an index need no list.</summary>
+internal sealed class Matches
+{
+    private readonly IndexView _index;
+    private readonly HashSet<long>? _dead;
+
+    public Matches(IndexView index, List<long> numbers) => (_index, Listed) = (index, numbers);
+
+    public Matches(IndexView index, Clause clause)
+    {
+        (_index, _dead) = (index, index.FindDead());
+        if (_dead is null || clause is not Everything { Ranked: [] })
+        {
+            Listed = clause.Select(index, long.MaxValue)!;
+            Listed = _dead is null ? [.. index.Ahead.Documents(Listed).Where(index.IsAlive)] : _dead.Count > 0 ? Listed.FindAll(number => !_dead.Contains(number)) : Listed;
+            index.Budget.Hold((long)Listed.Capacity * sizeof(long));
+        }
+    }
+
+    /// <summary>Null: all documents match.</summary>
+    public List<long>? Listed { get; }
+
+    public long Count => Listed?.Count ?? _index.State.Documents - _dead!.Count;
+
+    /// <summary>A walk over all documents costs less than a lookup for each match.</summary>
+    public bool AreDense => Count * 4 >= _index.State.Documents;
+
+    public IEnumerable<long> Numbers => Listed ?? _index.Numbers().Where(Contains);
+
+    public bool Contains(long number) => Listed is null ? !_dead!.Contains(number) : Listed.BinarySearch(number) >= 0;
+}

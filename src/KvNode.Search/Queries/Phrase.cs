@@ -1,0 +1,41 @@
+using KvNode.Search.Records;
+using KvNode.Search.Schemas;
+
+namespace KvNode.Search.Queries;
+
+/// <summary>Words that follow each other in one value. The index has no positions, so it reads the documents that have all of them.</summary>
+internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
+{
+    private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.Exact(word)))]);
+    private readonly byte[] _joined = [0, .. words.SelectMany(static word => word.Append((byte)0))];
+    private readonly List<byte> _text = [];
+
+    public override IReadOnlyList<Clause> Ranked => [_all];
+
+    public override List<long>? Select(IndexView index, long until) => _all.Select(index, until) is { } found ? Check(index, found) : null;
+
+    public override List<long> Narrow(IndexView index, List<long> candidates) => Check(index, _all.Narrow(index, candidates));
+
+    private List<long> Check(IndexView index, List<long> numbers) => [.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))];
+
+    private bool IsIn(IndexView index, long number)
+    {
+        _text.Clear();
+        index.ReadTexts(number, fields, (_, value) => Add(index, value));
+        index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
+        return _text.AsSpan().IndexOf(_joined) >= 0;
+    }
+
+    /// <summary>A 00 stands between two words, and two between two values.</summary>
+    private void Add(IndexView index, ReadOnlySpan<byte> value)
+    {
+        _text.Add(0);
+        while (Tokenizer.TryTakeWord(ref value, out var word))
+        {
+            var at = _text.Count;
+            Tokenizer.Normalize(word, _text, unescapes: true);
+            _text.Add(0);
+            _text.RemoveRange(at, index.Schema.IsStopWord(_text.AsSpan()[at..^1]) ? _text.Count - at : 0);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using KvNode.Search.Schemas;
+
+namespace KvNode.Search.Queries;
+
+/// <summary>SLOP and INORDER of an intersection. The index has no positions, so this reads the documents that match otherwise.</summary>
+/// <param name="Slop">The most words that may stand between its parts, all gaps together. Null: any number.</param>
+internal readonly record struct Proximity(long? Slop, bool IsInOrder)
+{
+    // Two values of a document are so many words apart.
+    private const int ValueGap = 100;
+
+    /// <param name="slop">-1: any number.</param>
+    public Proximity WithSlop(long slop) => this with { Slop = slop < 0 ? null : slop };
+
+    public List<long> Narrow(IndexView index, List<Clause> clauses, List<long> candidates)
+    {
+        if (this == default)
+        {
+            return candidates;
+        }
+
+        var rule = this;
+        PostingRange[][] parts = [.. clauses.Where(static part => part is not Everything).Select(static part => part.Words.ToArray()).Where(Enumerable.Any)];
+        var fields = Array.FindAll(index.Fields, static field => field is { Kind: FieldKind.Text, IsIndexed: true });
+        return parts.Length < 2 ? candidates : [.. index.Ahead.Documents(candidates).Where(number => rule.Holds(Occurrences(index, number, fields, parts)))];
+    }
+
+    /// <summary>By position, and within one from the last part to the first.</summary>
+    private static List<(long Position, int Part)> Occurrences(IndexView index, long number, Field[] fields, PostingRange[][] parts)
+    {
+        var (found, position) = (new List<(long, int)>(), 0L);
+        index.ReadTexts(number, fields, (field, text) =>
+        {
+            position += ValueGap;
+            for (var word = new TextWords(text, index.Budget); word.MoveNext(); position += index.Schema.IsStopWord(word.Term) ? 0 : 1)
+            {
+                for (var part = parts.Length - 1; part >= 0; part--)
+                {
+                    if (word.IndexIn(parts[part], index, field) >= 0)
+                    {
+                        index.Budget.Spend(parts.Length / 8);
+                        index.Budget.Add(found, (position, part));
+                    }
+                }
+            }
+        });
+        return found;
+    }
+
+    private bool Holds(List<(long Position, int Part)> found)
+    {
+        // A union may have matched by a tag, so only the parts that occur count.
+        int[] parts = [.. found.Select(static word => word.Part).Distinct().Order()];
+
+        // The last position of each part; in order, the latest beginning of a sequence up to that part. 0: there is none yet.
+        var latest = new long[parts.Length];
+        foreach (var (position, part) in found)
+        {
+            var at = Array.BinarySearch(parts, part);
+            latest[at] = IsInOrder && at > 0 ? latest[at - 1] : position;
+            if (latest.Min() is > 0 and var first && position - first + 1 - parts.Length <= (Slop ?? long.MaxValue))
+            {
+                return true;
+            }
+        }
+
+        return found.Count == 0;
+    }
+}

@@ -1,0 +1,135 @@
+using KvNode.Search.Schemas;
+
+namespace KvNode.Search.Queries;
+
+/// <summary>HIGHLIGHT and SUMMARIZE: puts tags around the query's words in a text field, and cuts it to the fragments that have most of them.</summary>
+internal sealed class Snippets(Query query)
+{
+    private readonly IndexView _index = query.Index;
+    private readonly Dictionary<Field, Tags> _tags = [];
+    private readonly Dictionary<Field, Summary> _summaries = [];
+    private readonly List<Word> _words = [];
+    private readonly List<byte> _output = [];
+    private PostingRange[]? _wanted;
+
+    /// <summary><c>[FIELDS count field…] [TAGS open close]</c></summary>
+    public void ReadHighlight(SearchArgs args)
+    {
+        var fields = ReadFields(args);
+        var tags = args.Take("TAGS") ? new Tags(args.Bytes(), args.Bytes()) : new Tags([.. "<b>"u8], [.. "</b>"u8]);
+        Array.ForEach(fields, field => _tags[field] = tags);
+    }
+
+    /// <summary><c>[FIELDS count field…] [FRAGS count] [LEN words] [SEPARATOR text]</c></summary>
+    public void ReadSummarize(SearchArgs args)
+    {
+        var (fields, summary) = (ReadFields(args), new Summary(Fragments: 3, Words: 20, [.. "... "u8]));
+        while (Array.Find(["FRAGS", "LEN", "SEPARATOR"], args.Take) is { } option)
+        {
+            summary = option switch
+            {
+                "FRAGS" => summary with { Fragments = (int)args.Integer(1, SearchLimits.ResultsMax) },
+                "LEN" => summary with { Words = (int)args.Integer(1, SearchLimits.ResultsMax) },
+                _ => summary with { Separator = args.Bytes() },
+            };
+        }
+
+        Array.ForEach(fields, field => _summaries[field] = summary);
+    }
+
+    /// <param name="source">The field of the hash, or the path, that has the value.</param>
+    public Value Of(byte[] source, Value value)
+    {
+        _index.Budget.Spend(1 + (_index.Fields.Length / SearchLimits.LookupSteps));
+        var field = Array.Find(_index.Fields, known => known.Source.SequenceEqual(source) && (_tags.ContainsKey(known) || _summaries.ContainsKey(known)));
+        if (field is null || value.Text is not { } text)
+        {
+            return value;
+        }
+
+        _words.Clear();
+        _output.Clear();
+        for (var word = new TextWords(text, _index.Budget); word.MoveNext();)
+        {
+            _index.Budget.Add(_words, new Word(word.Start, word.End, field.IsIndexed ? word.IndexIn(_wanted ??= [.. query.Words], _index, field) : -1));
+        }
+
+        var (tags, summary) = (_tags.GetValueOrDefault(field), _summaries.GetValueOrDefault(field));
+        var fragments = summary is null ? [] : FindFragments(summary);
+        foreach (var (first, end) in fragments)
+        {
+            Write(text, first, end, tags, isOneLine: true);
+            Add(summary!.Separator);
+        }
+
+        if (fragments.Count == 0)
+        {
+            Write(text, 0, (int)Math.Min(_words.Count, (long?)summary?.Fragments * summary?.Words ?? long.MaxValue), tags, isOneLine: summary is not null);
+        }
+
+        return new Value(Text: [.. _output]);
+    }
+
+    /// <summary>Fields of other kinds have no words, and stay as they are.</summary>
+    private Field[] ReadFields(SearchArgs args)
+    {
+        Field[] named = !args.Take("FIELDS") ? [] : [.. args.Counted().Rest().Select(name =>
+            _index.Find(name.ToText()) ?? throw new SearchException($"Property `{SearchException.Show(name.ToText())}` is not in schema"))];
+        _index.Budget.Spend(_index.Fields.Length);
+        return Array.FindAll(named.Length > 0 ? named : _index.Fields, static field => field.Kind == FieldKind.Text);
+    }
+
+    /// <summary>Ranges of <see cref="_words"/> that do not overlap, in the order of the text.</summary>
+    private List<(int First, int End)> FindFragments(Summary summary)
+    {
+        var all = new List<(int First, int End, int Distinct)>();
+        for (var end = 0; _words.FindIndex(end, static word => word.Wanted >= 0) is >= 0 and var hit;)
+        {
+            var first = Math.Max(end, Math.Min(hit - (summary.Words / 2), _words.Count - summary.Words));
+            end = Math.Min(first + summary.Words, _words.Count);
+            _index.Budget.Add(all, (first, end, _words.Take(first..end).Select(static word => word.Wanted).Distinct().Count(static wanted => wanted >= 0)));
+        }
+
+        return [.. all.OrderByDescending(static range => range.Distinct).Take(summary.Fragments).Select(static range => (range.First, range.End)).Order()];
+    }
+
+    /// <summary>Writes a range of <see cref="_words"/>. The first and the last word of the text bring the punctuation beyond them.</summary>
+    private void Write(ReadOnlySpan<byte> text, int first, int end, Tags? tags, bool isOneLine)
+    {
+        var at = first == 0 ? 0 : _words[first].Start;
+        foreach (var word in _words.Take(first..end).Where(static word => word.Wanted >= 0))
+        {
+            Add(text[at..word.Start], isOneLine);
+            Add(tags?.Open);
+            Add(text[word.Start..(at = word.End)], isOneLine);
+            Add(tags?.Close);
+        }
+
+        Add(text[at..(end == _words.Count ? text.Length : _words[end - 1].End)], isOneLine);
+    }
+
+    /// <param name="isOneLine">A run of white space becomes one blank.</param>
+    private void Add(ReadOnlySpan<byte> bytes, bool isOneLine = false)
+    {
+        _index.Budget.Spend(bytes.Length / 8);
+        _index.Budget.Fit(3L * (_output.Count + bytes.Length));
+        var wasBlank = false;
+        foreach (var octet in bytes)
+        {
+            var isBlank = isOneLine && octet is (byte)' ' or (>= (byte)'\t' and <= (byte)'\r');
+            if (!(isBlank && wasBlank))
+            {
+                _output.Add(isBlank ? (byte)' ' : octet);
+            }
+
+            wasBlank = isBlank;
+        }
+    }
+
+    /// <param name="Wanted">The word of the query that stands for it; -1: none does.</param>
+    private readonly record struct Word(int Start, int End, int Wanted);
+
+    private sealed record Tags(byte[] Open, byte[] Close);
+
+    private sealed record Summary(int Fragments, int Words, byte[] Separator);
+}

@@ -1,0 +1,100 @@
+using System.Text;
+using KvNode.Storage;
+using Lucene.Net.Tartarus.Snowball.Ext;
+
+namespace KvNode.Search.Queries;
+
+/// <returns>0: the term matches. Otherwise no term matches that begins with so many of its bytes; the 00 behind it counts as one.</returns>
+internal delegate int TermTest(ReadOnlySpan<byte> term);
+
+/// <summary>The words or tags that a part of a query stands for. A walk over the ordered terms finds them, so their number has no limit.</summary>
+/// <param name="Prefix">All of them begin with it.</param>
+/// <param name="Unstemmed">The query's own word, if the others are its forms.</param>
+internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null, byte[]? Unstemmed = null)
+{
+    // Of a fuzzy word or a wildcard, whose test takes a product of two lengths.
+    private const int PatternBytesMax = 1024;
+
+    // As in Redis, a shorter word of a document is its own stem.
+    private const int StemmedBytesMin = 4;
+    private const int StemmedBytesMax = 64;
+
+    [ThreadStatic]
+    private static EnglishStemmer? t_stemmer;
+
+    public static TermPattern Exact(byte[] term) => new([.. term, 0]);
+
+    /// <summary>A term with a star before it, behind it, or both.</summary>
+    public static TermPattern Affix(byte[] part, bool hasHead, bool hasTail) =>
+        !hasHead ? new(part) : new([], term => Verdict(term, hasTail ? term.IndexOf(Short(part)) >= 0 : term.EndsWith(part)));
+
+    /// <summary>A pattern with <c>*</c>, <c>?</c> and backslashes.</summary>
+    public static TermPattern Wildcard(byte[] pattern)
+    {
+        var glob = new List<byte>();
+        for (var at = 0; at < Short(pattern).Length; at++)
+        {
+            glob.AddRange(pattern[at] is (byte)'*' or (byte)'?' ? [pattern[at]] : [(byte)'\\', pattern[pattern[at] == '\\' && at + 1 < pattern.Length ? ++at : at]]);
+        }
+
+        var (matcher, prefix) = (new KeyMatcher([.. glob]), new byte[glob.Count]);
+        return new(prefix[..KeyPattern.LiteralPrefix([.. glob], prefix)], term => Verdict(term, matcher.Matches(term)));
+    }
+
+    /// <summary>All words with the same English stem.</summary>
+    public static TermPattern Forms(byte[] word)
+    {
+        if (word is not [_, .., >= (byte)'a'] || word.Length > StemmedBytesMax || !System.Text.Unicode.Utf8.IsValid(word))
+        {
+            return Exact(word);
+        }
+
+        // The stemmer cuts a word, and may change its new end: dying to die, happy to happi, hoping to hope, ability to abl.
+        var stem = StemOf(word);
+        var changed = stem is [_, (byte)'i', (byte)'e'] || stem.EndsWith("ble"u8) ? 2 : "eiy"u8.Contains(stem[^1]) || stem.EndsWith("bl"u8) ? 1 : 0;
+        return new(stem[..Math.Min(stem.Length - changed, word.CommonPrefixLength(stem))], term => Verdict(term, term.SequenceEqual(word) || term.SequenceEqual(stem)
+            || (term.Length is >= StemmedBytesMin and <= StemmedBytesMax && char.IsAsciiLetter((char)term[^1]) && StemOf(term).SequenceEqual(stem))), word);
+    }
+
+    /// <summary>All words within a Levenshtein distance, in characters.</summary>
+    public static TermPattern Fuzzy(byte[] word, int distance)
+    {
+        Rune[] letters = [.. Encoding.UTF8.GetString(Short(word)).EnumerateRunes()];
+        var (first, row) = (Enumerable.Range(0, letters.Length + 1).ToArray(), new int[letters.Length + 1]);
+        return new([], term =>
+        {
+            first.CopyTo(row, 0);
+            for (var at = 0; at < term.Length;)
+            {
+                var isWhole = Rune.DecodeFromUtf8(term[at..], out var letter, out var length) == System.Buffers.OperationStatus.Done;
+                var (diagonal, least) = (row[0], ++row[0]);
+                for (var i = 1; i < row.Length; i++)
+                {
+                    (diagonal, row[i]) = (row[i], Math.Min(diagonal + (letters[i - 1] == letter ? 0 : 1), 1 + Math.Min(row[i], row[i - 1])));
+                    least = Math.Min(least, row[i]);
+                }
+
+                at += length;
+                if (least > distance)
+                {
+                    return isWhole ? at : at + 1;
+                }
+            }
+
+            return Verdict(term, !term.IsEmpty && row[^1] <= distance);
+        });
+    }
+
+    public static byte[] StemOf(ReadOnlySpan<byte> word)
+    {
+        var stemmer = t_stemmer ??= new EnglishStemmer();
+        stemmer.SetCurrent(Encoding.UTF8.GetString(word));
+        _ = stemmer.Stem();
+        return stemmer.Current is { Length: > 0 } stem ? Encoding.UTF8.GetBytes(stem) : word.ToArray();
+    }
+
+    private static int Verdict(ReadOnlySpan<byte> term, bool matches) => matches ? 0 : term.Length + 1;
+
+    private static byte[] Short(byte[] pattern) =>
+        pattern.Length <= PatternBytesMax ? pattern : throw new SearchException($"ERR a pattern or a fuzzy word has at most {PatternBytesMax} bytes");
+}

@@ -1,0 +1,360 @@
+using System.Runtime.InteropServices;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Json;
+using KvNode.Commands.Types.SortedSets.Geo;
+using KvNode.Protocol.Resp;
+using KvNode.Search.Schemas;
+using KvNode.Storage;
+
+namespace KvNode.Search.Records;
+
+/// <summary>The records that one key must have in an index. All that it decides is PERSISTED. One thread at a time.</summary>
+internal sealed class DocumentRecords
+{
+    private const int SortBytesMax = 255;
+    private const int KeptBytes = 64 * 1024;
+    private const int StepsPerByte = 4;
+
+    private readonly WorkMeter _paths = new();
+    private readonly List<byte> _names = [];
+    private readonly List<Occurrence> _occurrences = [];
+    private readonly List<byte> _value = [];
+    private readonly Comparison<Occurrence> _order;
+    private Schema _schema = null!;
+    private FieldSet _changed;
+    private long _bytes;
+    private long _keptBytes;
+    private int _postings;
+
+    public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.Field - right.Field;
+
+    /// <summary>The key holds a value of the schema's type.</summary>
+    public bool Exists { get; private set; }
+
+    /// <summary>The reason why it has no records; null for most.</summary>
+    public string? Failure { get; private set; }
+
+    public long Words { get; private set; }
+
+    /// <summary>As the record of the key has them.</summary>
+    public List<byte> Postings { get; } = [];
+
+    /// <summary>So many bytes at their end are the words, which have not changed.</summary>
+    public int KeptWordBytes { get; private set; }
+
+    public List<byte> Row { get; } = [];
+
+    public Dictionary<Field, float[]> Vectors { get; } = [];
+
+    /// <summary>Reads <c>longitude,latitude</c>.</summary>
+    public static GeoPoint? PointOf(ReadOnlySpan<byte> text) =>
+        text.IndexOfAny(", "u8) is > 0 and var at && RespDouble.TryParse(text[..at], out var longitude) && RespDouble.TryParse(text[at..].Trim(", "u8), out var latitude)
+        && new GeoPoint(longitude, latitude) is { IsOnMap: true } point ? point : null;
+
+    /// <summary>The view's meter must be paused. It counts the work all the same.</summary>
+    /// <param name="changed">Only these fields are split into words and tags. The others have them in the record.</param>
+    /// <param name="record">See <see cref="IndexWriter.CanKeep"/>.</param>
+    /// <param name="isStamped">See <see cref="Items.StampOf"/>.</param>
+    public void Read(KeyspaceView view, Schema schema, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default, bool isStamped = false)
+    {
+        Clear();
+        _paths.Start(SearchLimits.PathWorkMax);
+        var document = new Document(view, key, schema.IsJson, _paths);
+        (_schema, _bytes, _keptBytes, Exists, Failure) = (schema, 0, 0, document.Exists, null);
+        if (!Exists)
+        {
+            return;
+        }
+
+        // A field expires without a write.
+        _changed = document.Hash.HasDueFields ? FieldSet.All : changed;
+        Row.AddString(key);
+        if (isStamped)
+        {
+            Row.AddNumber(Items.StampOf(schema));
+            Row.AddString(default);
+        }
+
+        try
+        {
+            Failure = AddFields(document) ?? PackPostings(new Packed(_changed == FieldSet.All ? default : record));
+        }
+        catch (OverBudgetException)
+        {
+            Failure = "the paths of the schema take too long, or have too many matches";
+        }
+
+        view.Meter.Compute((_paths.Work / WorkMeter.StepPrice) + ((long)_names.Count * StepsPerByte) + _bytes - _keptBytes);
+        if (Failure is not null)
+        {
+            Clear();
+        }
+    }
+
+    /// <summary>The field's words, tags or vector are those that the index has.</summary>
+    public bool Keeps(Field field) => field.Kind switch
+    {
+        FieldKind.Text => field.IsIndexed && !_changed.Has(field.Number),
+        FieldKind.Tag or FieldKind.Vector => !_changed.Has(field.Number),
+        _ => false,
+    };
+
+    private void Clear()
+    {
+        foreach (var bytes in (ReadOnlySpan<List<byte>>)[_names, Postings, Row])
+        {
+            bytes.Clear();
+            bytes.Capacity = Math.Min(bytes.Capacity, KeptBytes);
+        }
+
+        _occurrences.Clear();
+        _occurrences.Capacity = Math.Min(_occurrences.Capacity, KeptBytes);
+        Vectors.Clear();
+        (Words, KeptWordBytes, _postings, _changed) = (0, 0, 0, FieldSet.All);
+    }
+
+    private string? AddFields(in Document document)
+    {
+        foreach (var field in _schema.Fields)
+        {
+            var value = default(ReadOnlySpan<byte>);
+            var matches = _schema.IsJson ? document.Find(field) : null;
+            if (matches is null ? !document.Hash.TryGet(field.Source, out value) : matches.Count == 0)
+            {
+                EndPosting(field, BeginPosting(Items.Missing, field), isWanted: field.IndexesMissing);
+            }
+            else if (!(matches is null ? TryAdd(field, value, isFirst: true) : TryAddJson(field, document, matches)))
+            {
+                return _bytes > SearchLimits.DocumentBytesMax ? $"the indexed values have more than {SearchLimits.DocumentBytesMax} bytes"
+                    : $"the field {SearchException.Show(field.Name)} is no " + field.Kind switch
+                    {
+                        FieldKind.Vector => $"vector of {field.Vector!.Dimensions} finite numbers of the type {field.Vector.Type}",
+                        FieldKind.Numeric => "number",
+                        FieldKind.Geo => "longitude,latitude",
+                        _ => "string",
+                    };
+            }
+        }
+
+        return null;
+    }
+
+    private bool TryAddJson(Field field, in Document document, List<JsonRange> matches)
+    {
+        if (field.Vector is { } kept && Keeps(field))
+        {
+            return document.Json.At(matches[0]).Kind == JsonKind.Null || TryCount(kept.Dimensions * sizeof(float));
+        }
+
+        var values = document.Flatten(matches);
+        var vector = field.Vector is { } form && document.Json.At(matches[0]).Kind != JsonKind.Null ? Vectors[field] = new float[form.Dimensions] : null;
+        var isRight = vector is null || (vector.Length == values.Count && TryCount(vector.Length * sizeof(float)));
+        for (var i = 0; isRight && i < values.Count; i++)
+        {
+            isRight = (document.Json.At(values[i]).Kind, field.Kind) switch
+            {
+                (JsonKind.Number, FieldKind.Vector) => float.IsFinite(vector![i] = (float)JsonNumbers.ToDouble(document.TextOf(values[i]))),
+                (JsonKind.Number, FieldKind.Numeric) or (JsonKind.Boolean, FieldKind.Tag) or (JsonKind.String, FieldKind.Tag or FieldKind.Text or FieldKind.Geo) =>
+                    TryAdd(field, document.TextOf(values[i]), isFirst: i == 0),
+                _ => false,
+            };
+        }
+
+        return isRight;
+    }
+
+    private bool TryCount(int bytes) => (_bytes += Math.Max(bytes, 1)) <= SearchLimits.DocumentBytesMax;
+
+    private bool TryAdd(Field field, ReadOnlySpan<byte> value, bool isFirst)
+    {
+        if (!TryCount(value.Length))
+        {
+            return false;
+        }
+
+        if (isFirst && value.Length <= SortBytesMax && field.IsInRow)
+        {
+            Row.AddNumber(field.Number);
+            Row.AddString(value);
+        }
+
+        if (Keeps(field))
+        {
+            _keptBytes += value.Length;
+            return true;
+        }
+
+        switch (field.Kind)
+        {
+            case FieldKind.Vector:
+                return field.Vector!.TryRead(value, Vectors[field] = new float[field.Vector.Dimensions]);
+            case FieldKind.Numeric when RespDouble.TryParse(value, out var number):
+                AddScore(Items.Numeric, field, number);
+                return true;
+            case FieldKind.Geo when PointOf(value) is { } point:
+                AddScore(Items.Geo, field, GeoCell.Of(point).Number);
+                return true;
+            case FieldKind.Tag when field.IsIndexed:
+                AddTags(field, value);
+                return true;
+            case FieldKind.Text when field.IsIndexed:
+                AddWords(field, value);
+                return true;
+            default:
+                return field.Kind is FieldKind.Tag or FieldKind.Text;
+        }
+    }
+
+    private void AddScore(byte kind, Field field, double score)
+    {
+        var at = BeginPosting(kind, field);
+        CollectionsMarshal.SetCount(_names, _names.Count + ScoreBytes.Length);
+        ScoreBytes.Write(_names.AsSpan()[^ScoreBytes.Length..], score);
+        EndPosting(field, at, field.IsIndexed);
+    }
+
+    private void AddTags(Field field, ReadOnlySpan<byte> text)
+    {
+        for (int start = 0, length; start <= text.Length; start += length + 1)
+        {
+            length = field.Separator is { } separator && text[start..].IndexOf(separator) is >= 0 and var found ? found : text.Length - start;
+            var at = BeginPosting(Items.Tag, field);
+            var tag = Tokenizer.Trim(text.Slice(start, length));
+            Tokenizer.Normalize(tag, _names, unescapes: false, field.KeepsCase);
+            EndPosting(field, at, isWanted: !tag.IsEmpty || field.IndexesEmpty);
+        }
+    }
+
+    private void AddWords(Field field, ReadOnlySpan<byte> text)
+    {
+        var before = _occurrences.Count;
+        for (var isEmpty = text.IsEmpty && field.IndexesEmpty; Tokenizer.TryTakeWord(ref text, out var word) || isEmpty; isEmpty = false)
+        {
+            var at = _names.Count;
+            _names.Add(Items.Word);
+            Tokenizer.Normalize(word, _names, unescapes: true);
+            EndPosting(field, at, isWanted: !_schema.IsStopWord(_names.AsSpan()[(at + 1)..]));
+        }
+
+        Words += _occurrences.Count - before;
+    }
+
+    private int BeginPosting(byte kind, Field field)
+    {
+        var at = _names.Count;
+        _names.AddRange(Items.Of(kind, field));
+        return at;
+    }
+
+    private void EndPosting(Field field, int at, bool isWanted)
+    {
+        if (isWanted)
+        {
+            _names.Add(0);
+            _occurrences.Add(new Occurrence(at, _names.Count - at, field.Number));
+        }
+        else
+        {
+            CollectionsMarshal.SetCount(_names, at);
+        }
+    }
+
+    private string? PackPostings(Packed before)
+    {
+        var wordsBefore = before.HasMore ? before.Number() : 0;
+        if (_changed.Overlaps(_schema.TextFields))
+        {
+            AddUnchangedWords(before);
+        }
+
+        var rest = CollectionsMarshal.AsSpan(_occurrences);
+        rest.Sort(_order);
+        for (; !rest.IsEmpty && _postings <= SearchLimits.PostingsMax; _postings++)
+        {
+            var name = NameOf(rest[0]);
+            KeepTags(ref before, until: name);
+            _value.Clear();
+            _value.AddNumber(Words);
+            for (var (count, isSame) = (0, true); isSame; rest = rest[1..])
+            {
+                count += rest[0].Count;
+                isSame = rest.Length > 1 && NameOf(rest[1]).SequenceEqual(name);
+                if (!isSame || rest[1].Field != rest[0].Field)
+                {
+                    _value.AddNumber(rest[0].Field);
+                    _value.AddNumber(count);
+                    count = 0;
+                }
+            }
+
+            Postings.AddString(name);
+            Postings.AddString(name[0] == Items.Word ? _value.AsSpan() : default);
+        }
+
+        KeepTags(ref before, until: [Items.Word]);
+        if (!_changed.Overlaps(_schema.TextFields))
+        {
+            KeepWords(before, wordsBefore);
+        }
+
+        return _postings <= SearchLimits.PostingsMax ? null : $"it has more than {SearchLimits.PostingsMax} distinct words, tags and numbers";
+    }
+
+    /// <summary>A word has one posting for all text fields. The former ones have the counts of the fields that were not read.</summary>
+    private void AddUnchangedWords(Packed before)
+    {
+        while (before.String() is { IsEmpty: false } name)
+        {
+            var counts = new Packed(before.String());
+            if (name[0] != Items.Word)
+            {
+                continue;
+            }
+
+            _ = counts.Number();
+            while (counts.HasMore)
+            {
+                var field = (int)counts.Number();
+                var count = (int)counts.Number();
+                if (!_changed.Has(field))
+                {
+                    _occurrences.Add(new Occurrence(_names.Count, name.Length, field, count));
+                    _names.AddRange(name);
+                    Words += count;
+                }
+            }
+        }
+    }
+
+    /// <summary>Passes the former postings up to a name or to the first word, and copies the tags of unchanged fields.</summary>
+    private void KeepTags(ref Packed before, scoped ReadOnlySpan<byte> until)
+    {
+        for (var next = before; next.String() is [not Items.Word, ..] name && name.SequenceCompareTo(until) < 0; before = next)
+        {
+            var value = next.String();
+            if (name[0] == Items.Tag && !_changed.Has(Items.FieldOf(name)))
+            {
+                Postings.AddString(name);
+                Postings.AddString(value);
+                _postings++;
+            }
+        }
+    }
+
+    private void KeepWords(Packed postings, long words)
+    {
+        Words = words;
+        KeptWordBytes = postings.Rest.Length;
+        Postings.AddRange(postings.Rest);
+
+        // Distinct words need counting only where all words would be beyond the limit.
+        for (var counts = _postings + words > SearchLimits.PostingsMax; counts && !postings.String().IsEmpty; _postings++)
+        {
+            _ = postings.String();
+        }
+    }
+
+    private Span<byte> NameOf(Occurrence occurrence) => _names.AsSpan().Slice(occurrence.At, occurrence.Length);
+
+    private readonly record struct Occurrence(int At, int Length, int Field, int Count = 1);
+}

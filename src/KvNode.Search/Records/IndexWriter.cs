@@ -1,0 +1,209 @@
+using System.Runtime.InteropServices;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Types.Hashes;
+using KvNode.Search.Schemas;
+using KvNode.Storage;
+
+namespace KvNode.Search.Records;
+
+/// <summary>Changes the <see cref="Items"/> of an index. The system database is selected until it is disposed. Apply thread.</summary>
+internal ref struct IndexWriter
+{
+    [ThreadStatic]
+    private static List<byte>? t_name;
+
+    private readonly SystemDatabase _system;
+    private readonly List<byte> _name = t_name ??= [];
+    private readonly IndexPatch? _patch;
+    private Collection _items;
+
+    public IndexWriter(WriteView view, byte[] key)
+    {
+        _system = new SystemDatabase(view);
+        _items = new Collection(view, key, HashType.Tag);
+    }
+
+    /// <summary>For <see cref="Update"/> of a query's patch. It touches no view. Any thread.</summary>
+    public IndexWriter(IndexPatch patch) => _patch = patch;
+
+    /// <summary>False after a flush of this step has dropped the index.</summary>
+    public readonly bool Exists => _items.Exists;
+
+    public readonly IndexState State => IndexState.Read(Get(Items.State));
+
+    public void SetState(IndexState state) => _ = Set(Items.State, state.Write(_name));
+
+    public readonly bool Knows(ReadOnlySpan<byte> key) => !Get(_name.OfKey(key)).IsEmpty;
+
+    /// <summary>Finds out whether a change of some fields can keep the records of the others.</summary>
+    /// <param name="record">The key's, behind its number.</param>
+    public readonly bool CanKeep(Schema schema, scoped ReadOnlySpan<byte> key, FieldSet changed, out ReadOnlySpan<byte> record)
+    {
+        record = default;
+        var stored = new Packed(Get(_name.OfKey(key)));
+        if (!stored.HasMore || State.IsDropping)
+        {
+            return false;
+        }
+
+        var number = stored.Number();
+        record = stored.Rest;
+        if (number == 0)
+        {
+            // JSON may also fail for the work of its paths.
+            return changed.IsEmpty && !schema.IsJson;
+        }
+
+        var row = new Packed(Get(_name.Numbered([Items.Row], number)));
+        _ = row.String();
+        return row.HasMore && row.Number() == Items.StampOf(schema);
+    }
+
+    /// <summary>Writes the difference between the records that a key has and those that it must have.</summary>
+    public void Update(Schema schema, ReadOnlySpan<byte> key, DocumentRecords document)
+    {
+        var (state, isIn) = (State, document is { Exists: true, Failure: null });
+        var before = new Packed(Get(_name.OfKey(key)));
+        var (wasKnown, numberBefore, wordsBefore) = before.HasMore ? (true, before.Number(), before.Number()) : default;
+        var number = numberBefore == 0 && isIn ? state.LastNumber + 1 : numberBefore;
+        if (number != 0)
+        {
+            UpdatePostings(new Packed(before.Rest[..^document.KeptWordBytes]), new Packed(document.Postings.AsSpan()[..^document.KeptWordBytes]), number);
+            _ = Set(_name.Numbered([Items.Row], number), document.Row.AsSpan(), isNew: numberBefore == 0);
+            UpdateVectors(schema, document, number, isNew: numberBefore == 0);
+        }
+
+        var record = new List<byte>(document.Postings.Count + (2 * Items.NumberBytes));
+        record.AddNumber(isIn ? number : 0);
+        record.AddNumber(document.Words);
+        record.AddRange(document.Postings);
+        _ = Set(_name.OfKey(key), document.Exists ? record.AsSpan() : default, isNew: !wasKnown);
+        if (document.Failure is { } reason)
+        {
+            record.Clear();
+            record.AddString(key);
+            record.AddString(reason.ToBytes());
+            _ = Set(Items.LastFailure, record.AsSpan());
+        }
+
+        SetState(state with
+        {
+            LastNumber = Math.Max(state.LastNumber, number),
+            Documents = state.Documents + (isIn ? 1 : 0) - (numberBefore != 0 ? 1 : 0),
+            Failures = state.Failures + (document.Failure is null ? 0 : 1) - (wasKnown && numberBefore == 0 ? 1 : 0),
+            Words = state.Words + document.Words - wordsBefore,
+        });
+    }
+
+    /// <summary>For an index that is being dropped. The key's other records stay.</summary>
+    public void Forget(ReadOnlySpan<byte> key) => _ = Set(_name.OfKey(key), default);
+
+    /// <param name="next">Null: the sweep has ended.</param>
+    public void SetSweep(byte[]? next) => _ = next is null ? _items.Delete(Collection.Member, Items.Sweep) : _items.Put(Collection.Member, Items.Sweep, next);
+
+    /// <summary>Removes all records at once.</summary>
+    public void Clear() => _items.Clear();
+
+    public void Dispose()
+    {
+        if (_patch is null)
+        {
+            _items.Save();
+            _system.Dispose();
+        }
+    }
+
+    /// <summary>It looks no posting up, so a write waits for none of their pages.</summary>
+    private void UpdatePostings(scoped Packed before, scoped Packed after, long number)
+    {
+        var had = before.String();
+        var has = after.String();
+        while (!had.IsEmpty || !has.IsEmpty)
+        {
+            var order = had.IsEmpty ? 1 : has.IsEmpty ? -1 : had.SequenceCompareTo(has);
+            var old = order <= 0 ? before.String() : default;
+            var value = order >= 0 ? after.String() : default;
+            if (order < 0)
+            {
+                Delete(_name.Numbered(had, number));
+            }
+            else if (order > 0 || !old.SequenceEqual(value))
+            {
+                Put(_name.Numbered(has, number), value, isNew: order > 0);
+            }
+
+            had = order <= 0 ? before.String() : had;
+            has = order >= 0 ? after.String() : has;
+        }
+    }
+
+    private void UpdateVectors(Schema schema, DocumentRecords document, long number, bool isNew)
+    {
+        foreach (var field in schema.Fields)
+        {
+            if (field.Vector is { } form && !document.Keeps(field) && document.Vectors.GetValueOrDefault(field) is var vector
+                && Set(_name.Numbered(Items.Of(Items.Vector, field), number), MemoryMarshal.AsBytes<float>(vector), isNew) && form.IsHnsw)
+            {
+                var block = _name.Numbered(Items.Of(Items.Signs, field), number / SignCodes.BlockCodes);
+                _ = Set(block, SignCodes.Replace(Get(block), number, vector is null ? null : SignCodes.Of(vector), SignCodes.BytesOf(form.Dimensions)));
+            }
+        }
+    }
+
+    private readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name)
+    {
+        if (_patch is not null)
+        {
+            return _patch.Get(name);
+        }
+
+        return _items.TryGet(Collection.Member, name, out var value) ? value : default;
+    }
+
+    private void Put(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew)
+    {
+        if (_patch is null)
+        {
+            _items.Put(Collection.Member, name, value, isNew);
+        }
+        else
+        {
+            _patch.Set(name, value.ToArray());
+        }
+    }
+
+    private void Delete(scoped ReadOnlySpan<byte> name)
+    {
+        if (_patch is null)
+        {
+            _items.DeleteKnown(Collection.Member, name);
+        }
+        else
+        {
+            _patch.Set(name, value: null);
+        }
+    }
+
+    /// <param name="value">Empty: there must be no such record.</param>
+    /// <param name="isNew">The caller knows that there is none.</param>
+    /// <returns>True when that is a change.</returns>
+    private bool Set(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew = false)
+    {
+        var old = isNew ? default : Get(name);
+        if (old.SequenceEqual(value))
+        {
+            return false;
+        }
+
+        if (value.IsEmpty)
+        {
+            Delete(name);
+        }
+        else
+        {
+            Put(name, value, isNew: old.IsEmpty);
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,131 @@
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Search.Schemas;
+
+/// <summary>The definition of an index. Immutable; any thread.</summary>
+/// <remarks>The store has the words of FT.CREATE, so their meaning is PERSISTED. A further option needs a new cluster level.</remarks>
+internal sealed class Schema
+{
+    private const string EnglishStopWords = "a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with";
+
+    private readonly KeySet _stopWords = new();
+    private readonly Dictionary<byte[], FieldSet> _bySource = new(KeyComparer.Instance);
+
+    /// <exception cref="SearchException">The words are wrong.</exception>
+    public Schema(byte[][] words)
+    {
+        (Words, Definition) = (words, CommandArgs.Encode(words));
+        var args = new SearchArgs(words, 1);
+        Name = args.Next();
+        if (Name.Length > SearchLimits.NameBytesMax || Definition.Length > SearchLimits.DefinitionBytesMax)
+        {
+            throw new SearchException($"ERR the name of an index has at most {SearchLimits.NameBytesMax} bytes, and its definition {SearchLimits.DefinitionBytesMax}");
+        }
+
+        while (!args.Take("SCHEMA"))
+        {
+            ReadOption(args.HasMore ? args : throw new SearchException("No schema found"));
+        }
+
+        Array.ForEach(StopWords ?? Array.ConvertAll(EnglishStopWords.Split(' '), ByteStrings.ToBytes), word => _stopWords.Add(word));
+        var fields = new List<Field>();
+        do
+        {
+            var field = args.HasMore ? new Field(args, fields.Count, IsJson) : throw new SearchException("Fields arguments are missing");
+            fields.Add(fields.Exists(other => other.Name == field.Name) ? throw new SearchException($"Duplicate field in schema - {SearchException.Show(field.Name)}")
+                : fields.Count == SearchLimits.FieldsMax ? throw new SearchException($"Schema is limited to {SearchLimits.FieldsMax} fields")
+                : field);
+        }
+        while (args.HasMore);
+        Fields = [.. fields];
+        foreach (var field in fields)
+        {
+            _bySource[field.Source] = FieldsOf(field.Source).With(field);
+            TextFields = field is { Kind: FieldKind.Text, IsIndexed: true } ? TextFields.With(field) : TextFields;
+        }
+    }
+
+    public byte[][] Words { get; }
+
+    /// <summary>The words as a command in RESP.</summary>
+    public byte[] Definition { get; }
+
+    public string Name { get; }
+
+    public Field[] Fields { get; }
+
+    /// <summary>The ones whose words are indexed.</summary>
+    public FieldSet TextFields { get; }
+
+    public bool IsJson { get; private set; }
+
+    public byte[][] Prefixes { get; private set; } = [[]];
+
+    public double Score { get; private set; } = 1;
+
+    /// <summary>Null: Redis's English ones.</summary>
+    public byte[][]? StopWords { get; private set; }
+
+    /// <summary>Options that save memory in Redis, and change no result.</summary>
+    public string[] Noted { get; private set; } = [];
+
+    public bool SkipsBackfill { get; private set; }
+
+    public static void ReadLanguage(SearchArgs args)
+    {
+        if (!args.Take("ENGLISH"))
+        {
+            throw SearchException.Lacks($"the language {args.Next()}");
+        }
+    }
+
+    public bool IsStopWord(ReadOnlySpan<byte> term) => _stopWords.Contains(term);
+
+    /// <summary>The fields that index this field of a hash.</summary>
+    public FieldSet FieldsOf(ReadOnlySpan<byte> source) => _bySource.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(source, out var fields) ? fields : default;
+
+    public bool Covers(ReadOnlySpan<byte> key)
+    {
+        foreach (var prefix in Prefixes)
+        {
+            if (key.StartsWith(prefix))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private void ReadOption(SearchArgs args)
+    {
+        switch (args.Option())
+        {
+            case "ON":
+                IsJson = args.Take("JSON") || (args.Take("HASH") ? false : throw args.Bad("Expected HASH or JSON"));
+                break;
+            case "PREFIX":
+                Prefixes = args.Counted().Rest() is [_, ..] prefixes ? prefixes : [[]];
+                _ = Array.TrueForAll(Prefixes, static prefix => prefix.Length <= StoreLimits.KeyBytesMax) ? 0 : throw args.Bad("No key is so long");
+                break;
+            case "SCORE":
+                Score = args.Number() is <= 1 and var score ? score : throw args.Bad("Expected a number from 0 to 1");
+                break;
+            case "STOPWORDS":
+                StopWords = Array.ConvertAll(args.Counted().Rest(), static word => Tokenizer.Of(word, unescapes: false));
+                break;
+            case "LANGUAGE":
+                ReadLanguage(args);
+                break;
+            case "SKIPINITIALSCAN":
+                SkipsBackfill = true;
+                break;
+            case ("MAXTEXTFIELDS" or "NOHL" or "NOOFFSETS") and var option:
+                Noted = [.. Noted.Union([option], StringComparer.Ordinal)];
+                break;
+            default:
+                throw args.Unknown("FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "NOFIELDS", "NOFREQS", "INDEXALL");
+        }
+    }
+}
