@@ -1,10 +1,12 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Search;
 
 /// <summary>Reads the arguments of a search command from left to right. Each member throws <see cref="SearchException"/> for a wrong one.</summary>
-internal sealed class SearchArgs(byte[][] words, int at)
+/// <param name="level">The cluster level whose options are known.</param>
+internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLevel.OfThisProgram)
 {
     private int _at = at;
 
@@ -42,7 +44,7 @@ internal sealed class SearchArgs(byte[][] words, int at)
     {
         var count = (int)Integer(0, words.Length - _at - 1);
         _at += count;
-        return new SearchArgs(words[(_at - count - 1).._at], 1) { _option = _option };
+        return new SearchArgs(words[(_at - count - 1).._at], 1, level) { _option = _option };
     }
 
     /// <summary>Takes all further words.</summary>
@@ -50,6 +52,15 @@ internal sealed class SearchArgs(byte[][] words, int at)
     {
         (var rest, _at) = (words[_at..], words.Length);
         return rest;
+    }
+
+    /// <summary>Refuses an option of a definition while a member may run release 1.2.0, which could not read it.</summary>
+    public void RequireFourthLevel(string option)
+    {
+        if (level < ClusterLevel.Fourth)
+        {
+            throw SearchException.Lacks($"{option} below cluster level {ClusterLevel.Fourth}");
+        }
     }
 
     public SearchException Bad(string reason) => new($"Bad arguments for {SearchException.Show(_option)}: {reason}");

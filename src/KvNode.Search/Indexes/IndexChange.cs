@@ -20,13 +20,18 @@ internal sealed class IndexChange
     private readonly KeyspaceView _view;
     private readonly SearchFeature _search;
     private readonly SearchArgs _args;
+    private readonly int _level;
     private readonly WriteHandler _apply;
 
     /// <param name="words">The client's command, with its row's name.</param>
+    /// <param name="level">The cluster level whose options are known.</param>
     /// <exception cref="SearchException">It is refused.</exception>
-    public IndexChange(byte[][] words, KeyspaceView view, ClusterState state)
+    public IndexChange(byte[][] words, KeyspaceView view, ClusterState state, int level)
     {
-        (_view, _search, _args) = (view, state.Feature<SearchFeature>(), new SearchArgs(words, 1));
+        _view = view;
+        _search = state.Feature<SearchFeature>();
+        _args = new SearchArgs(words, 1);
+        _level = level;
         var name = _args.Next();
         _apply = words[0].ToText() switch
         {
@@ -34,7 +39,7 @@ internal sealed class IndexChange
             "FT.ALTER" => Alter(Find(name, UnknownIndex)),
             "FT.DROPINDEX" => Drop(Find(name, UnknownIndex), _args.Take("DD"), state),
             "FT.DROP" => Drop(Find(name, UnknownIndex), !_args.Take("KEEPDOCS"), state),
-            "FT.ALIASDEL" => SetAlias(name, target: null, mayExist: true),
+            "FT.ALIASDEL" => DeleteAlias(name),
             var verb => SetAlias(name, _args.Next(), mayExist: verb == "FT.ALIASUPDATE"),
         };
 
@@ -67,7 +72,7 @@ internal sealed class IndexChange
     {
         try
         {
-            var change = new IndexChange(cx.Args.CopyFrom(2), cx.Db, cx.State);
+            var change = new IndexChange(cx.Args.CopyFrom(2), cx.Db, cx.State, cx.State.EntryLevel);
             if (!cx.Args[1].SequenceEqual(change.Prefixes))
             {
                 throw new SearchException("TRYAGAIN another client has just replaced the index");
@@ -91,24 +96,55 @@ internal sealed class IndexChange
 
     private WriteHandler Create(string name, byte[][] words)
     {
-        Subjects.Add(_view.Database != 0 ? throw new SearchException("Cannot create index on db != 0")
-            : SlotTable.In(_view) is not null ? throw new SearchException("ERR FT.CREATE is not allowed in a shard, because a query would see only a part of the keys")
-            : _search.Find(_view, name) is not null ? throw new SearchException("Index already exists")
-            : !IndexCatalog.DefinitionOf(_view, name).IsEmpty ? throw new SearchException("TRYAGAIN the index is being dropped")
-            : IndexCatalog.Names(_view).Count == SearchLimits.IndexesMax ? throw new SearchException($"ERR there cannot be more than {SearchLimits.IndexesMax} indexes")
-            : new Schema(words));
-        return Define(Subjects[0], Subjects[0].SkipsBackfill);
+        if (_view.Database != 0)
+        {
+            throw new SearchException("Cannot create index on db != 0");
+        }
+
+        if (SlotTable.In(_view) is not null)
+        {
+            throw new SearchException("ERR FT.CREATE is not allowed in a shard, because a query would see only a part of the keys");
+        }
+
+        if (_search.Find(_view, name) is not null)
+        {
+            throw new SearchException("Index already exists");
+        }
+
+        if (!IndexCatalog.DefinitionOf(_view, name).IsEmpty)
+        {
+            throw new SearchException("TRYAGAIN the index is being dropped");
+        }
+
+        if (IndexCatalog.Names(_view).Count == SearchLimits.IndexesMax)
+        {
+            throw new SearchException($"ERR there cannot be more than {SearchLimits.IndexesMax} indexes");
+        }
+
+        var schema = new Schema(words, _level);
+        Subjects.Add(schema);
+        return Define(schema, schema.SkipsBackfill);
     }
 
     private WriteHandler Alter(Schema schema)
     {
         var skipsKeys = _args.Take("SKIPINITIALSCAN");
-        var added = _args.Take("SCHEMA") && _args.Take("ADD") ? _args.Rest() : throw new SearchException("ALTER must be followed by SCHEMA ADD");
-        var altered = new Schema([.. schema.Words, .. added]);
+        if (!_args.Take("SCHEMA") || !_args.Take("ADD"))
+        {
+            throw new SearchException("ALTER must be followed by SCHEMA ADD");
+        }
+
+        var added = _args.Rest();
+        var altered = new Schema([.. schema.Words, .. added], _level);
 
         // A field with the name of an option would change the one before it.
-        return added.Length > 0 && altered.Fields.ElementAtOrDefault(schema.Fields.Length)?.Source.SequenceEqual(added[0]) == true
-            ? Define(altered, skipsKeys) : throw new SearchException("No fields provided");
+        var first = altered.Fields.ElementAtOrDefault(schema.Fields.Length);
+        if (first is null || !first.Source.SequenceEqual(added[0]))
+        {
+            throw new SearchException("No fields provided");
+        }
+
+        return Define(altered, skipsKeys);
     }
 
     private WriteHandler Define(Schema schema, bool skipsKeys) => (ref cx) =>
@@ -121,32 +157,75 @@ internal sealed class IndexChange
 
     private WriteHandler Drop(Schema schema, bool deletesKeys, ClusterState state)
     {
-        if (deletesKeys)
+        if (!deletesKeys)
         {
-            return state.IsReadOnly ? throw new SearchException(RespError.ReadOnlyReplica.ToText())
-                : IndexCatalog.TimesOf(schema.Name).NextOfWalk(_view) is not null ? throw new SearchException(SearchException.BeingBuilt)
-                : (ref cx) => _search[schema.Name].BeginDrop(cx);
+            return (ref cx) =>
+            {
+                IndexCatalog.Remove(cx.Db, schema.Name);
+                _search.Load(cx.Db);
+            };
         }
 
-        return (ref cx) =>
+        if (state.IsReadOnly)
         {
-            IndexCatalog.Remove(cx.Db, schema.Name);
-            _search.Load(cx.Db);
-        };
+            throw new SearchException(RespError.ReadOnlyReplica.ToText());
+        }
+
+        if (IndexCatalog.TimesOf(schema.Name).NextOfWalk(_view) is not null)
+        {
+            throw new SearchException(SearchException.BeingBuilt);
+        }
+
+        return (ref cx) => _search[schema.Name].BeginDrop(cx);
     }
 
-    /// <param name="target">Null: the alias goes.</param>
-    private WriteHandler SetAlias(string alias, string? target, bool mayExist)
+    /// <summary>The index that has the alias now becomes a subject.</summary>
+    /// <returns>Its name. Null: there is no such alias.</returns>
+    private string? FindTarget(string alias)
+    {
+        var target = IndexCatalog.TargetOf(_view, alias);
+        if (target is not null && _search.Find(_view, target) is { } schema)
+        {
+            Subjects.Add(schema);
+        }
+
+        return target;
+    }
+
+    private WriteHandler DeleteAlias(string alias)
+    {
+        if (FindTarget(alias) is null)
+        {
+            throw new SearchException("Alias does not exist");
+        }
+
+        return (ref cx) => cx.Db.Remove(IndexCatalog.KeyOf(IndexCatalog.AliasLetter, alias));
+    }
+
+    private WriteHandler SetAlias(string alias, string target, bool mayExist)
     {
         const string NoTarget = "Unknown index name (or name is an alias itself)";
-        var (key, before) = (IndexCatalog.KeyOf(IndexCatalog.AliasLetter, alias), IndexCatalog.TargetOf(_view, alias));
-        Subjects.AddRange(before is not null && _search.Find(_view, before) is { } earlier ? [earlier] : []);
-        var problem = target is null ? (before is null ? "Alias does not exist" : null)
-            : Find(target, NoTarget).Name != target ? NoTarget
-            : !IndexCatalog.DefinitionOf(_view, alias).IsEmpty ? "Alias conflicts with an existing index name"
-            : before is not null ? (mayExist || before == target ? null : "Alias already exists")
-            : alias.Length > SearchLimits.NameBytesMax || SystemDatabase.ReadAll(_view, [IndexCatalog.AliasLetter]).Count == SearchLimits.AliasesMax
-                ? $"ERR there can be {SearchLimits.AliasesMax} aliases of at most {SearchLimits.NameBytesMax} bytes" : null;
-        return problem is not null ? throw new SearchException(problem) : target is null ? (ref cx) => cx.Db.Remove(key) : (ref cx) => cx.Db.SetString(key, target.ToBytes());
+        var before = FindTarget(alias);
+        if (Find(target, NoTarget).Name != target)
+        {
+            throw new SearchException(NoTarget);
+        }
+
+        if (!IndexCatalog.DefinitionOf(_view, alias).IsEmpty)
+        {
+            throw new SearchException("Alias conflicts with an existing index name");
+        }
+
+        if (before is not null && before != target && !mayExist)
+        {
+            throw new SearchException("Alias already exists");
+        }
+
+        if (before is null && (alias.Length > SearchLimits.NameBytesMax || SystemDatabase.ReadAll(_view, [IndexCatalog.AliasLetter]).Count == SearchLimits.AliasesMax))
+        {
+            throw new SearchException($"ERR there can be {SearchLimits.AliasesMax} aliases of at most {SearchLimits.NameBytesMax} bytes");
+        }
+
+        return (ref cx) => cx.Db.SetString(IndexCatalog.KeyOf(IndexCatalog.AliasLetter, alias), target.ToBytes());
     }
 }

@@ -32,10 +32,16 @@ internal static class IndexCommands
             // It runs after the transaction's writes, and would delete those that the client has put behind it.
             Routing = new()
             {
-                MayQueue = (args, _, _, reply) => !(name == "FT.DROP" ? !args.HasWord(from: 2, "KEEPDOCS"u8) : name == "FT.DROPINDEX" && args.HasWord(from: 2, "DD"u8))
-                    || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
+                MayQueue = (args, _, _, reply) => !DeletesDocuments(name, args) || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
             },
         };
+
+    private static bool DeletesDocuments(string verb, CommandArgs args) => verb switch
+    {
+        "FT.DROP" => !args.HasWord(from: 2, "KEEPDOCS"u8),
+        "FT.DROPINDEX" => args.HasWord(from: 2, "DD"u8),
+        _ => false,
+    };
 
     private static async ValueTask RunAsync(AsyncContext cx, string verb)
     {
@@ -44,13 +50,22 @@ internal static class IndexCommands
             return;
         }
 
-        var (name, creates) = (cx.Args[1].ToText(), verb == "FT.CREATE");
+        var name = cx.Args[1].ToText();
+        var creates = verb == "FT.CREATE";
         try
         {
             // A client that hears "Index already exists" queries it next.
-            await (creates ? WaitAsync(cx, name) : default);
+            if (creates)
+            {
+                await WaitAsync(cx, name);
+            }
+
             var reply = await cx.RunAsync(Check(cx, [verb.ToBytes(), .. cx.Args[1..]], grows: creates || verb == "FT.ALTER", ref name));
-            await (creates || reply is [(byte)'+', ..] ? WaitAsync(cx, name) : default);
+            if (creates || reply is [(byte)'+', ..])
+            {
+                await WaitAsync(cx, name);
+            }
+
             cx.Reply.Raw(reply);
         }
         catch (SearchException e)
@@ -65,14 +80,19 @@ internal static class IndexCommands
     {
         using var view = cx.Node.OpenView();
         view.Database = cx.Client.Database;
-        var change = new IndexChange(words, view, cx.Node.State);
+        var change = new IndexChange(words, view, cx.Node.State, cx.Node.Level);
         foreach (var schema in change.Subjects)
         {
             cx.Node.State.Feature<SearchFeature>().CheckRights(cx.Client.User, CommandReader.Parse(CommandArgs.Encode(words)), schema, writes: true);
             name = schema.Name;
         }
 
-        return grows && cx.Node.IsFull ? throw new SearchException(RespError.OutOfMemory.ToText()) : [IndexChange.LoggedName.ToBytes(), change.Prefixes, .. words];
+        if (grows && cx.Node.IsFull)
+        {
+            throw new SearchException(RespError.OutOfMemory.ToText());
+        }
+
+        return [IndexChange.LoggedName.ToBytes(), change.Prefixes, .. words];
     }
 
     /// <summary>Waits while an index is being built or dropped.</summary>

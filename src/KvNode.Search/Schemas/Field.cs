@@ -23,29 +23,38 @@ internal sealed class Field
 
     public Field(string source, bool isJson)
     {
-        (Source, Name) = (source.ToBytes(), source);
-        if (isJson)
+        Source = source.ToBytes();
+        Name = source;
+        if (!isJson)
         {
-            Path = JsonPathParser.Parse(Source, new WorkMeter(), out var path) is { } error ? throw new SearchException(error) : path;
+            return;
         }
+
+        if (JsonPathParser.Parse(Source, new WorkMeter(), out var path) is { } error)
+        {
+            throw new SearchException(error);
+        }
+
+        Path = path;
     }
 
     /// <summary>Reads the next field of a schema.</summary>
     public Field(SearchArgs args, int number, bool isJson)
         : this(args.Next(), isJson)
     {
-        (Number, Name, Separator) = (number, args.Take("AS") ? args.Next() : Name, isJson ? null : (byte)',');
-        Kind = (args.HasMore ? args.Option() : "") switch
+        Number = number;
+        Separator = isJson ? null : (byte)',';
+        if (args.Take("AS"))
         {
-            "TAG" => FieldKind.Tag,
-            "NUMERIC" => FieldKind.Numeric,
-            "TEXT" => FieldKind.Text,
-            "GEO" => FieldKind.Geo,
-            "VECTOR" => Path is { IsSingular: false } ? throw SearchException.Lacks("several vectors in one field") : FieldKind.Vector,
-            "GEOSHAPE" => throw SearchException.Lacks("GEOSHAPE"),
-            _ => throw new SearchException($"Invalid field type for field `{SearchException.Show(Name)}`"),
-        };
-        Vector = Kind == FieldKind.Vector ? VectorForm.Parse(args) : null;
+            Name = args.Next();
+        }
+
+        Kind = ReadKind(args);
+        if (Kind == FieldKind.Vector)
+        {
+            Vector = VectorForm.Parse(args);
+        }
+
         while (true)
         {
             if (Kind == FieldKind.Text && args.Take("WEIGHT"))
@@ -54,10 +63,9 @@ internal sealed class Field
             }
             else if (Kind == FieldKind.Tag && args.Take("SEPARATOR"))
             {
-                Separator = args.Bytes() is [var separator] ? separator : throw args.Bad("Tag separator must be a single character");
+                Separator = ReadSeparator(args);
             }
-            else if (Array.Find(Kind switch { FieldKind.Tag => TagFlags, FieldKind.Text => TextFlags, FieldKind.Vector => ["INDEXMISSING"], _ => CommonFlags },
-                args.Take) is { } flag)
+            else if (Array.Find(FlagsOf(Kind), args.Take) is { } flag)
             {
                 Flags = [.. Flags.Union([flag], StringComparer.Ordinal)];
             }
@@ -111,4 +119,39 @@ internal sealed class Field
     public bool IndexesMissing => Flags.Contains("INDEXMISSING");
 
     public bool IndexesEmpty => Flags.Contains("INDEXEMPTY");
+
+    private static string[] FlagsOf(FieldKind kind) => kind switch
+    {
+        FieldKind.Tag => TagFlags,
+        FieldKind.Text => TextFlags,
+        FieldKind.Vector => ["INDEXMISSING"],
+        _ => CommonFlags,
+    };
+
+    private static byte ReadSeparator(SearchArgs args)
+    {
+        var separator = args.Bytes();
+        if (separator.Length != 1)
+        {
+            throw args.Bad("Tag separator must be a single character");
+        }
+
+        return separator[0];
+    }
+
+    private FieldKind ReadKind(SearchArgs args)
+    {
+        var kind = args.HasMore ? args.Option() : "";
+        return kind switch
+        {
+            "TAG" => FieldKind.Tag,
+            "NUMERIC" => FieldKind.Numeric,
+            "TEXT" => FieldKind.Text,
+            "GEO" => FieldKind.Geo,
+            "VECTOR" when Path is { IsSingular: false } => throw SearchException.Lacks("several vectors in one field"),
+            "VECTOR" => FieldKind.Vector,
+            "GEOSHAPE" => throw SearchException.Lacks("GEOSHAPE"),
+            _ => throw new SearchException($"Invalid field type for field `{SearchException.Show(Name)}`"),
+        };
+    }
 }

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -12,11 +13,13 @@ internal sealed class Schema
     private readonly KeySet _stopWords = new();
     private readonly Dictionary<byte[], FieldSet> _bySource = new(KeyComparer.Instance);
 
+    /// <param name="level">The cluster level whose options are known.</param>
     /// <exception cref="SearchException">The words are wrong.</exception>
-    public Schema(byte[][] words)
+    public Schema(byte[][] words, int level = ClusterLevel.OfThisProgram)
     {
-        (Words, Definition) = (words, CommandArgs.Encode(words));
-        var args = new SearchArgs(words, 1);
+        Words = words;
+        Definition = CommandArgs.Encode(words);
+        var args = new SearchArgs(words, 1, level);
         Name = args.Next();
         if (Name.Length > SearchLimits.NameBytesMax || Definition.Length > SearchLimits.DefinitionBytesMax)
         {
@@ -25,24 +28,18 @@ internal sealed class Schema
 
         while (!args.Take("SCHEMA"))
         {
-            ReadOption(args.HasMore ? args : throw new SearchException("No schema found"));
+            ReadOption(args);
         }
 
         Array.ForEach(StopWords ?? Array.ConvertAll(EnglishStopWords.Split(' '), ByteStrings.ToBytes), word => _stopWords.Add(word));
-        var fields = new List<Field>();
-        do
-        {
-            var field = args.HasMore ? new Field(args, fields.Count, IsJson) : throw new SearchException("Fields arguments are missing");
-            fields.Add(fields.Exists(other => other.Name == field.Name) ? throw new SearchException($"Duplicate field in schema - {SearchException.Show(field.Name)}")
-                : fields.Count == SearchLimits.FieldsMax ? throw new SearchException($"Schema is limited to {SearchLimits.FieldsMax} fields")
-                : field);
-        }
-        while (args.HasMore);
-        Fields = [.. fields];
-        foreach (var field in fields)
+        Fields = ReadFields(args);
+        foreach (var field in Fields)
         {
             _bySource[field.Source] = FieldsOf(field.Source).With(field);
-            TextFields = field is { Kind: FieldKind.Text, IsIndexed: true } ? TextFields.With(field) : TextFields;
+            if (field is { Kind: FieldKind.Text, IsIndexed: true })
+            {
+                TextFields = TextFields.With(field);
+            }
         }
     }
 
@@ -69,6 +66,8 @@ internal sealed class Schema
 
     /// <summary>Options that save memory in Redis, and change no result.</summary>
     public string[] Noted { get; private set; } = [];
+
+    public Language Language { get; private set; } = Language.English;
 
     public bool SkipsBackfill { get; private set; }
 
@@ -98,30 +97,83 @@ internal sealed class Schema
         return false;
     }
 
+    private static byte[][] ReadPrefixes(SearchArgs args)
+    {
+        var prefixes = args.Counted().Rest();
+        if (Array.Exists(prefixes, static prefix => prefix.Length > StoreLimits.KeyBytesMax))
+        {
+            throw args.Bad("No key is so long");
+        }
+
+        return prefixes.Length > 0 ? prefixes : [[]];
+    }
+
+    private Field[] ReadFields(SearchArgs args)
+    {
+        if (!args.HasMore)
+        {
+            throw new SearchException("Fields arguments are missing");
+        }
+
+        var fields = new List<Field>();
+        while (args.HasMore)
+        {
+            var field = new Field(args, fields.Count, IsJson);
+            if (fields.Exists(other => other.Name == field.Name))
+            {
+                throw new SearchException($"Duplicate field in schema - {SearchException.Show(field.Name)}");
+            }
+
+            if (fields.Count == SearchLimits.FieldsMax)
+            {
+                throw new SearchException($"Schema is limited to {SearchLimits.FieldsMax} fields");
+            }
+
+            fields.Add(field);
+        }
+
+        return [.. fields];
+    }
+
     private void ReadOption(SearchArgs args)
     {
-        switch (args.Option())
+        if (!args.HasMore)
+        {
+            throw new SearchException("No schema found");
+        }
+
+        var option = args.Option();
+        switch (option)
         {
             case "ON":
-                IsJson = args.Take("JSON") || (args.Take("HASH") ? false : throw args.Bad("Expected HASH or JSON"));
+                IsJson = args.Take("JSON");
+                if (!IsJson && !args.Take("HASH"))
+                {
+                    throw args.Bad("Expected HASH or JSON");
+                }
+
                 break;
             case "PREFIX":
-                Prefixes = args.Counted().Rest() is [_, ..] prefixes ? prefixes : [[]];
-                _ = Array.TrueForAll(Prefixes, static prefix => prefix.Length <= StoreLimits.KeyBytesMax) ? 0 : throw args.Bad("No key is so long");
+                Prefixes = ReadPrefixes(args);
                 break;
             case "SCORE":
-                Score = args.Number() is <= 1 and var score ? score : throw args.Bad("Expected a number from 0 to 1");
+                Score = args.Number();
+                if (Score > 1)
+                {
+                    throw args.Bad("Expected a number from 0 to 1");
+                }
+
                 break;
             case "STOPWORDS":
                 StopWords = Array.ConvertAll(args.Counted().Rest(), static word => Tokenizer.Of(word, unescapes: false));
                 break;
             case "LANGUAGE":
-                ReadLanguage(args);
+                Language = Language.Read(args);
                 break;
             case "SKIPINITIALSCAN":
                 SkipsBackfill = true;
                 break;
-            case ("MAXTEXTFIELDS" or "NOHL" or "NOOFFSETS") and var option:
+            case "MAXTEXTFIELDS" or "NOHL" or "NOOFFSETS":
                 Noted = [.. Noted.Union([option], StringComparer.Ordinal)];
                 break;
             default:

@@ -56,7 +56,7 @@ internal sealed class SearchNode : IDisposable
         try
         {
             using var view = Log.Store.OpenView();
-            return CopyNode.Encode([IndexChange.LoggedName, Wire.Text(new IndexChange([.. words.Select(Wire.Bytes)], view, Log.Node.State).Prefixes), .. words]);
+            return CopyNode.Encode([IndexChange.LoggedName, Wire.Text(new IndexChange([.. words.Select(Wire.Bytes)], view, Log.Node.State, Log.Level).Prefixes), .. words]);
         }
         catch (SearchException)
         {
