@@ -30,8 +30,11 @@ internal static class SearchLimits
     /// <summary>A pattern that deletes more keys of an index leaves them to a sweep.</summary>
     public const int RemovedKeysMax = 10_000;
 
-    /// <summary>Of brackets and operators in a query or an expression.</summary>
+    /// <summary>Of the steps of FT.AGGREGATE.</summary>
     public const int DepthMax = 128;
+
+    /// <summary>Of the clauses of a query, which run by recursion. A union within a union is no level, and neither is such an intersection.</summary>
+    public const int OperatorDepthMax = 512;
 
     public const int QueryBytesMax = 4 * MiB;
 

@@ -3,111 +3,242 @@ using KvNode.Search.Queries;
 
 namespace KvNode.Search.Aggregates;
 
-/// <summary>Reads the expression of APPLY or FILTER.</summary>
+/// <summary>Reads the expression of APPLY or FILTER, by the shunting-yard algorithm. So brackets may nest to any depth.</summary>
 internal sealed class ExpressionParser(Query query, Scanner text, Func<string, Expression> property)
 {
-    // The weakest first.
-    private static readonly string[][] Operators = [["||"], ["&&"], ["==", "!=", "<=", ">=", "<", ">"], ["+", "-"], ["*", "/", "%"], ["^"]];
+    private const string Case = "case";
 
-    public Expression Read() => Read(level: 0) is var expression && text.Peek() < 0 ? expression : throw text.Error();
+    private static readonly string[] BinarySigns = ["||", "&&", "==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "%", "^"];
 
-    private static Value Apply(string sign, Value left, Value right) => sign switch
+    private readonly StackMachine _code = new(query.Index.Budget);
+    private readonly Stack<Pending> _pending = new();
+
+    /// <summary>Redis's order, the weakest first. So <c>!a==b</c> is <c>!(a==b)</c>, and <c>-2^2</c> is 4.</summary>
+    private enum Precedence
     {
-        "||" or "&&" => Functions.IsTrue(right),
-        "==" => Compare(left, right) == 0,
-        "!=" => Compare(left, right) != 0,
-        "<=" => Compare(left, right) <= 0,
-        ">=" => Compare(left, right) >= 0,
-        "<" => Compare(left, right) < 0,
-        ">" => Compare(left, right) > 0,
-        _ when left.IsNull || right.IsNull => default(Value),
-        "+" => Functions.NumberOf(left) + Functions.NumberOf(right),
-        "-" => Functions.NumberOf(left) - Functions.NumberOf(right),
-        "*" => Functions.NumberOf(left) * Functions.NumberOf(right),
-        "/" => Functions.NumberOf(left) / Functions.NumberOf(right),
-        "%" => Functions.NumberOf(left) % Functions.NumberOf(right),
-        _ => Math.Pow(Functions.NumberOf(left), Functions.NumberOf(right)),
+        Bracket,
+        Or,
+        And,
+        Not,
+        Comparison,
+        Sum,
+        Product,
+        Power,
+        Sign,
+    }
+
+    public Expression Read()
+    {
+        do
+        {
+            ReadOperand();
+            while (text.Peek() == ')')
+            {
+                CloseBracket();
+            }
+        }
+        while (TryReadOperator() || TryReadComma());
+
+        EndOperators(Precedence.Or);
+        if (_pending.Count > 0 || text.Peek() >= 0)
+        {
+            throw text.Error();
+        }
+
+        return _code.Run;
+    }
+
+    private static Precedence PrecedenceOf(string sign) => sign switch
+    {
+        "||" => Precedence.Or,
+        "&&" => Precedence.And,
+        "+" or "-" => Precedence.Sum,
+        "*" or "/" or "%" => Precedence.Product,
+        "^" => Precedence.Power,
+        _ => Precedence.Comparison,
     };
 
-    /// <summary>A text beside a number counts as one. Null: they have no order.</summary>
-    private static int? Compare(Value left, Value right) => left.IsNull != right.IsNull ? null
-        : left.Number is null && right.Number is null ? Value.Compare(left, right)
-        : left.AsNumber is { } first && right.AsNumber is { } second ? first.CompareTo(second) : null;
+    private static Expression Constant(Value value) => _ => value;
 
-    private Expression Read(int level)
+    /// <summary>Reads signs, opening brackets and names of functions, and then one value.</summary>
+    private void ReadOperand()
     {
-        if (level == Operators.Length)
+        while (true)
         {
-            return text.Nested(ReadOperand);
-        }
-
-        // A list and no tree, so that a long sum takes no stack.
-        var (first, further) = (Read(level + 1), new List<(string Sign, Expression Operand)>());
-        while (Array.Find(Operators[level], text.Take) is { } sign)
-        {
-            further.Add((sign, sign == "^" ? text.Nested(() => Read(level)) : Read(level + 1)));
-        }
-
-        return further.Count == 0 ? first : row =>
-        {
-            var value = first(row);
-            foreach (var (sign, operand) in further)
+            text.CountOperand();
+            if (text.Take("("))
             {
-                query.Index.Budget.Spend(value.Bytes / 64);
-                value = sign is "||" or "&&" && Functions.IsTrue(value) == (sign == "||") ? sign == "||" : Apply(sign, value, operand(row));
+                _pending.Push(new Pending(Precedence.Bracket, ""));
             }
-
-            return value;
-        };
-    }
-
-    private Expression ReadOperand()
-    {
-        switch (text.Peek())
-        {
-            case '@' when text.Take("@"):
-                return property(text.Name());
-            case '!' or '-' or '+':
-                var sign = text.Next(1).ToText();
-                var operand = text.Nested(ReadOperand);
-                return row => sign == "!" ? !Functions.IsTrue(operand(row)) : Apply(sign, 0, operand(row));
-            case '(':
-                return ReadArguments() is [var inner] ? inner : throw text.Error();
-            case '"' or '\'':
-                return Constant(new Value(Scanner.Unescape(text.Quoted())));
-            case '$' when text.Take("$"):
-                return Constant(new Value(query.Parameter(text.Name())));
-            case '.' or (>= '0' and <= '9'):
-                return Constant(ReadNumber());
-            default:
-                return text.Take("NULL") ? Constant(default) : text.Take("inf") ? Constant(double.PositiveInfinity)
-                    : Functions.Call(text.Name().ToLowerInvariant(), ReadArguments(), query.Index.Budget);
+            else if (text.Take("!"))
+            {
+                _pending.Push(new Pending(Precedence.Not, "!"));
+            }
+            else if (text.Here is '-' or '+')
+            {
+                _code.AddValue(Constant(0));
+                _pending.Push(new Pending(Precedence.Sign, text.Next(1).ToText()));
+            }
+            else if (TryReadValue() is { } value)
+            {
+                _code.AddValue(value);
+                return;
+            }
+            else
+            {
+                OpenCall();
+            }
         }
-
-        static Expression Constant(Value value) => _ => value;
     }
 
-    private Expression[] ReadArguments()
+    private Expression? TryReadValue() => text.Here switch
     {
-        var arguments = new List<Expression>();
-        text.Expect("(");
-        while (!text.Take(")"))
-        {
-            arguments.Add(arguments.Count == 0 || text.Take(",") ? Read(level: 0) : throw text.Error());
-        }
-
-        return [.. arguments];
-    }
+        '"' or '\'' => Constant(new Value(Escapes.RemoveBeforePunctuation(text.Quoted()))),
+        '.' or (>= '0' and <= '9') => Constant(ReadNumber()),
+        _ when text.Take("@") => property(text.Name()),
+        _ when text.Take("$") => Constant(new Value(query.Parameter(text.Name()))),
+        _ when text.Take("NULL") => Constant(default),
+        _ when text.Take("inf") => Constant(double.PositiveInfinity),
+        _ => null,
+    };
 
     private double ReadNumber()
     {
         var rest = text.Rest;
-        var length = 0;
-        while (length < rest.Length && ("0123456789.eE"u8.Contains(rest[length]) || ("+-"u8.Contains(rest[length]) && "eE"u8.Contains(rest[length - 1]))))
+        var length = 1;
+        for (; length < rest.Length; length++)
         {
-            length++;
+            var isSignOfExponent = "+-"u8.Contains(rest[length]) && "eE"u8.Contains(rest[length - 1]);
+            if (!isSignOfExponent && !"0123456789.eE"u8.Contains(rest[length]))
+            {
+                break;
+            }
         }
 
-        return RespDouble.TryParse(text.Next(length), out var number) ? number : throw text.Error();
+        if (!RespDouble.TryParse(text.Next(length), out var number))
+        {
+            throw text.Error();
+        }
+
+        return number;
+    }
+
+    private void OpenCall()
+    {
+        var name = text.Name().ToLowerInvariant();
+        text.Expect("(");
+        if (text.Take(")"))
+        {
+            throw Functions.Unknown(name, arguments: 0);
+        }
+
+        _pending.Push(new Pending(Precedence.Bracket, name));
+    }
+
+    private bool TryReadOperator()
+    {
+        if (Array.Find(BinarySigns, text.Take) is not { } sign)
+        {
+            return false;
+        }
+
+        // Only ^ groups from the right.
+        var precedence = PrecedenceOf(sign);
+        EndOperators(precedence == Precedence.Power ? Precedence.Sign : precedence);
+        var pending = new Pending(precedence, sign);
+        if (precedence is Precedence.Or or Precedence.And)
+        {
+            pending.Jump = _code.AddJump(precedence == Precedence.Or ? Opcode.JumpIfTrueOrPop : Opcode.JumpIfFalseOrPop);
+        }
+
+        _pending.Push(pending);
+        return true;
+    }
+
+    private bool TryReadComma()
+    {
+        if (text.Peek() != ',')
+        {
+            return false;
+        }
+
+        var call = EndArgument();
+        if (call.Name == Case && call.Arguments == 1)
+        {
+            call.Jump = _code.AddJump(Opcode.PopAndJumpIfFalse);
+        }
+        else if (call.Name == Case)
+        {
+            var toEnd = _code.AddJump(Opcode.Jump);
+            _code.SetTarget(call.Jump);
+            call.Jump = toEnd;
+        }
+
+        return true;
+    }
+
+    private void CloseBracket()
+    {
+        var call = EndArgument();
+        _ = _pending.Pop();
+        if (call.Name == Case && call.Arguments == 3)
+        {
+            _code.SetTarget(call.Jump);
+        }
+        else if (call.Name.Length > 0)
+        {
+            _code.AddCall(Functions.Named(call.Name, call.Arguments, query.Index.Budget), call.Arguments);
+        }
+        else if (call.Arguments > 1)
+        {
+            throw text.Error();
+        }
+    }
+
+    /// <summary>Takes a comma or a closing bracket.</summary>
+    /// <returns>The bracket that it belongs to.</returns>
+    private Pending EndArgument()
+    {
+        EndOperators(Precedence.Or);
+        if (!_pending.TryPeek(out var bracket))
+        {
+            throw text.Error();
+        }
+
+        text.At++;
+        bracket.Arguments++;
+        return bracket;
+    }
+
+    /// <summary>Adds the code of the pending operators that bind at least so strongly.</summary>
+    private void EndOperators(Precedence weakest)
+    {
+        while (_pending.TryPeek(out var pending) && pending.Precedence >= weakest)
+        {
+            _ = _pending.Pop();
+            switch (pending.Precedence)
+            {
+                case Precedence.Or or Precedence.And:
+                    _code.SetTarget(pending.Jump);
+                    _code.AddCall(static all => Functions.IsTrue(all[0]), arguments: 1);
+                    break;
+                case Precedence.Not:
+                    _code.AddCall(static all => !Functions.IsTrue(all[0]), arguments: 1);
+                    break;
+                default:
+                    _code.AddCall(Operators.Of(pending.Name), arguments: 2);
+                    break;
+            }
+        }
+    }
+
+    /// <summary>An operator that waits for its right operand, or an open bracket.</summary>
+    /// <param name="Name">The sign, or the function before the bracket. Empty for a plain bracket.</param>
+    private sealed record Pending(Precedence Precedence, string Name)
+    {
+        public int Arguments { get; set; }
+
+        /// <summary>The instruction that skips the present operand of <c>||</c>, <c>&amp;&amp;</c> or <c>case</c>.</summary>
+        public int Jump { get; set; }
     }
 }

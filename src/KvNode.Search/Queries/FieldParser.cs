@@ -21,24 +21,174 @@ internal sealed class FieldParser(Query query, Scanner text)
     /// <summary>A <c>(</c> before a bound leaves it out.</summary>
     public static PostingRange RangeOf(Field field, ReadOnlySpan<byte> least, ReadOnlySpan<byte> most)
     {
-        var (isAbove, isBelow) = (least is [(byte)'(', ..], most is [(byte)'(', ..]);
-        return PostingRange.OfNumbers(field,
-            new ScoreRange(NumberOf(least[(isAbove ? 1 : 0)..]), NumberOf(most[(isBelow ? 1 : 0)..])) { MinExclusive = isAbove, MaxExclusive = isBelow });
+        var isAbove = least.StartsWith("("u8);
+        var isBelow = most.StartsWith("("u8);
+        var min = NumberOf(isAbove ? least[1..] : least);
+        var max = NumberOf(isBelow ? most[1..] : most);
+        return PostingRange.OfNumbers(field, new ScoreRange(min, max) { MinExclusive = isAbove, MaxExclusive = isBelow });
     }
 
     /// <param name="next">Gives the longitude, the latitude, the radius and its unit.</param>
     public static Union AreaOf(Field field, Func<byte[]> next)
     {
-        var (center, radius, meters) = (new GeoPoint(NumberOf(next()), NumberOf(next())), NumberOf(next()), GeoUnit.MetersOf(next()));
-        return center.IsOnMap && radius >= 0 && meters > 0
-            ? PostingRange.OfArea(field, new GeoArea(center, Math.Min(radius * meters, GeoPoint.DistanceMax), 0, IsCircle: true))
-            : throw new SearchException($"Invalid GeoFilter {(!center.IsOnMap ? "lat/lon" : meters == 0 ? "unit" : "radius")}");
+        var center = new GeoPoint(NumberOf(next()), NumberOf(next()));
+        var radius = NumberOf(next());
+        var unitMeters = GeoUnit.MetersOf(next());
+        if (!center.IsOnMap)
+        {
+            throw new SearchException("Invalid GeoFilter lat/lon");
+        }
+
+        if (unitMeters == 0)
+        {
+            throw new SearchException("Invalid GeoFilter unit");
+        }
+
+        if (radius < 0)
+        {
+            throw new SearchException("Invalid GeoFilter radius");
+        }
+
+        return PostingRange.OfArea(field, new GeoArea(center, Math.Min(radius * unitMeters, GeoPoint.DistanceMax), 0, IsCircle: true));
     }
 
     /// <summary>The error for a condition that does not suit its field.</summary>
-    public SearchException WrongKind() => text.Error($"Expected a {(text.Here == '{' ? "TAG" : text.Here == '[' ? "NUMERIC" : "TEXT")} field");
+    public SearchException WrongKind() => text.Here switch
+    {
+        '{' => text.Error("Expected a TAG field"),
+        '[' => text.Error("Expected a NUMERIC field"),
+        _ => text.Error("Expected a TEXT field"),
+    };
 
-    public Field ReadName()
+    /// <summary><c>@name|name…</c></summary>
+    public List<Field> ReadNames()
+    {
+        List<Field> fields = [ReadName()];
+        while (text.TakeHere("|"))
+        {
+            fields.Add(ReadName());
+        }
+
+        return fields;
+    }
+
+    public Clause ReadMissing()
+    {
+        var field = ReadName();
+        if (!field.IndexesMissing)
+        {
+            throw new SearchException($"'ismissing' requires field '{SearchException.Show(field.Name)}' to be defined with 'INDEXMISSING'");
+        }
+
+        return PostingRange.OfMissing(field);
+    }
+
+    /// <summary>Reads what follows the name of a field that is no text.</summary>
+    public Clause ReadCondition(Field field)
+    {
+        if (field.Kind == FieldKind.Numeric && Array.Find(Comparisons, text.Take) is { } sign)
+        {
+            return ComparisonOf(field, sign, ReadValue());
+        }
+
+        text.Expect(":");
+        if (!text.Take(field.Kind == FieldKind.Tag ? "{" : "["))
+        {
+            throw WrongKind();
+        }
+
+        var clause = field.Kind switch
+        {
+            FieldKind.Tag => ReadTags(field),
+            FieldKind.Numeric => ReadRange(field),
+            FieldKind.Geo => AreaOf(field, ReadValue),
+            _ => ReadVectorRange(field),
+        };
+        text.Expect(field.Kind == FieldKind.Tag ? "}" : "]");
+        return clause;
+    }
+
+    /// <summary><c>[KNN count @field $vector [hint value]… [AS alias]]</c>, and its attributes.</summary>
+    public VectorSearch ReadNearest()
+    {
+        text.Expect("[");
+        text.Expect("KNN");
+        var most = IntegerOf(ReadValue(), 0, long.MaxValue);
+        var field = ReadName();
+        var nearest = new VectorSearch(field, ReadVector(field)) { Most = most, Alias = $"__{field.Name}_score" };
+        query.Vectors.Add(nearest);
+        var node = new QueryNode(nearest, hasWords: false);
+        while (!text.Take("]"))
+        {
+            SetAttribute(node, text.Take("AS") ? "YIELD_DISTANCE_AS" : text.Name());
+        }
+
+        ReadAttributes(node);
+        return nearest;
+    }
+
+    /// <summary><c>=>{$name: value; …}</c>, if that comes next.</summary>
+    public void ReadAttributes(QueryNode? node)
+    {
+        if (!text.IsAt("=>", "{"))
+        {
+            return;
+        }
+
+        text.Expect("=>");
+        text.Expect("{");
+        while (!text.Take("}"))
+        {
+            text.Expect("$");
+            var name = text.Name();
+            text.Expect(":");
+            SetAttribute(node, name);
+            _ = text.Take(";");
+        }
+    }
+
+    private static double NumberOf(ReadOnlySpan<byte> digits)
+    {
+        if (!RespDouble.TryParse(digits, out var number))
+        {
+            throw new SearchException($"Syntax error: `{SearchException.Show(digits.ToText())}` is no number");
+        }
+
+        return number;
+    }
+
+    private static Clause ComparisonOf(Field field, string sign, byte[] number) => sign switch
+    {
+        "==" => RangeOf(field, number, number),
+        "!=" => new Negation(RangeOf(field, number, number)),
+        ">=" => RangeOf(field, number, "inf"u8),
+        "<=" => RangeOf(field, "-inf"u8, number),
+        ">" => RangeOf(field, [(byte)'(', .. number], "inf"u8),
+        _ => RangeOf(field, "-inf"u8, [(byte)'(', .. number]),
+    };
+
+    private static TermPattern PatternOfTag(Field field, ReadOnlySpan<byte> tag, bool hasHead, bool hasTail)
+    {
+        if (hasHead || hasTail)
+        {
+            var part = hasTail ? tag : tag.TrimEnd((byte)' ');
+            return TermPattern.Affix(Tokenizer.Of(part, unescapes: false, field.KeepsCase), hasHead, hasTail);
+        }
+
+        return TermPattern.Exact(Tokenizer.Of(Tokenizer.Trim(tag), unescapes: false, field.KeepsCase));
+    }
+
+    private long IntegerOf(byte[] digits, long least, long most)
+    {
+        if (!CommandNumbers.TryParse(digits, out var number) || number < least || number > most)
+        {
+            throw text.Error();
+        }
+
+        return number;
+    }
+
+    private Field ReadName()
     {
         _ = text.Peek();
         var at = text.At;
@@ -59,117 +209,43 @@ internal sealed class FieldParser(Query query, Scanner text)
         return field;
     }
 
-    public Clause ReadMissing() => ReadName() is var field && field.IndexesMissing
-        ? PostingRange.OfMissing(field) : throw new SearchException($"'ismissing' requires field '{SearchException.Show(field.Name)}' to be defined with 'INDEXMISSING'");
-
-    /// <summary>Reads what follows the name of a field that is no text.</summary>
-    public Clause ReadCondition(Field field)
+    private void SetAttribute(QueryNode? node, string name)
     {
-        if (field.Kind == FieldKind.Numeric && Array.Find(Comparisons, text.Take) is { } sign)
-        {
-            byte[] bound = [.. sign.Length == 1 ? "("u8 : [], .. ReadValue()];
-            var range = RangeOf(field, sign[0] == '<' ? "-inf"u8 : bound, sign[0] == '>' ? "inf"u8 : bound);
-            return sign == "!=" ? new Negation(range) : range;
-        }
-
-        text.Expect(":");
-        if (!text.Take(field.Kind == FieldKind.Tag ? "{" : "["))
-        {
-            throw WrongKind();
-        }
-
-        var clause = field.Kind switch
-        {
-            FieldKind.Tag => ReadTags(field),
-            FieldKind.Numeric when ReadBound() is var least => RangeOf(field, least, text.Peek() == ']' ? least : ReadBound()),
-            FieldKind.Geo => AreaOf(field, ReadValue),
-            _ when text.Take("VECTOR_RANGE") && NumberOf(ReadValue()) is var radius => Listed(new VectorSearch(field, ReadVector(field)) { Radius = radius }),
-            _ => throw text.Error(),
-        };
-        text.Expect(field.Kind == FieldKind.Tag ? "}" : "]");
-        return clause;
-    }
-
-    /// <summary><c>[KNN count @field $vector [hint value]… [AS alias]]</c></summary>
-    public VectorSearch ReadNearest()
-    {
-        text.Expect("[");
-        text.Expect("KNN");
-        var most = CommandNumbers.TryParse(ReadValue(), out var count) && count >= 0 ? count : throw text.Error();
-        var field = ReadName();
-        var nearest = Listed(new VectorSearch(field, ReadVector(field)) { Most = most, Alias = $"__{field.Name}_score" });
-        while (!text.Take("]"))
-        {
-            SetAttribute(nearest, text.Take("AS") ? "YIELD_DISTANCE_AS" : text.Name());
-        }
-
-        return nearest;
-    }
-
-    /// <summary><c>=>{$name: value; …}</c>, if that comes next.</summary>
-    public void ReadAttributes(Clause? clause)
-    {
-        var at = text.At;
-        if (!text.Take("=>") || !text.Take("{"))
-        {
-            text.At = at;
-            return;
-        }
-
-        while (!text.Take("}"))
-        {
-            text.Expect("$");
-            var name = text.Name();
-            text.Expect(":");
-            SetAttribute(clause, name);
-            _ = text.Take(";");
-        }
-    }
-
-    /// <summary><c>w'pattern'</c>, if that comes next.</summary>
-    public TermPattern? TryReadWildcard(bool keepsCase)
-    {
-        if (query.Dialect == 1 || !text.Rest.StartsWith("w'"u8))
-        {
-            return null;
-        }
-
-        text.At++;
-        var pattern = text.Quoted();
-        return TermPattern.Wildcard(Tokenizer.Of(pattern is [(byte)'$', .. var name] ? query.Parameter(name.ToText()) : pattern, unescapes: false, keepsCase));
-    }
-
-    private static double NumberOf(ReadOnlySpan<byte> digits) =>
-        RespDouble.TryParse(digits, out var number) ? number : throw new SearchException($"Syntax error: `{SearchException.Show(digits.ToText())}` is no number");
-
-    private VectorSearch Listed(VectorSearch vector)
-    {
-        query.Vectors.Add(vector);
-        return vector;
-    }
-
-    private void SetAttribute(Clause? clause, string name)
-    {
-        var (value, words) = (ReadValue(), clause as Intersection);
+        var value = ReadValue();
+        var proximity = node?.Proximity ?? query.Proximity;
         switch (name.ToUpperInvariant())
         {
             case "WEIGHT":
-                var weight = NumberOf(value) is >= 0 and < double.PositiveInfinity and var number ? number : throw text.Error();
-                clause?.Weight *= weight;
+                var weight = NumberOf(value);
+                if (weight < 0 || !double.IsFinite(weight))
+                {
+                    throw text.Error();
+                }
+
+                node?.Weight *= weight;
                 break;
             case "SLOP":
-                var slop = CommandNumbers.TryParse(value, out var gaps) && gaps is >= -1 and <= int.MaxValue ? gaps : throw text.Error();
-                words?.Proximity = words.Proximity.WithSlop(slop);
+                var slop = IntegerOf(value, -1, int.MaxValue);
+                node?.Proximity = proximity.WithSlop(slop);
                 break;
             case "INORDER":
-                var isInOrder = value.ToText().ToUpperInvariant() switch { "TRUE" or "1" => true, "FALSE" or "0" => false, _ => throw text.Error() };
-                words?.Proximity = words.Proximity with { IsInOrder = isInOrder };
+                var isInOrder = value.ToText().ToUpperInvariant() switch
+                {
+                    "TRUE" or "1" => true,
+                    "FALSE" or "0" => false,
+                    _ => throw text.Error(),
+                };
+                node?.Proximity = proximity with { IsInOrder = isInOrder };
                 break;
-            case "YIELD_DISTANCE_AS" when clause is VectorSearch vector:
-                vector.Alias = query.Index.Find(value.ToText()) is null ? value.ToText()
-                    : throw new SearchException($"Property `{SearchException.Show(value.ToText())}` already exists in schema");
+            case "YIELD_DISTANCE_AS" when node?.Leaf is VectorSearch vector:
+                vector.Alias = value.ToText();
+                if (query.Index.Find(vector.Alias) is not null)
+                {
+                    throw new SearchException($"Property `{SearchException.Show(vector.Alias)}` already exists in schema");
+                }
+
                 break;
-            case var hint when clause is not VectorSearch || !Hints.Contains(hint):
+            case var hint when node?.Leaf is not VectorSearch || !Hints.Contains(hint):
                 throw SearchException.Lacks($"the attribute {name}");
         }
     }
@@ -178,25 +254,63 @@ internal sealed class FieldParser(Query query, Scanner text)
     private byte[] ReadValue()
     {
         _ = text.Take(",");
-        return text.Take("$") || text.Take("+$") ? query.Parameter(text.Name())
-            : text.Take("-$") ? (-NumberOf(query.Parameter(text.Name()))).ToString("R", CultureInfo.InvariantCulture).ToBytes()
-            : text.Next(text.Rest.IndexOfAny(ValueEnds) is >= 0 and var end ? end : text.Rest.Length).ToArray();
+        if (text.Take("$") || text.Take("+$"))
+        {
+            return query.Parameter(text.Name());
+        }
+
+        if (text.Take("-$"))
+        {
+            var negated = -NumberOf(query.Parameter(text.Name()));
+            return negated.ToString("R", CultureInfo.InvariantCulture).ToBytes();
+        }
+
+        var end = text.Rest.IndexOfAny(ValueEnds);
+        return text.Next(end < 0 ? text.Rest.Length : end).ToArray();
+    }
+
+    private PostingRange ReadRange(Field field)
+    {
+        var least = ReadBound();
+        var most = text.Peek() == ']' ? least : ReadBound();
+        return RangeOf(field, least, most);
     }
 
     private byte[] ReadBound()
     {
         _ = text.Take(",");
-        return text.Take("(") ? [(byte)'(', .. ReadValue()] : ReadValue();
+        var isExclusive = text.Take("(");
+        var number = ReadValue();
+        return isExclusive ? [(byte)'(', .. number] : number;
+    }
+
+    private VectorSearch ReadVectorRange(Field field)
+    {
+        text.Expect("VECTOR_RANGE");
+        var radius = NumberOf(ReadValue());
+        var range = new VectorSearch(field, ReadVector(field)) { Radius = radius };
+        query.Vectors.Add(range);
+        return range;
     }
 
     private float[] ReadVector(Field field)
     {
+        const string Failure = "Error parsing vector similarity query";
         var form = field.Vector ?? throw text.Error("Expected a VECTOR field");
         text.Expect("$");
-        var (bytes, vector) = (query.Parameter(text.Name()), new float[form.Dimensions]);
-        return form.TryRead(bytes, vector) ? vector : throw new SearchException("Error parsing vector similarity query: "
-            + (bytes.Length == form.Bytes ? "a number of the query vector is not finite"
-                : $"query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes})."));
+        var bytes = query.Parameter(text.Name());
+        if (bytes.Length != form.Bytes)
+        {
+            throw new SearchException($"{Failure}: query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes}).");
+        }
+
+        var vector = new float[form.Dimensions];
+        if (!form.TryRead(bytes, vector))
+        {
+            throw new SearchException($"{Failure}: a number of the query vector is not finite");
+        }
+
+        return vector;
     }
 
     private Clause ReadTags(Field field)
@@ -204,25 +318,51 @@ internal sealed class FieldParser(Query query, Scanner text)
         var tags = new List<Clause>();
         do
         {
-            tags.Add(PostingRange.OfTag(field, text.Nested(() => ReadTag(field))));
+            foreach (var pattern in ReadTag(field))
+            {
+                text.CountOperand();
+                tags.Add(PostingRange.OfTag(field, pattern));
+            }
         }
         while (text.Take("|"));
         return tags is [var only] ? only : new Union(tags);
     }
 
-    /// <summary>Punctuation needs no backslash here, but for <c>| } *</c>. So <c>{a-b}</c> and <c>{a@b.c}</c> find what they say.</summary>
-    private TermPattern ReadTag(Field field)
+    private TermPattern[] ReadTag(Field field)
     {
         var hasHead = text.Take("*");
-        if (!hasHead && TryReadWildcard(field.KeepsCase) is { } wildcard)
+        if (!hasHead && Wildcard.TryRead(query, text, field.KeepsCase) is { } wildcard)
         {
-            return wildcard;
+            return [wildcard];
         }
 
-        var written = text.TakeHere("$") ? query.Parameter(text.Name())
-            : Scanner.Unescape(text.Here is '"' or '\'' ? text.Quoted() : text.Until("|}*"u8) is [_, ..] plain ? plain : throw text.Error());
+        var readings = ReadTagText();
         var hasTail = text.TakeHere("*");
-        var tag = Tokenizer.Of(hasTail ? written : hasHead ? written.AsSpan().TrimEnd((byte)' ') : Tokenizer.Trim(written), unescapes: false, field.KeepsCase);
-        return hasHead || hasTail ? TermPattern.Affix(tag, hasHead, hasTail) : tag.Length > 0 || field.IndexesEmpty ? TermPattern.Exact(tag) : throw NoEmptyValues();
+        if (!hasHead && !hasTail && !field.IndexesEmpty && Tokenizer.Trim(readings[0]).IsEmpty)
+        {
+            throw NoEmptyValues();
+        }
+
+        return Array.ConvertAll(readings, tag => PatternOfTag(field, tag, hasHead, hasTail));
+    }
+
+    /// <summary>Punctuation needs no backslash here, but for <c>| } *</c>. So <c>{a-b}</c> and <c>{a@b.c}</c> find what they say.</summary>
+    /// <returns>Two readings where applications differ in their use of backslashes, and else one.</returns>
+    private byte[][] ReadTagText()
+    {
+        if (text.TakeHere("$"))
+        {
+            var value = query.Parameter(text.Name());
+            return Escapes.Readings(value, Escapes.RemoveBeforePunctuation(value));
+        }
+
+        var isQuoted = text.Here is '"' or '\'';
+        var written = isQuoted ? text.Quoted() : text.Until("|}*"u8);
+        if (written.IsEmpty && !isQuoted)
+        {
+            throw text.Error();
+        }
+
+        return Escapes.Readings(Escapes.RemoveBeforePunctuation(written), Escapes.RemoveBeforeNonAlphanumeric(written));
     }
 }

@@ -21,6 +21,9 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public QueryBudget Budget => budget;
 
+    /// <summary>From dialect 3 on, a value of JSON has <see cref="Value.AllMatches"/>.</summary>
+    public bool ShowsAllMatches { get; set; }
+
     public IndexState State => _state ??= IndexState.Read(RecordOf(Items.State));
 
     public QueryWarmer Ahead => field ??= new QueryWarmer(view, this);
@@ -35,7 +38,12 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     {
         budget.Spend(1 + (schema.Fields.Length / SearchLimits.LookupSteps));
         var found = Array.Find(schema.Fields, known => known.Name == name);
-        return found?.Number >= State.ReadyFields ? throw new SearchException(SearchException.BeingBuilt) : found;
+        if (found?.Number >= State.ReadyFields)
+        {
+            throw new SearchException(SearchException.BeingBuilt);
+        }
+
+        return found;
     }
 
     /// <summary>A field of the schema, or else any field of a hash or path of a document. Null: no document can have it.</summary>
@@ -115,9 +123,13 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         {
             return flattens ? document.Flatten(document.Find(field)) : document.Find(field);
         }
+        catch (OverBudgetException) when (view.IsPrompt)
+        {
+            throw new LongWalkException("a path is long");
+        }
         catch (OverBudgetException)
         {
-            throw view.IsPrompt ? new LongWalkException("a path is long") : new SearchException($"ERR the path of {SearchException.Show(field.Name)} takes too long");
+            throw new SearchException($"ERR the path of {SearchException.Show(field.Name)} takes too long");
         }
         finally
         {
@@ -154,9 +166,13 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
             return document.Hash.TryGet(field.Source, out var value) ? ValueOf(value, field.Kind == FieldKind.Numeric) : default;
         }
 
-        return Match(document, field, flattens) is [var first, ..] && document.Json.At(first).Kind is not JsonKind.Null and var kind
-            ? kind == JsonKind.Boolean ? document.TextOf(first)[0] == 't' : ValueOf(document.TextOf(first), kind == JsonKind.Number)
-            : default;
+        var matches = Match(document, field, flattens);
+        if (matches.Count == 0)
+        {
+            return default;
+        }
+
+        return ShowsAllMatches && !flattens ? ValueOfAll(document, field, matches) : ValueOf(document, matches[0]);
     }
 
     /// <summary>All fields of a hash, or the text of JSON as <c>$</c>.</summary>
@@ -164,15 +180,23 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     {
         if (schema.IsJson)
         {
-            return [("$", ValueOf(document.Json.Bytes, isNumber: false))];
+            var root = ValueOf(document.Json.Bytes, isNumber: false);
+            if (ShowsAllMatches)
+            {
+                root = root with { AllMatches = [(byte)'[', .. document.Json.Bytes, (byte)']'] };
+            }
+
+            return [("$", root)];
         }
 
-        var (all, bytes) = (new List<(string Name, Value Value)>(), 0L);
+        var all = new List<(string Name, Value Value)>();
+        var bytes = 0L;
         using var fields = document.Hash.ScanInOrder();
         while (fields.MoveNext())
         {
             all.Add((fields.Name.ToText(), ValueOf(fields.Value, isNumber: false)));
-            budget.Fit(bytes += (2 * fields.Name.Length) + all[^1].Value.Bytes);
+            bytes += (2 * fields.Name.Length) + all[^1].Value.Bytes;
+            budget.Fit(bytes);
         }
 
         return all;
@@ -188,14 +212,51 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         {
             var isWanted = row.Number() == field.Number;
             var text = row.String();
-            value = isWanted ? ValueOf(text, field.Kind == FieldKind.Numeric) : default;
+            if (isWanted)
+            {
+                value = ValueOf(text, field.Kind == FieldKind.Numeric);
+            }
         }
 
-        value = value.IsNull ? Read(Open(key), field, flattens: true) : value;
+        if (value.IsNull)
+        {
+            value = Read(Open(key), field, flattens: true);
+        }
+
         return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Tokenizer.Of(value.Text, unescapes: false)) : value;
     }
 
     private ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => _patch is null ? _items.Get(name) : _patch.Get(name);
+
+    private Value ValueOfAll(in Document document, Field field, List<JsonRange> matches)
+    {
+        // Redis answers the single value of a sortable field from its index, and so without an array.
+        if (field.IsSortable && matches.Count == 1 && document.Json.At(matches[0]).Kind != JsonKind.Array)
+        {
+            return ValueOf(document, matches[0]);
+        }
+
+        List<byte> array = [(byte)'['];
+        foreach (var match in matches)
+        {
+            var json = document.Json.At(match).Bytes;
+            budget.Spend(1 + (json.Length / BytesPerStep));
+            budget.Fit(3 * ((long)array.Count + json.Length));
+            array.AddRange(json);
+            array.Add((byte)',');
+        }
+
+        array[^1] = (byte)']';
+        return Read(document, field, flattens: true) with { AllMatches = [.. array] };
+    }
+
+    private Value ValueOf(in Document document, JsonRange match) => document.Json.At(match).Kind switch
+    {
+        JsonKind.Null => default(Value),
+        JsonKind.Boolean => document.TextOf(match)[0] == 't',
+        JsonKind.Number => ValueOf(document.TextOf(match), isNumber: true),
+        _ => ValueOf(document.TextOf(match), isNumber: false),
+    };
 
     private Value ValueOf(ReadOnlySpan<byte> text, bool isNumber)
     {

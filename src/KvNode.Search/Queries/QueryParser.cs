@@ -1,8 +1,9 @@
+using System.Runtime.InteropServices;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
 
-/// <summary>Reads the operators and the words of a query. A null clause has only stop words, and counts as not written.</summary>
+/// <summary>Reads the operators of a query, without recursion. A null node has only stop words, and counts as not written.</summary>
 /// <remarks><code>
 /// query    expression ['=>' '[' KNN … ']' [attributes]]
 /// operand  '-' operand | '~' operand | '(' expression ')' | '@' fields ':' operand | '*' | word | pattern | phrase, and then [attributes]
@@ -11,157 +12,199 @@ namespace KvNode.Search.Queries;
 /// next one, and a run of plain words is one operand.</remarks>
 internal sealed class QueryParser(Query query, Scanner text)
 {
-    private const int DistanceMax = 3;
-
     private readonly FieldParser _fields = new(query, text);
+    private readonly TextParser _words = new(query, text);
+
+    // The rules that have begun, and their operands so far.
+    private readonly Stack<OpenRule> _open = new();
+    private readonly List<QueryNode> _operands = [];
+
+    private enum Rule
+    {
+        Union,
+        Intersection,
+        Bracket,
+        Negation,
+        Optional,
+        Field,
+
+        // Only dialect 1 has these.
+        UnionInField,
+        IntersectionBehindSign,
+    }
+
+    private Rule WeakestRule => query.Dialect == 1 ? Rule.Intersection : Rule.Union;
 
     public Clause Read()
     {
-        var filter = text.Peek() < 0 ? null : ReadExpression(query.TextFields);
-        if (text.Take("=>"))
+        var filter = text.Peek() < 0 ? null : ReadExpression();
+        var hasNearest = text.Take("=>");
+        if (hasNearest)
         {
-            _fields.ReadAttributes(query.Nearest = _fields.ReadNearest());
+            query.Nearest = _fields.ReadNearest();
         }
 
-        return Peek() < 0 ? filter ?? new Union([]) : throw text.Error();
+        if (_words.Peek() >= 0)
+        {
+            throw text.Error();
+        }
+
+        if (filter is null)
+        {
+            return hasNearest ? new Everything() : new Union([]);
+        }
+
+        return filter.ToClause(query.Proximity);
     }
 
-    private Clause? Join(List<Clause?> read, bool isUnion) => read.OfType<Clause>().ToList() switch
+    private QueryNode? ReadExpression()
     {
-        [] => null,
-        [var only] => only,
-        var parts => isUnion ? new Union(parts) : new Intersection(parts) { Proximity = query.Proximity },
-    };
-
-    private Clause? ReadExpression(Field[] fields) =>
-        query.Dialect > 1 ? ReadAny(() => ReadAll(() => ReadOperand(fields))) : ReadAll(() => ReadAny(() => ReadOperand(fields)));
-
-    private Clause? ReadSigned(Field[] fields) => query.Dialect > 1 ? ReadOperand(fields) : ReadAll(() => ReadAny(() => ReadOperand(fields)), isSigned: true);
-
-    private Clause? ReadAny(Func<Clause?> read, bool isOfField = false)
-    {
-        List<Clause?> parts = [read()];
-        while (Peek() == '|' && !(isOfField && Tokenizer.Trim(text.Rest[1..]).StartsWith("@"u8)) && text.Take("|"))
+        Open(WeakestRule, query.TextFields);
+        var node = ReadOperand();
+        while (_open.TryPeek(out var open))
         {
-            parts.Add(read());
-        }
-
-        return Join(parts, isUnion: true);
-    }
-
-    private Clause? ReadAll(Func<Clause?> read, bool isSigned = false)
-    {
-        List<Clause?> parts = [read()];
-        while (Peek() is not (-1 or '|' or ')' or '=') && !(isSigned && text.Here is '-' or '~' or '"'))
-        {
-            parts.Add(read());
-        }
-
-        return Join(parts, isUnion: false);
-    }
-
-    /// <summary>The next character that is no punctuation between words.</summary>
-    private int Peek()
-    {
-        while (text.Peek() is '#' or '.' or ',' or '&' or '!' or '^' or '+' or '<' or '>' or '?' or '/' or '`' || (text.Here == '=' && !text.Rest.StartsWith("=>"u8))
-            || (query.Dialect == 1 ? text.Here == '\'' : text.IsAtApostrophe))
-        {
-            text.At++;
-        }
-
-        return text.Here;
-    }
-
-    private Clause? ReadOperand(Field[] fields) => text.Nested(() =>
-    {
-        var clause = Peek() switch
-        {
-            '-' when text.Take("-") => ReadSigned(fields) is { } part ? new Negation(part) : null,
-            '~' when text.Take("~") => ReadSigned(fields) is { } part ? new Everything(part) : null,
-            '(' when text.Take("(") => Closed(ReadExpression(fields), ")"),
-            '@' => ReadField(),
-            '"' or '\'' => ReadPhrase(fields),
-            '%' => ReadFuzzy(fields),
-            '*' when text.Rest is not [_, (byte)'$', ..] && Tokenizer.LengthOfWord(text.Rest[1..]) == 0 && fields == query.TextFields && text.Take("*") => new Everything(),
-            _ when text.Take("ismissing(") => Closed(_fields.ReadMissing(), ")"),
-            _ => _fields.TryReadWildcard(keepsCase: false) is { } wildcard ? PostingRange.OfWord(fields, wildcard) : ReadWords(fields),
-        };
-        _fields.ReadAttributes(clause);
-        return clause;
-    });
-
-    private Clause? Closed(Clause? clause, string end) => Peek() >= 0 && text.Take(end) ? clause : throw text.Error();
-
-    private Clause? ReadField()
-    {
-        List<Field> fields = [_fields.ReadName()];
-        while (text.TakeHere("|"))
-        {
-            fields.Add(_fields.ReadName());
-        }
-
-        if (fields is [{ Kind: not FieldKind.Text } field])
-        {
-            return _fields.ReadCondition(field);
-        }
-
-        text.Expect(":");
-        return text.Peek() is '{' or '[' || fields.Exists(static field => field.Kind != FieldKind.Text)
-            ? throw _fields.WrongKind()
-            : query.Dialect > 1 ? ReadOperand([.. fields.Distinct()]) : ReadAny(() => ReadOperand([.. fields.Distinct()]), isOfField: true);
-    }
-
-    private Clause? ReadWords(Field[] fields)
-    {
-        var hasHead = text.TakeHere("*");
-        var word = ReadWord();
-        if (text.TakeHere("*") is var hasTail && (hasHead || hasTail))
-        {
-            return PostingRange.OfWord(fields, TermPattern.Affix(word, hasHead, hasTail));
-        }
-
-        List<Clause?> words = [FormsOf(fields, word)];
-        while (query.Dialect == 1 && Peek() >= 0 && Tokenizer.LengthOfWord(text.Rest) is > 0 and var length && text.Rest[length..] is not [(byte)'*', ..])
-        {
-            words.Add(text.Nested(() => FormsOf(fields, ReadWord())));
-        }
-
-        return Join(words, isUnion: false);
-    }
-
-    private byte[] ReadWord() => text.TakeHere("$") ? Tokenizer.Of(query.Parameter(text.Name()), unescapes: false) : Tokenizer.Of(text.Word(), unescapes: true);
-
-    private PostingRange? FormsOf(Field[] fields, byte[] word) => query.Index.Schema.IsStopWord(word) ? null
-        : PostingRange.OfWord(fields, query.IsVerbatim || !Array.Exists(fields, static field => field.IsStemmed) ? TermPattern.Exact(word) : TermPattern.Forms(word));
-
-    private Clause? ReadFuzzy(Field[] fields)
-    {
-        var distance = 0;
-        while (distance < DistanceMax && text.TakeHere("%"))
-        {
-            distance++;
-        }
-
-        return Closed(PostingRange.OfWord(fields, TermPattern.Fuzzy(ReadWord(), distance)), new string('%', distance));
-    }
-
-    private Clause? ReadPhrase(Field[] fields)
-    {
-        var rest = text.Quoted();
-        if (rest.IsEmpty)
-        {
-            return Array.Exists(fields, static field => field.IndexesEmpty) ? PostingRange.OfWord(fields, TermPattern.Exact([])) : throw FieldParser.NoEmptyValues();
-        }
-
-        var words = new List<byte[]>();
-        while (Tokenizer.TryTakeWord(ref rest, out var word))
-        {
-            if (Tokenizer.Of(word, unescapes: true) is var term && !query.Index.Schema.IsStopWord(term))
+            if (node is not null)
             {
-                words.Add(text.Nested(() => term));
+                _operands.Add(node);
+            }
+
+            if (TryContinue(open.Rule))
+            {
+                OpenStrongerRule(open.Rule, open.Fields);
+                node = ReadOperand();
+            }
+            else
+            {
+                node = Close(_open.Pop());
             }
         }
 
-        return words switch { [] => new Union([]), [var only] => PostingRange.OfWord(fields, TermPattern.Exact(only)), _ => new Phrase(fields, words) };
+        return node;
     }
+
+    private void Open(Rule rule, Field[] fields)
+    {
+        _open.Push(new OpenRule(rule, fields, _operands.Count));
+        OpenStrongerRule(rule, fields);
+    }
+
+    /// <summary>Opens the rule that reads the next part of this one, unless that part is a single operand.</summary>
+    private void OpenStrongerRule(Rule rule, Field[] fields)
+    {
+        Rule? stronger = (rule, query.Dialect) switch
+        {
+            (Rule.Bracket, _) => WeakestRule,
+            (Rule.Union, > 1) => Rule.Intersection,
+            (Rule.Intersection or Rule.IntersectionBehindSign, 1) => Rule.Union,
+            (Rule.Negation or Rule.Optional, 1) => Rule.IntersectionBehindSign,
+            (Rule.Field, 1) => Rule.UnionInField,
+            _ => null,
+        };
+        if (stronger is not null)
+        {
+            Open(stronger.Value, fields);
+        }
+    }
+
+    /// <summary>Whether a further part of the rule follows. It takes the <c>|</c> of a union.</summary>
+    private bool TryContinue(Rule rule) => rule switch
+    {
+        Rule.Union => _words.Peek() == '|' && text.Take("|"),
+        Rule.UnionInField => _words.Peek() == '|' && !text.IsAt("|", "@") && text.Take("|"),
+        Rule.Intersection => _words.Peek() is not (-1 or '|' or ')' or '='),
+        Rule.IntersectionBehindSign => _words.Peek() is not (-1 or '|' or ')' or '=' or '~' or '"') && !_words.IsAtNegation,
+        _ => false,
+    };
+
+    private QueryNode? Close(OpenRule open)
+    {
+        var kind = open.Rule switch
+        {
+            Rule.Union or Rule.UnionInField => QueryOperator.Or,
+            Rule.Negation => QueryOperator.Not,
+            Rule.Optional => QueryOperator.Optional,
+            _ => QueryOperator.And,
+        };
+        var node = QueryNode.Of(kind, CollectionsMarshal.AsSpan(_operands)[open.FirstOperand..]);
+        CollectionsMarshal.SetCount(_operands, open.FirstOperand);
+        if (open.Rule == Rule.Bracket)
+        {
+            _words.Expect(")");
+        }
+
+        if (open.Rule is Rule.Bracket or Rule.Negation or Rule.Optional or Rule.Field)
+        {
+            _fields.ReadAttributes(node);
+        }
+
+        return node;
+    }
+
+    private QueryNode? ReadOperand()
+    {
+        var node = ReadInnermost();
+        _fields.ReadAttributes(node);
+        return node;
+    }
+
+    /// <summary>Opens a rule for each sign, bracket and text field, and reads the operand behind them.</summary>
+    private QueryNode? ReadInnermost()
+    {
+        while (true)
+        {
+            text.CountOperand();
+            var fields = _open.Peek().Fields;
+            switch (_words.Peek())
+            {
+                case '-' when _words.IsAtNegation:
+                    text.At++;
+                    Open(Rule.Negation, fields);
+                    break;
+                case '~':
+                    text.At++;
+                    Open(Rule.Optional, fields);
+                    break;
+                case '(':
+                    text.At++;
+                    Open(Rule.Bracket, fields);
+                    break;
+                case '@':
+                    var named = _fields.ReadNames();
+                    if (named is [{ Kind: not FieldKind.Text } field])
+                    {
+                        return new QueryNode(_fields.ReadCondition(field), hasWords: false);
+                    }
+
+                    OpenTextFields(named);
+                    break;
+                case '*' when fields == query.TextFields && !_words.IsAtSuffix():
+                    text.At++;
+                    return new QueryNode(new Everything(), hasWords: false);
+                default:
+                    return text.Take("ismissing(") ? ReadMissing() : _words.Read(fields);
+            }
+        }
+    }
+
+    private void OpenTextFields(List<Field> fields)
+    {
+        text.Expect(":");
+        if (text.Peek() is '{' or '[' || fields.Exists(static field => field.Kind != FieldKind.Text))
+        {
+            throw _fields.WrongKind();
+        }
+
+        Open(Rule.Field, [.. fields.Distinct()]);
+    }
+
+    private QueryNode ReadMissing()
+    {
+        var missing = _fields.ReadMissing();
+        _words.Expect(")");
+        return new QueryNode(missing, hasWords: false);
+    }
+
+    /// <param name="Fields">Its words are searched in these.</param>
+    /// <param name="FirstOperand">A position in <see cref="_operands"/>.</param>
+    private readonly record struct OpenRule(Rule Rule, Field[] Fields, int FirstOperand);
 }

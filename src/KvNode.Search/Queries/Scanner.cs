@@ -4,31 +4,48 @@ using KvNode.Search.Schemas;
 namespace KvNode.Search.Queries;
 
 /// <summary>Reads the text of a query or an expression from left to right.</summary>
-internal sealed class Scanner(byte[] text, QueryBudget budget)
+internal sealed class Scanner
 {
     // The memory of a parsed operand.
     private const int OperandBytes = 256;
+    private const int BlanksPerStep = 16;
 
-    private int _depth;
+    private readonly byte[] _text;
+    private readonly QueryBudget _budget;
 
-    public int At { get; set; } = text.Length <= SearchLimits.QueryBytesMax ? 0 : throw new SearchException($"ERR a query has at most {SearchLimits.QueryBytesMax} bytes");
+    public Scanner(byte[] text, QueryBudget budget)
+    {
+        if (text.Length > SearchLimits.QueryBytesMax)
+        {
+            throw new SearchException($"ERR a query has at most {SearchLimits.QueryBytesMax} bytes");
+        }
 
-    public ReadOnlySpan<byte> Rest => text.AsSpan(At);
+        _text = text;
+        _budget = budget;
+    }
+
+    public int At { get; set; }
+
+    public ReadOnlySpan<byte> Rest => _text.AsSpan(At);
 
     /// <summary>The next character; -1 at the end.</summary>
-    public int Here => At < text.Length ? text[At] : -1;
+    public int Here => At < _text.Length ? _text[At] : -1;
+
+    public bool IsBehindLetter => At > 0 && Tokenizer.IsLetter(_text[At - 1]);
 
     /// <summary>The next character is an apostrophe of a word, and opens no quote.</summary>
-    public bool IsAtApostrophe => Here == '\'' && ((At > 0 && Tokenizer.IsLetter(text[At - 1])) || !Rest[1..].Contains((byte)'\''));
+    public bool IsAtApostrophe => Here == '\'' && (IsBehindLetter || !Rest[1..].Contains((byte)'\''));
 
     /// <summary>The next character behind blanks.</summary>
     public int Peek()
     {
+        var start = At;
         while (Here is >= 0 and <= ' ')
         {
             At++;
         }
 
+        _budget.Spend((At - start) / BlanksPerStep);
         return Here;
     }
 
@@ -38,31 +55,74 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     /// <summary>The same without blanks.</summary>
     public bool TakeHere(string token)
     {
-        var isThere = Rest.Length >= token.Length && Ascii.EqualsIgnoreCase(Rest[..token.Length], token)
-            && !(Tokenizer.IsLetter(token[^1]) && Rest.Length > token.Length && Tokenizer.IsLetter(Rest[token.Length]));
-        At += isThere ? token.Length : 0;
+        var rest = Rest;
+        if (rest.Length < token.Length || !Ascii.EqualsIgnoreCase(rest[..token.Length], token))
+        {
+            return false;
+        }
+
+        var isPartOfWord = Tokenizer.IsLetter(token[^1]) && rest.Length > token.Length && Tokenizer.IsLetter(rest[token.Length]);
+        if (isPartOfWord)
+        {
+            return false;
+        }
+
+        At += token.Length;
+        return true;
+    }
+
+    /// <summary>Whether these two tokens come next.</summary>
+    public bool IsAt(string first, string second)
+    {
+        var start = At;
+        var isThere = Take(first) && Take(second);
+        At = start;
         return isThere;
     }
 
-    public void Expect(string token) => _ = Take(token) ? 0 : throw Error();
+    public void Expect(string token)
+    {
+        if (!Take(token))
+        {
+            throw Error();
+        }
+    }
 
     /// <summary>Takes a word, with its backslashes.</summary>
     public ReadOnlySpan<byte> Word() => Next(Tokenizer.LengthOfWord(Rest));
 
-    public string Name() => Unescape(Word()).ToText();
+    public string Name() => Escapes.RemoveAll(Word()).ToText();
 
-    public ReadOnlySpan<byte> Next(int length) => length > 0 ? text.AsSpan((At += length) - length, length) : throw Error();
+    /// <summary>Takes so many bytes, and at least one.</summary>
+    public ReadOnlySpan<byte> Next(int length)
+    {
+        if (length == 0)
+        {
+            throw Error();
+        }
+
+        var next = Rest[..length];
+        At += length;
+        return next;
+    }
 
     /// <summary>Takes all before the first of these characters that has no backslash. There must be one.</summary>
     public ReadOnlySpan<byte> Until(scoped ReadOnlySpan<byte> ends)
     {
-        var end = At;
-        while (end < text.Length && !ends.Contains(text[end]))
+        var rest = Rest;
+        var length = 0;
+        while (length < rest.Length && !ends.Contains(rest[length]))
         {
-            end += text[end] == '\\' ? 2 : 1;
+            length += rest[length] == '\\' ? 2 : 1;
         }
 
-        return end >= text.Length ? throw Error() : end == At ? default : Next(end - At);
+        if (length >= rest.Length)
+        {
+            throw Error();
+        }
+
+        At += length;
+        return rest[..length];
     }
 
     /// <summary>Takes the text between the next character and its repetition, with its backslashes.</summary>
@@ -73,31 +133,28 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
         return quoted;
     }
 
-    /// <summary>Reads an operand, which may have others within it.</summary>
-    public T Nested<T>(Func<T> read)
+    /// <summary>Charges the time and the memory of one more word, tag, sign or bracket.</summary>
+    public void CountOperand()
     {
-        budget.Spend(SearchLimits.LookupSteps);
-        budget.Hold(OperandBytes);
-        var operand = _depth++ <= SearchLimits.DepthMax ? read() : throw new SearchException($"ERR the query is nested deeper than {SearchLimits.DepthMax} levels");
-        _depth--;
-        return operand;
+        _budget.Spend(SearchLimits.LookupSteps);
+        _budget.Hold(OperandBytes);
     }
 
     public SearchException Error(string what = "Syntax error")
     {
-        var near = At < text.Length ? Rest.TrimStart((byte)'@') : text.AsSpan(text.AsSpan().TrimEnd((byte)' ').LastIndexOf((byte)' ') + 1);
-        return new SearchException(
-            $"{what} at offset {At} near {SearchException.Show(near[..(Tokenizer.LengthOfWord(near) is > 0 and var length ? length : near.Length)].ToText())}");
-    }
-
-    public static byte[] Unescape(ReadOnlySpan<byte> escaped)
-    {
-        var plain = new List<byte>(escaped.Length);
-        for (var at = 0; at < escaped.Length; at++)
+        var near = Rest.TrimStart((byte)'@');
+        if (At == _text.Length)
         {
-            plain.Add(escaped[escaped[at] == '\\' && at + 1 < escaped.Length ? ++at : at]);
+            var lastBlank = _text.AsSpan().TrimEnd((byte)' ').LastIndexOf((byte)' ');
+            near = _text.AsSpan(lastBlank + 1);
         }
 
-        return [.. plain];
+        var wordLength = Tokenizer.LengthOfWord(near);
+        if (wordLength > 0)
+        {
+            near = near[..wordLength];
+        }
+
+        return new SearchException($"{what} at offset {At} near {SearchException.Show(near.ToText())}");
     }
 }

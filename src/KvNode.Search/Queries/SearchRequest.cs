@@ -9,8 +9,7 @@ namespace KvNode.Search.Queries;
 internal sealed class SearchRequest(Query query)
 {
     private readonly IndexView _index = query.Index;
-    private List<(string Name, string Source, Field? Field)>? _returned;
-    private Snippets? _snippets;
+    private readonly ReturnedFields _returned = new(query);
     private string? _sortBy;
     private int _offset;
     private int _count = 10;
@@ -26,25 +25,25 @@ internal sealed class SearchRequest(Query query)
             ReadOption(args);
         }
 
-        if (_snippets is not null && _index.Schema.IsJson && _returned is null && !_hasNoContent)
+        if (!_hasNoContent)
         {
-            throw new SearchException("ERR HIGHLIGHT and SUMMARIZE on JSON need RETURN with the text fields");
+            _returned.CheckOptions();
         }
 
         query.Parse();
-        var field = _sortBy is null ? null : _index.Find(_sortBy);
-        var keyOf = field is not null ? number => _index.SortValueOf(number, field)
-            : (_sortBy ?? query.Nearest?.Alias) is { } name
-                ? query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema")
-            : query.IsRanked ? number => -query.ScoreOf(number) : null;
+        var sortField = _sortBy is null ? null : _index.Find(_sortBy);
+        var keyOf = FindSortKey(sortField);
         var matches = query.Run(needsScores: true);
-        var page = _count == 0 ? [] : (keyOf is null ? matches.Numbers : TryWalkInOrder(matches, field) ?? Sort(matches, field, keyOf)).Skip(_offset).Take(_count).ToList();
-        var (replyAt, parts) = (reply.Length, 1 + (_hasScores ? 1 : 0) + (_hasSortKeys ? 1 : 0) + (_hasNoContent ? 0 : 1));
+        var page = PageOf(matches, sortField, keyOf);
+        var replyAt = reply.Length;
+        ReadOnlySpan<bool> optionalParts = [_hasScores, _hasSortKeys, !_hasNoContent];
+        var parts = 1 + optionalParts.Count(value: true);
         ResultReply.Begin(reply, matches.Count, page.Count, parts);
         foreach (var number in _hasNoContent ? _index.Ahead.Rows(page) : _index.Ahead.Documents(page))
         {
+            var sortKey = _hasSortKeys && _sortBy is not null ? keyOf!(number) : default;
             ResultReply.BeginResult(reply, parts);
-            Write(reply, number, _hasSortKeys && _sortBy is not null ? keyOf!(number) : default);
+            Write(reply, number, sortField, sortKey);
 
             // A whole reply is in memory about three times.
             _index.Budget.Fit(3L * (reply.Length - replyAt));
@@ -67,56 +66,118 @@ internal sealed class SearchRequest(Query query)
                 _hasSortKeys = true;
                 break;
             case "LIMIT":
-                (_offset, _count) = ((int)args.Integer(0, SearchLimits.ResultsMax), (int)args.Integer(0, SearchLimits.ResultsMax));
+                _offset = (int)args.Integer(0, SearchLimits.ResultsMax);
+                _count = (int)args.Integer(0, SearchLimits.ResultsMax);
                 break;
             case "SORTBY" when _sortBy is not null:
                 throw args.Bad("It is given twice; FT.AGGREGATE sorts by several fields");
             case "SORTBY":
-                (_sortBy, _isDescending) = (args.Next().TrimStart('@'), args.TakeDescending());
+                _sortBy = args.Next().TrimStart('@');
+                _isDescending = args.TakeDescending();
                 break;
             case "RETURN":
-                _returned ??= [];
-                for (var names = args.Counted(); names.HasMore;)
-                {
-                    var source = names.Next();
-                    _returned.Add((names.Take("AS") ? names.Next() : source, source, _index.FindAny(source)));
-                }
-
-                _hasNoContent |= _returned.Count == 0;
+                _returned.ReadNames(args.Counted());
+                _hasNoContent |= _returned.IsEmpty;
                 break;
             case "INFIELDS":
-                query.TextFields = args.Counted().Rest() is [_, ..] fields ? [.. fields.Select(name => FieldOf(name.ToText(), FieldKind.Text)).Distinct()] : query.TextFields;
+                var names = args.Counted().Rest();
+                if (names.Length > 0)
+                {
+                    query.TextFields = [.. names.Select(name => FieldOf(args, name.ToText(), FieldKind.Text)).Distinct()];
+                }
+
                 break;
             case "INKEYS":
                 query.Conditions.Add(new KeyList(args.Counted().Rest()));
                 break;
             case "HIGHLIGHT":
-                (_snippets ??= new Snippets(query)).ReadHighlight(args);
+                _returned.UseSnippets().ReadHighlight(args);
                 break;
             case "SUMMARIZE":
-                (_snippets ??= new Snippets(query)).ReadSummarize(args);
+                _returned.UseSnippets().ReadSummarize(args);
                 break;
             case "FILTER":
-                query.Conditions.Add(FieldParser.RangeOf(FieldOf(args.Next(), FieldKind.Numeric), args.Bytes(), args.Bytes()));
+                query.Conditions.Add(FieldParser.RangeOf(FieldOf(args, args.Next(), FieldKind.Numeric), args.Bytes(), args.Bytes()));
                 break;
             case "GEOFILTER":
-                query.Conditions.Add(FieldParser.AreaOf(FieldOf(args.Next(), FieldKind.Geo), args.Bytes));
+                query.Conditions.Add(FieldParser.AreaOf(FieldOf(args, args.Next(), FieldKind.Geo), args.Bytes));
                 break;
             case var option when !query.TryReadOption(option, args):
                 throw args.Unknown("NOSTOPWORDS", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "EXPLAINSCORE", "FORMAT");
         }
+    }
 
-        Field FieldOf(string name, FieldKind kind) => _index.Find(name) is { IsIndexed: true } field && field.Kind == kind ? field
-            : throw args.Bad($"`{SearchException.Show(name)}` is no {kind.ToString().ToUpperInvariant()} field");
+    private Field FieldOf(SearchArgs args, string name, FieldKind kind)
+    {
+        var field = _index.Find(name);
+        if (field is not { IsIndexed: true } || field.Kind != kind)
+        {
+            throw args.Bad($"`{SearchException.Show(name)}` is no {kind.ToString().ToUpperInvariant()} field");
+        }
+
+        return field;
+    }
+
+    /// <returns>Null: the results stay in the order of their numbers.</returns>
+    private Func<long, Value>? FindSortKey(Field? field)
+    {
+        if (field is not null)
+        {
+            return number => _index.SortValueOf(number, field);
+        }
+
+        var name = _sortBy ?? query.Nearest?.Alias;
+        if (name is not null)
+        {
+            return query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema");
+        }
+
+        if (query.IsRanked)
+        {
+            return number => -query.ScoreOf(number);
+        }
+
+        return null;
+    }
+
+    private List<long> PageOf(Matches matches, Field? field, Func<long, Value>? keyOf)
+    {
+        if (_count == 0)
+        {
+            return [];
+        }
+
+        var ordered = matches.Numbers;
+        if (keyOf is not null)
+        {
+            ordered = TryWalkInOrder(matches, field) ?? Sort(matches, field, keyOf);
+        }
+
+        return [.. ordered.Skip(_offset).Take(_count)];
     }
 
     /// <summary>Equal values stand in the order of their documents' numbers, in the same direction.</summary>
+    private int Compare((Value Key, long Number) left, (Value Key, long Number) right)
+    {
+        var order = Value.Order(left.Key, right.Key, _isDescending);
+        if (order != 0)
+        {
+            return order;
+        }
+
+        return _isDescending ? right.Number.CompareTo(left.Number) : left.Number.CompareTo(right.Number);
+    }
+
     private List<long> Sort(Matches matches, Field? field, Func<long, Value> keyOf)
     {
-        var best = new TopK<(Value Key, long Number)>(_offset + _count,
-            (left, right) => Value.Order(left.Key, right.Key, _isDescending) is not 0 and var order ? order : left.Number.CompareTo(right.Number) * (_isDescending ? -1 : 1),
-            _index.Budget, static result => 2 * result.Key.Bytes);
-        foreach (var number in field is null ? matches.Numbers : field.IsInRow ? _index.Ahead.Rows(matches.Numbers) : _index.Ahead.Documents(matches.Numbers))
+        var best = new TopK<(Value Key, long Number)>(_offset + _count, Compare, _index.Budget, static result => 2 * result.Key.Bytes);
+        var numbers = field switch
+        {
+            null => matches.Numbers,
+            { IsInRow: true } => _index.Ahead.Rows(matches.Numbers),
+            _ => _index.Ahead.Documents(matches.Numbers),
+        };
+        foreach (var number in numbers)
         {
             best.Offer((keyOf(number), number));
         }
@@ -133,15 +194,21 @@ internal sealed class SearchRequest(Query query)
             return null;
         }
 
-        var (first, prefix, until) = (new List<long>(), Items.Of(Items.Numeric, field), _index.Budget.Steps + (matches.Count * SearchLimits.LookupSteps));
+        var first = new List<long>();
+        var prefix = Items.Of(Items.Numeric, field);
+        var until = _index.Budget.Steps + (matches.Count * SearchLimits.LookupSteps);
         using var postings = _index.Scan(prefix, Items.EndOf(prefix), _isDescending);
         while (first.Count < _offset + _count && _index.Budget.Steps < until && postings.MoveNext())
         {
             _index.Budget.Spend(1);
+            var number = Items.NumberOf(postings.Name);
+            if (!matches.Contains(number))
+            {
+                continue;
+            }
 
             // Of the several numbers of an array, the first one sorts.
-            if (Items.NumberOf(postings.Name) is var number && matches.Contains(number)
-                && (!_index.Schema.IsJson || _index.SortValueOf(number, field).Number == ScoreBytes.Read(postings.Name[prefix.Length..])))
+            if (!_index.Schema.IsJson || _index.SortValueOf(number, field).Number == ScoreBytes.Read(postings.Name[prefix.Length..]))
             {
                 first.Add(number);
             }
@@ -150,7 +217,7 @@ internal sealed class SearchRequest(Query query)
         return first.Count == _offset + _count ? first : null;
     }
 
-    private void Write(RespWriter reply, long number, Value sortKey)
+    private void Write(RespWriter reply, long number, Field? sortField, Value sortKey)
     {
         var key = _index.KeyOf(number);
         ResultReply.Name(reply, "id"u8);
@@ -164,39 +231,9 @@ internal sealed class SearchRequest(Query query)
         if (_hasSortKeys)
         {
             ResultReply.Name(reply, "sortkey"u8);
-            reply.BulkOrNull(!sortKey.IsNull, [(byte)(sortKey.Number is null ? '$' : '#'), .. sortKey.AsText]);
+            reply.BulkOrNull(!sortKey.IsNull, sortKey.AsSortKey);
         }
 
-        ResultReply.EndResult(reply, _hasNoContent ? null : Load(_index.Open(key), number));
-    }
-
-    private List<(string Name, Value Value)> Load(in Document document, long number)
-    {
-        var (fields, bytes) = (new List<(string Name, Value Value)>(), 0L);
-        foreach (var alias in query.DistanceNames)
-        {
-            fields.AddRange(
-                (_returned?.Where(wanted => wanted.Source == alias).Select(static wanted => wanted.Name) ?? [alias]).Select(name => (name, query.DistanceNamed(alias)!(number))));
-        }
-
-        foreach (var (name, source, field) in _returned ?? [])
-        {
-            fields.Add((name, field is null || query.DistanceNamed(source) is not null ? default : Shown(field.Source, _index.Read(document, field))));
-        }
-
-        foreach (var (name, value) in _returned is null ? _index.ReadAll(document) : [])
-        {
-            fields.Add((name, _snippets is null ? value : Shown(name.ToBytes(), value)));
-        }
-
-        _ = fields.RemoveAll(static field => field.Value.IsNull);
-        return _returned is null ? fields : [.. fields.DistinctBy(static field => field.Name, StringComparer.Ordinal)];
-
-        Value Shown(byte[] source, Value value)
-        {
-            value = _snippets?.Of(source, value) ?? value;
-            _index.Budget.Fit(bytes += value.Bytes);
-            return value;
-        }
+        ResultReply.EndResult(reply, _hasNoContent ? null : _returned.Load(key, number, sortField));
     }
 }

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Storage;
 using Lucene.Net.Tartarus.Snowball.Ext;
 
 namespace KvNode.Search.Queries;
@@ -25,20 +24,20 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
     public static TermPattern Exact(byte[] term) => new([.. term, 0]);
 
     /// <summary>A term with a star before it, behind it, or both.</summary>
-    public static TermPattern Affix(byte[] part, bool hasHead, bool hasTail) =>
-        !hasHead ? new(part) : new([], term => Verdict(term, hasTail ? term.IndexOf(Short(part)) >= 0 : term.EndsWith(part)));
-
-    /// <summary>A pattern with <c>*</c>, <c>?</c> and backslashes.</summary>
-    public static TermPattern Wildcard(byte[] pattern)
+    public static TermPattern Affix(byte[] part, bool hasHead, bool hasTail)
     {
-        var glob = new List<byte>();
-        for (var at = 0; at < Short(pattern).Length; at++)
+        if (!hasHead)
         {
-            glob.AddRange(pattern[at] is (byte)'*' or (byte)'?' ? [pattern[at]] : [(byte)'\\', pattern[pattern[at] == '\\' && at + 1 < pattern.Length ? ++at : at]]);
+            return new(part);
         }
 
-        var (matcher, prefix) = (new KeyMatcher([.. glob]), new byte[glob.Count]);
-        return new(prefix[..KeyPattern.LiteralPrefix([.. glob], prefix)], term => Verdict(term, matcher.Matches(term)));
+        if (!hasTail)
+        {
+            return new([], term => Verdict(term, term.EndsWith(part)));
+        }
+
+        RequireShort(part);
+        return new([], term => Verdict(term, term.IndexOf(part) >= 0));
     }
 
     /// <summary>All words with the same English stem.</summary>
@@ -59,18 +58,24 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
     /// <summary>All words within a Levenshtein distance, in characters.</summary>
     public static TermPattern Fuzzy(byte[] word, int distance)
     {
-        Rune[] letters = [.. Encoding.UTF8.GetString(Short(word)).EnumerateRunes()];
-        var (first, row) = (Enumerable.Range(0, letters.Length + 1).ToArray(), new int[letters.Length + 1]);
+        RequireShort(word);
+        Rune[] letters = [.. Encoding.UTF8.GetString(word).EnumerateRunes()];
+        var first = Enumerable.Range(0, letters.Length + 1).ToArray();
+        var row = new int[letters.Length + 1];
         return new([], term =>
         {
             first.CopyTo(row, 0);
             for (var at = 0; at < term.Length;)
             {
                 var isWhole = Rune.DecodeFromUtf8(term[at..], out var letter, out var length) == System.Buffers.OperationStatus.Done;
-                var (diagonal, least) = (row[0], ++row[0]);
+                var diagonal = row[0];
+                row[0]++;
+                var least = row[0];
                 for (var i = 1; i < row.Length; i++)
                 {
-                    (diagonal, row[i]) = (row[i], Math.Min(diagonal + (letters[i - 1] == letter ? 0 : 1), 1 + Math.Min(row[i], row[i - 1])));
+                    var substitution = diagonal + (letters[i - 1] == letter ? 0 : 1);
+                    diagonal = row[i];
+                    row[i] = Math.Min(substitution, 1 + Math.Min(row[i], row[i - 1]));
                     least = Math.Min(least, row[i]);
                 }
 
@@ -93,8 +98,13 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         return stemmer.Current is { Length: > 0 } stem ? Encoding.UTF8.GetBytes(stem) : word.ToArray();
     }
 
-    private static int Verdict(ReadOnlySpan<byte> term, bool matches) => matches ? 0 : term.Length + 1;
+    public static int Verdict(ReadOnlySpan<byte> term, bool matches) => matches ? 0 : term.Length + 1;
 
-    private static byte[] Short(byte[] pattern) =>
-        pattern.Length <= PatternBytesMax ? pattern : throw new SearchException($"ERR a pattern or a fuzzy word has at most {PatternBytesMax} bytes");
+    public static void RequireShort(byte[] pattern)
+    {
+        if (pattern.Length > PatternBytesMax)
+        {
+            throw new SearchException($"ERR a pattern or a fuzzy word has at most {PatternBytesMax} bytes");
+        }
+    }
 }

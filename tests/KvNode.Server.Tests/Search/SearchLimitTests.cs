@@ -52,8 +52,7 @@ public sealed class SearchLimitTests : IDisposable
         RequireBound(ResultsMax, static count => $"FT.SEARCH i * SORTBY n LIMIT {count} {count}");
         RequireBound(1024, static count => $"FT.SEARCH i %{Text(count)}%");
         RequireBound(1024, static count => $"FT.SEARCH i w'{Text(count, '?')}' DIALECT 2");
-        RequireBound(DepthMax, static count => $"FT.SEARCH i `{Many(count, static i => i % 2 == 0 ? "(x|" : "(x ")}x{Text(count, ')')}` DIALECT 2");
-        RequireBound(DepthMax, static count => $"FT.AGGREGATE i * APPLY {Many(count, static _ => "abs(1+", "")}@n{Text(count, ')')} AS a");
+        RequireBound(OperatorDepthMax, static count => $"FT.SEARCH i `{Many(count, static i => i % 2 == 0 ? "(x|" : "(x ")}x{Text(count, ')')}` DIALECT 2");
         RequireBound(DepthMax, static count => $"FT.AGGREGATE i * {Many(count, static _ => "APPLY @n+1 AS n")}");
     }
 
