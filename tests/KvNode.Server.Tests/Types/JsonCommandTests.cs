@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -46,6 +47,7 @@ public sealed class JsonCommandTests
     [Theory]
     [InlineData("NUMINCRBY k $..n 1; NUMMULTBY k n 2; NUMINCRBY k s 1", "*2 :2 ,3.5 *1 :4 *1 _")]
     [InlineData("TYPE k; TYPE k $.t; TYPE none; GET k $.n; GET none", "*1 $6 object *1 *1 $7 boolean *1 _ $3 [1] _")]
+    [InlineData("NUMINCRBY k n 9223372036854775808", "*1 ,9223372036854775809")]
     public void SomeRepliesDifferInResp3(string commands, string replies)
     {
         using var runner = Filled(protocol: 3);
@@ -83,6 +85,25 @@ public sealed class JsonCommandTests
         Assert.Equal($"-{error}", Run(runner, command));
         Assert.EndsWith($" {Document}", Run(runner, "GET k"), StringComparison.Ordinal);
         Assert.Equal(":2\r\n", runner.Run("DBSIZE"));
+    }
+
+    [Theory]
+    [InlineData(ClusterLevel.Third, "9223372036854775808", "NUMINCRBY", "1", "9223372036854776000.0")]
+    [InlineData(ClusterLevel.Fourth, "9223372036854775808", "NUMINCRBY", "1", "9223372036854775809")]
+    [InlineData(ClusterLevel.Fourth, "9223372036854775808", "NUMINCRBY", "-1", "9223372036854775807")]
+    [InlineData(ClusterLevel.Fourth, "9223372036854775808", "NUMINCRBY", "0.5", "9223372036854776000.0")]
+    [InlineData(ClusterLevel.Fourth, "1", "NUMINCRBY", "18446744073709551614", "18446744073709551615")]
+    [InlineData(ClusterLevel.Fourth, "2", "NUMINCRBY", "18446744073709551614", null)]
+    [InlineData(ClusterLevel.Fourth, "9223372036854775808", "NUMMULTBY", "-1", "-9223372036854775808")]
+    [InlineData(ClusterLevel.Fourth, "9223372036854775809", "NUMMULTBY", "-1", null)]
+    [InlineData(ClusterLevel.Fourth, "18446744073709551615", "NUMMULTBY", "18446744073709551615", null)]
+    public void FromLevel4UnsignedIntegersAreExactOrAnError(byte level, string stored, string command, string operand, string? result)
+    {
+        using var node = new SearchNode();
+        node.Log.Level = level;
+        node.Run($"JSON.SET k $ {stored}");
+        Assert.Equal(result ?? "-ERR numeric overflow", node.Ask($"JSON.{command} k . {operand}"));
+        Assert.Equal(result ?? stored, node.Ask("JSON.GET k"));
     }
 
     [Fact]

@@ -96,6 +96,11 @@ internal static class JsonChange
         {
             reply.Integer(number);
         }
+        else if (isNumber && !text.IsEmpty && JsonNumbers.IsInteger(text))
+        {
+            // It is beyond the integers of RESP, but the text of a double can have all its digits.
+            reply.Double(text);
+        }
         else if (isNumber && !text.IsEmpty)
         {
             reply.Double(JsonNumbers.ToDouble(text));

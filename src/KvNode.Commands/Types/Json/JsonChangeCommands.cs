@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Numerics;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -6,6 +8,8 @@ namespace KvNode.Commands.Types.Json;
 /// <summary>The writes that change numbers, booleans, strings or arrays. Each reads its arguments, and gives a function to <see cref="JsonChange"/>.</summary>
 internal static class JsonChangeCommands
 {
+    private const string Overflow = "ERR numeric overflow";
+
     public static CommandSpec[] Table { get; } =
     [
         JsonRows.Write("JSON.NUMINCRBY", 4, "key path value", "Adds to the numbers at a path; returns the results.", static (ref cx) => Calculate(ref cx, multiplies: false)),
@@ -20,29 +24,61 @@ internal static class JsonChangeCommands
         JsonRows.Write("JSON.ARRTRIM", 5, "key path start stop", "Keeps a range of the arrays at a path; returns their lengths.", Trim, removes: true),
     ];
 
-    private static string? Calculate(ref WriteContext cx, bool multiplies) =>
-        ReadOperand(cx, JsonKind.Number, out var operand) ?? JsonChange.Run(ref cx, cx.Args[2], JsonKind.Number, (document, match, edits) =>
+    private static string? Calculate(ref WriteContext cx, bool multiplies)
+    {
+        if (ReadOperand(cx, JsonKind.Number, out var operand) is { } wrongOperand)
+        {
+            return wrongOperand;
+        }
+
+        var keepsUnsigned = cx.Level >= ClusterLevel.Fourth;
+        return JsonChange.Run(ref cx, cx.Args[2], JsonKind.Number, (document, match, edits) =>
         {
             var old = document.At(match).Bytes;
             document.Meter.Compute((old.Length + operand.Length) * JsonNumbers.StepsPerByte);
             var result = new JsonBuffer(document.Meter, ShortDouble.BytesMax);
-            var error = Calculate(old, operand.Span, multiplies, result);
+            var error = Calculate(old, operand.Span, multiplies, keepsUnsigned, result);
             edits.Replace(match.Start, match.End, result.Memory);
             return new JsonOutcome(Text: result.Memory, Error: error);
         });
+    }
 
-    private static string? Calculate(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right, bool multiplies, JsonBuffer result)
+    /// <param name="keepsUnsigned">Otherwise an integer from 2^63 on counts as a double.</param>
+    private static string? Calculate(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right, bool multiplies, bool keepsUnsigned, JsonBuffer result)
     {
         if (JsonNumbers.TryGetLong(left, out var one) && JsonNumbers.TryGetLong(right, out var other))
         {
             var exact = multiplies ? (Int128)one * other : (Int128)one + other;
             var nearest = long.CreateSaturating(exact);
             result.Add(CommandNumbers.Text(nearest));
-            return nearest == exact ? null : "ERR numeric overflow";
+            return nearest == exact ? null : Overflow;
         }
 
-        var (first, second) = (JsonNumbers.ToDouble(left), JsonNumbers.ToDouble(right));
+        if (keepsUnsigned && JsonNumbers.IsInteger(left) && JsonNumbers.IsInteger(right))
+        {
+            return CalculateUnsigned(left, right, multiplies, result);
+        }
+
+        var first = JsonNumbers.ToDouble(left);
+        var second = JsonNumbers.ToDouble(right);
         return JsonNumbers.TryWrite(multiplies ? first * second : first + second, result) ? null : "ERR result is not a number";
+    }
+
+    /// <summary>For two integers of which one needs all 64 bits. The result may be any integer that a document can hold.</summary>
+    private static string? CalculateUnsigned(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right, bool multiplies, JsonBuffer result)
+    {
+        BigInteger first = Int128.Parse(left, CultureInfo.InvariantCulture);
+        BigInteger second = Int128.Parse(right, CultureInfo.InvariantCulture);
+        var exact = multiplies ? first * second : first + second;
+        if (exact < long.MinValue || exact > ulong.MaxValue)
+        {
+            return Overflow;
+        }
+
+        Span<byte> digits = stackalloc byte[CommandNumbers.TextBytesMax];
+        _ = ((Int128)exact).TryFormat(digits, out var length, provider: CultureInfo.InvariantCulture);
+        result.Add(digits[..length]);
+        return null;
     }
 
     private static string? Toggle(ref WriteContext cx)
