@@ -24,7 +24,7 @@ internal static class InfoReport
 
     private static readonly InfoSection[] AfterFeatures =
     [
-        new("Modules", static (_, _) => { }),
+        new("Modules", static (to, _) => ModuleCommands.WriteInfo(to)),
         new("Commandstats", static (to, _) => CallsInfo.Calls(to), IsDefault: false),
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),

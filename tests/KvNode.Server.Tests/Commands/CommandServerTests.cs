@@ -46,7 +46,7 @@ public class CommandServerTests
     }
 
     [Fact]
-    public void EveryLineOfInfoIsAHeadAFieldOrEmptyAndNoFieldComesTwice()
+    public void EveryLineOfInfoIsAHeadAFieldOrEmptyAndOnlyModuleComesTwice()
     {
         using var runner = new CommandRunner();
         runner.Node.Status = runner.Node.Status with { WriteRefusal = "no space\r\nleft" };
@@ -58,12 +58,19 @@ public class CommandServerTests
             if (line.Length > 0 && !line.StartsWith("# ", StringComparison.Ordinal))
             {
                 Assert.Matches("^[a-z0-9_|.-]+:", line);
-                Assert.True(fields.Add(line[..line.IndexOf(':', StringComparison.Ordinal)]), line);
+                Assert.True(fields.Add(line[..line.IndexOf(':', StringComparison.Ordinal)]) || line.StartsWith("module:", StringComparison.Ordinal), line);
             }
         }
 
         Assert.True(fields.Count >= 80, $"only {fields.Count} fields");
     }
+
+    [Theory]
+    [InlineData("INFO")]
+    [InlineData("INFO modules")]
+    public void InfoNamesTheModules(string command) => Assert.Contains(
+        "# Modules\r\nmodule:name=ReJSON,ver=21000,api=1,filters=0,usedby=[search],using=[],options=[handle-io-errors]\r\n"
+        + "module:name=search,ver=21000,api=1,filters=0,usedby=[],using=[ReJSON],options=[handle-io-errors]\r\n", Info(command), StringComparison.Ordinal);
 
     [Fact]
     public void InfoSaysWhatTheNodeSays()
@@ -232,6 +239,6 @@ public class CommandServerTests
 
     private static Dictionary<string, string> Fields(string reply) => Text(reply).Split("\r\n")
         .Select(line => line.Split(':', 2))
-        .Where(parts => parts.Length == 2)
+        .Where(parts => parts is [not "module", _])
         .ToDictionary(parts => parts[0], parts => parts[1], StringComparer.Ordinal);
 }

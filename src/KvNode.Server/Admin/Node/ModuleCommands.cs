@@ -1,3 +1,4 @@
+using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
 
@@ -9,7 +10,11 @@ internal static class ModuleCommands
     // Clients choose what they send by it: 2.10.0.
     private const int Version = 21000;
 
-    private static readonly (string Name, AclCategories Category)[] Modules = [("ReJSON", AclCategories.Json), ("search", AclCategories.Search)];
+    private static readonly (string Name, AclCategories Category, string UsedBy, string Uses)[] Modules =
+    [
+        ("ReJSON", AclCategories.Json, "search", ""),
+        ("search", AclCategories.Search, "", "ReJSON"),
+    ];
 
     public static CommandSpec[] Table { get; } =
     [
@@ -31,10 +36,19 @@ internal static class ModuleCommands
     /// <summary>The category of a module's commands; none for any other name.</summary>
     public static AclCategories CategoryOf(string name) => Array.Find(Modules, module => module.Name == name).Category;
 
+    /// <summary>Redis's exporter reads the members of a line by position.</summary>
+    public static void WriteInfo(InfoFields to)
+    {
+        foreach (var (name, _, usedBy, uses) in Modules)
+        {
+            to.Add("module", $"name={name},ver={Version},api=1,filters=0,usedby=[{usedBy}],using=[{uses}],options=[handle-io-errors]");
+        }
+    }
+
     private static void List(ref LocalContext cx)
     {
         cx.Reply.ArrayHeader(Modules.Length);
-        foreach (var (name, _) in Modules)
+        foreach (var (name, _, _, _) in Modules)
         {
             cx.Reply.MapHeader(4);
             cx.Reply.Pair("name"u8, name);
