@@ -106,14 +106,14 @@ internal sealed class CursorResult(CursorDisk disk) : IDisposable
             block.AddNumber(ListMark + list.Length);
             Array.ForEach(list, element => Pack(element, block));
         }
-        else if (value.IsNull)
+        else if (value.IsAbsent)
         {
             block.AddNumber(NullMark);
         }
         else
         {
             block.AddNumber(TextMark);
-            block.AddString(value.AsText);
+            block.AddString(value.AsReply);
         }
     }
 

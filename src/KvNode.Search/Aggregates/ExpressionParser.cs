@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Protocol.Resp;
 using KvNode.Search.Queries;
 
@@ -125,7 +126,12 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
 
     private void OpenCall()
     {
-        var name = text.Name().ToLowerInvariant();
+        var name = text.Name();
+        if (Ascii.IsValid(name))
+        {
+            name = name.ToLowerInvariant();
+        }
+
         text.Expect("(");
         if (text.Take(")"))
         {

@@ -32,7 +32,7 @@ internal sealed class Row(long number, QueryBudget budget)
     }
 
     /// <summary>A field that the document lacks stays out of the row.</summary>
-    public Value Load(string name, Value value) => value.IsNull ? value : this[name] = value;
+    public Value Load(string name, Value value) => value.IsAbsent ? value : this[name] = value;
 
     private int IndexOf(string name)
     {

@@ -55,7 +55,8 @@ internal sealed class Query(IndexView index, byte[] text)
                 Proximity = Proximity with { IsInOrder = true };
                 return true;
             case "DIALECT":
-                Dialect = args.Integer(1, 4) is var dialect && (dialect < 3 || !index.Schema.IsJson) ? (int)dialect : throw SearchException.Lacks($"DIALECT {dialect} on JSON");
+                Dialect = (int)args.Integer(1, 4);
+                index.ShowsAllMatches = Dialect >= 3 && index.Schema.IsJson;
                 return true;
             case "TIMEOUT":
                 index.Budget.TimeoutMs = args.Integer(0, long.MaxValue) is > 0 and var timeoutMs ? timeoutMs : long.MaxValue;

@@ -23,7 +23,8 @@ internal sealed class Snippets(Query query)
     /// <summary><c>[FIELDS count field…] [FRAGS count] [LEN words] [SEPARATOR text]</c></summary>
     public void ReadSummarize(SearchArgs args)
     {
-        var (fields, summary) = (ReadFields(args), new Summary(Fragments: 3, Words: 20, [.. "... "u8]));
+        var fields = ReadFields(args);
+        var summary = new Summary(Fragments: 3, Words: 20, [.. "... "u8]);
         while (Array.Find(["FRAGS", "LEN", "SEPARATOR"], args.Take) is { } option)
         {
             summary = option switch
@@ -49,22 +50,21 @@ internal sealed class Snippets(Query query)
 
         _words.Clear();
         _output.Clear();
+        _wanted ??= [.. query.Words];
         for (var word = new TextWords(text, _index.Budget); word.MoveNext();)
         {
-            _index.Budget.Add(_words, new Word(word.Start, word.End, field.IsIndexed ? word.IndexIn(_wanted ??= [.. query.Words], _index, field) : -1));
+            var wanted = field.IsIndexed ? word.IndexIn(_wanted, _index, field) : -1;
+            _index.Budget.Add(_words, new Word(word.Start, word.End, wanted));
         }
 
-        var (tags, summary) = (_tags.GetValueOrDefault(field), _summaries.GetValueOrDefault(field));
-        var fragments = summary is null ? [] : FindFragments(summary);
-        foreach (var (first, end) in fragments)
+        var tags = _tags.GetValueOrDefault(field);
+        if (_summaries.TryGetValue(field, out var summary))
         {
-            Write(text, first, end, tags, isOneLine: true);
-            Add(summary!.Separator);
+            WriteSummary(text, summary, tags);
         }
-
-        if (fragments.Count == 0)
+        else
         {
-            Write(text, 0, (int)Math.Min(_words.Count, (long?)summary?.Fragments * summary?.Words ?? long.MaxValue), tags, isOneLine: summary is not null);
+            Write(text, 0, _words.Count, tags, isOneLine: false);
         }
 
         return new Value(Text: [.. _output]);
@@ -73,21 +73,47 @@ internal sealed class Snippets(Query query)
     /// <summary>Fields of other kinds have no words, and stay as they are.</summary>
     private Field[] ReadFields(SearchArgs args)
     {
-        Field[] named = !args.Take("FIELDS") ? [] : [.. args.Counted().Rest().Select(name =>
-            _index.Find(name.ToText()) ?? throw new SearchException($"Property `{SearchException.Show(name.ToText())}` is not in schema"))];
+        Field[] named = [];
+        if (args.Take("FIELDS"))
+        {
+            named = Array.ConvertAll(args.Counted().Rest(), name => FieldOf(name.ToText()));
+        }
+
         _index.Budget.Spend(_index.Fields.Length);
         return Array.FindAll(named.Length > 0 ? named : _index.Fields, static field => field.Kind == FieldKind.Text);
     }
+
+    private Field FieldOf(string name) => _index.Find(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` is not in schema");
+
+    private void WriteSummary(byte[] text, Summary summary, Tags? tags)
+    {
+        var fragments = FindFragments(summary);
+        if (fragments.Count == 0)
+        {
+            var count = Math.Min(_words.Count, (long)summary.Fragments * summary.Words);
+            Write(text, 0, (int)count, tags, isOneLine: true);
+        }
+
+        foreach (var (first, end) in fragments)
+        {
+            Write(text, first, end, tags, isOneLine: true);
+            Add(summary.Separator);
+        }
+    }
+
+    private int FindHit(int start) => _words.FindIndex(start, static word => word.Wanted >= 0);
 
     /// <summary>Ranges of <see cref="_words"/> that do not overlap, in the order of the text.</summary>
     private List<(int First, int End)> FindFragments(Summary summary)
     {
         var all = new List<(int First, int End, int Distinct)>();
-        for (var end = 0; _words.FindIndex(end, static word => word.Wanted >= 0) is >= 0 and var hit;)
+        var end = 0;
+        for (var hit = FindHit(0); hit >= 0; hit = FindHit(end))
         {
             var first = Math.Max(end, Math.Min(hit - (summary.Words / 2), _words.Count - summary.Words));
             end = Math.Min(first + summary.Words, _words.Count);
-            _index.Budget.Add(all, (first, end, _words.Take(first..end).Select(static word => word.Wanted).Distinct().Count(static wanted => wanted >= 0)));
+            var distinct = _words.Take(first..end).Select(static word => word.Wanted).Distinct().Count(static wanted => wanted >= 0);
+            _index.Budget.Add(all, (first, end, distinct));
         }
 
         return [.. all.OrderByDescending(static range => range.Distinct).Take(summary.Fragments).Select(static range => (range.First, range.End)).Order()];
@@ -101,11 +127,13 @@ internal sealed class Snippets(Query query)
         {
             Add(text[at..word.Start], isOneLine);
             Add(tags?.Open);
-            Add(text[word.Start..(at = word.End)], isOneLine);
+            Add(text[word.Start..word.End], isOneLine);
             Add(tags?.Close);
+            at = word.End;
         }
 
-        Add(text[at..(end == _words.Count ? text.Length : _words[end - 1].End)], isOneLine);
+        var textEnd = end == _words.Count ? text.Length : _words[end - 1].End;
+        Add(text[at..textEnd], isOneLine);
     }
 
     /// <param name="isOneLine">A run of white space becomes one blank.</param>
