@@ -15,6 +15,9 @@ internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLeve
 
     public bool HasMore => _at < words.Length;
 
+    /// <summary>The next word is an integer that is not negative.</summary>
+    public bool IsAtCount => HasMore && CommandNumbers.TryParse(words[_at], out var count) && count >= 0;
+
     /// <summary>Takes the next word, in upper case.</summary>
     public string Option() => _option = Next() is var word && Ascii.IsValid(word) ? word.ToUpperInvariant() : word;
 

@@ -138,6 +138,12 @@ internal static class Limits
     /// <summary>A proxy may pass a close on as a half-close. So that read ends in any case after this time.</summary>
     public const int HalfClosedReadMillisecondsMax = 120_000;
 
+    /// <summary>A read that needs a later state looks for it at most so often.</summary>
+    public const int PostponedPollMilliseconds = 20;
+
+    /// <summary>The bound for all such reads together.</summary>
+    public const int PostponedPollsPerMillisecond = 4;
+
     /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>
     public const int PageFetchersMax = 64;
 

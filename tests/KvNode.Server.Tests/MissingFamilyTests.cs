@@ -8,7 +8,7 @@ public sealed class MissingFamilyTests
     [InlineData("ARSET", "KvNode lacks the commands of arrays")]
     [InlineData("vadd", "KvNode lacks the commands of vector sets")]
     [InlineData("JSON.RESP", "KvNode lacks this command of JSON")]
-    [InlineData("FT.HYBRID", "KvNode lacks this command of search")]
+    [InlineData("FT.SUGADD", "KvNode lacks this command of search")]
     [InlineData("bf.add", "KvNode lacks the commands of Bloom filters")]
     [InlineData("TS.ADD", "KvNode lacks the commands of time series")]
     [InlineData("JSON.", "with args beginning with: 'k' ")]

@@ -43,7 +43,7 @@ internal sealed class ServerStats
     /// <summary>Slow reads that have a thread now.</summary>
     public long SlowReadsRunning;
 
-    /// <summary>Slow reads that wait for a thread or for memory.</summary>
+    /// <summary>Slow reads that wait for a thread, for memory or for a backfill.</summary>
     public long SlowReadsWaiting;
     public long ClientsClosedIdle;
 

@@ -43,6 +43,9 @@ internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter re
     /// <summary>In a script that the log has, the level of its entry: each node must give the script the same reply.</summary>
     public int Level { get; init; } = ClusterLevel.OfThisProgram;
 
+    /// <summary>The time since its first <see cref="ReadNotReadyException"/>. Null: it cannot wait here, as in a transaction.</summary>
+    public long? WaitedMs { get; init; }
+
     /// <summary>A script calls the command.</summary>
     public bool IsInScript { get; init; }
 

@@ -64,7 +64,8 @@ internal sealed class CursorResult(CursorDisk disk) : IDisposable
     /// <summary>Reads the next rows: at least one, and no more once they have so many bytes.</summary>
     public List<List<(string Name, Value Value)>> Read(ref RowPosition position, int count, long bytesMax)
     {
-        var (rows, bytes) = (new List<List<(string Name, Value Value)>>(), 0L);
+        var rows = new List<List<(string Name, Value Value)>>();
+        var bytes = 0L;
         while (WantsMore() && HasRowAt(position))
         {
             var rest = new Packed(RestOfBlock(position));
@@ -161,7 +162,8 @@ internal sealed class CursorResult(CursorDisk disk) : IDisposable
                 return false;
             }
 
-            RandomAccess.Write(_file ??= NamelessFile.Create(disk.Directory!), block, _fileBytes);
+            _file ??= NamelessFile.Create(disk.Directory!);
+            RandomAccess.Write(_file, block, _fileBytes);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -186,7 +188,12 @@ internal sealed class CursorResult(CursorDisk disk) : IDisposable
         var rest = LargeArrays.Make(length - position.Offset);
         try
         {
-            return RandomAccess.Read(_file!, rest, fileAt + position.Offset) == rest.Length ? rest : throw new EndOfStreamException();
+            if (RandomAccess.Read(_file!, rest, fileAt + position.Offset) != rest.Length)
+            {
+                throw new EndOfStreamException();
+            }
+
+            return rest;
         }
         catch (IOException e)
         {

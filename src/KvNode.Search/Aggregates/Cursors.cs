@@ -28,7 +28,8 @@ internal sealed class Cursors
     /// <summary>Writes the first page. The cursors that are closest to their end make room for the rest.</summary>
     public void Open(RespWriter reply, string user, IndexView index, AggregateRequest request, IEnumerable<Row> rows)
     {
-        var (stored, bytesMax) = (new CursorResult(Disk), index.Budget.BytesMax / 2);
+        var stored = new CursorResult(Disk);
+        var bytesMax = index.Budget.BytesMax / 2;
         try
         {
             stored.Fill(rows, index.Budget);
@@ -106,7 +107,8 @@ internal sealed class Cursors
         reply.ArrayHeader(2);
         WriteRows(reply, cursor.Total, rows);
         reply.Integer(hasMore ? id : 0);
-        (cursor.Next, cursor.PageRows) = (next, count);
+        cursor.Next = next;
+        cursor.PageRows = count;
         return hasMore;
     }
 
@@ -139,7 +141,8 @@ internal sealed class Cursors
     private void GiveBack(long id, Cursor cursor, bool stays)
     {
         using var locked = _lock.EnterScope();
-        (cursor.IsBusy, cursor.EndMs) = (false, Environment.TickCount64 + cursor.IdleMs);
+        cursor.IsBusy = false;
+        cursor.EndMs = Environment.TickCount64 + cursor.IdleMs;
         if (!stays)
         {
             Drop(id);

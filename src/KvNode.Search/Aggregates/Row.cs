@@ -2,7 +2,7 @@ using KvNode.Search.Queries;
 
 namespace KvNode.Search.Aggregates;
 
-/// <summary>A document or a group on its way through the steps of FT.AGGREGATE.</summary>
+/// <summary>A document or a group on its way through a <see cref="Pipeline"/>.</summary>
 /// <param name="number">The document's; 0 for a group.</param>
 internal sealed class Row(long number, QueryBudget budget)
 {
@@ -16,11 +16,18 @@ internal sealed class Row(long number, QueryBudget budget)
 
     public Value this[string name]
     {
-        get => IndexOf(name) is >= 0 and var at ? Fields[at].Value : default;
+        get
+        {
+            var at = IndexOf(name);
+            return at >= 0 ? Fields[at].Value : default;
+        }
+
         set
         {
-            budget.Fit(Bytes += value.Bytes);
-            if (IndexOf(name) is >= 0 and var at)
+            Bytes += value.Bytes;
+            budget.Fit(Bytes);
+            var at = IndexOf(name);
+            if (at >= 0)
             {
                 Fields[at] = (name, value);
             }
@@ -31,8 +38,29 @@ internal sealed class Row(long number, QueryBudget budget)
         }
     }
 
+    /// <summary>Keeps the fields of all rows for a reply.</summary>
+    public static List<List<(string Name, Value Value)>> Collect(IEnumerable<Row> rows, QueryBudget budget)
+    {
+        var all = new List<List<(string Name, Value Value)>>();
+        foreach (var row in rows)
+        {
+            budget.Hold(2 * row.Bytes);
+            all.Add(row.Fields);
+        }
+
+        return all;
+    }
+
     /// <summary>A field that the document lacks stays out of the row.</summary>
-    public Value Load(string name, Value value) => value.IsAbsent ? value : this[name] = value;
+    public Value Load(string name, Value value)
+    {
+        if (!value.IsAbsent)
+        {
+            this[name] = value;
+        }
+
+        return value;
+    }
 
     private int IndexOf(string name)
     {

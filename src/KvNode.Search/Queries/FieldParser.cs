@@ -52,6 +52,20 @@ internal sealed class FieldParser(Query query, Scanner text)
         return PostingRange.OfArea(field, new GeoArea(center, Math.Min(radius * unitMeters, GeoPoint.DistanceMax), 0, IsCircle: true));
     }
 
+    public static float[] VectorOf(VectorForm form, byte[] bytes)
+    {
+        var vector = new float[form.Dimensions];
+        if (form.TryRead(bytes, vector))
+        {
+            return vector;
+        }
+
+        var reason = bytes.Length == form.Bytes
+            ? "a number of the query vector is not finite"
+            : $"query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes}).";
+        throw new SearchException($"Error parsing vector similarity query: {reason}");
+    }
+
     /// <summary>The error for a condition that does not suit its field.</summary>
     public SearchException WrongKind() => text.Here switch
     {
@@ -295,22 +309,9 @@ internal sealed class FieldParser(Query query, Scanner text)
 
     private float[] ReadVector(Field field)
     {
-        const string Failure = "Error parsing vector similarity query";
         var form = field.Vector ?? throw text.Error("Expected a VECTOR field");
         text.Expect("$");
-        var bytes = query.Parameter(text.Name());
-        if (bytes.Length != form.Bytes)
-        {
-            throw new SearchException($"{Failure}: query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes}).");
-        }
-
-        var vector = new float[form.Dimensions];
-        if (!form.TryRead(bytes, vector))
-        {
-            throw new SearchException($"{Failure}: a number of the query vector is not finite");
-        }
-
-        return vector;
+        return VectorOf(form, query.Parameter(text.Name()));
     }
 
     private Clause ReadTags(Field field)

@@ -16,6 +16,8 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     private readonly List<byte> _name = [];
     private WorkMeter? _paths;
     private IndexState? _state;
+    private bool _lacksField;
+    private bool _mustBeBuilt;
 
     public Schema Schema => schema;
 
@@ -38,12 +40,23 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     {
         budget.Spend(1 + (schema.Fields.Length / SearchLimits.LookupSteps));
         var found = Array.Find(schema.Fields, known => known.Name == name);
-        if (found?.Number >= State.ReadyFields)
+        _lacksField |= found?.Number >= State.ReadyFields;
+        if (_mustBeBuilt)
         {
-            throw new SearchException(SearchException.BeingBuilt);
+            RequireBuilt();
         }
 
         return found;
+    }
+
+    /// <summary>Throws if the backfill has not completed a field that the query names, now or later. A query first reads its options, for its TIMEOUT.</summary>
+    public void RequireBuilt()
+    {
+        _mustBeBuilt = true;
+        if (_lacksField || State.ReadyFields == 0)
+        {
+            throw new SearchException(SearchException.BeingBuilt);
+        }
     }
 
     /// <summary>A field of the schema, or else any field of a hash or path of a document. Null: no document can have it.</summary>

@@ -5,7 +5,7 @@ namespace KvNode.Search.Queries;
 /// <summary>The part that FT.SEARCH and FT.AGGREGATE share. The caller reads the options, then calls <see cref="Parse"/> and <see cref="Run"/>.</summary>
 internal sealed class Query(IndexView index, byte[] text)
 {
-    private readonly Dictionary<string, byte[]> _parameters = new(StringComparer.Ordinal);
+    private Dictionary<string, byte[]> _parameters = new(StringComparer.Ordinal);
     private Clause _filter = null!;
     private Matches _matches = null!;
     private double[]? _scores;
@@ -14,7 +14,7 @@ internal sealed class Query(IndexView index, byte[] text)
 
     public IndexView Index => index;
 
-    public int Dialect { get; private set; } = 1;
+    public int Dialect { get; set; } = 1;
 
     public bool IsVerbatim { get; private set; }
 
@@ -90,8 +90,12 @@ internal sealed class Query(IndexView index, byte[] text)
         return value;
     }
 
+    /// <summary>Another query with the same parameters and dialect.</summary>
+    public Query WithText(byte[] other) => new(index, other) { _parameters = _parameters, Dialect = Dialect };
+
     public void Parse()
     {
+        index.RequireBuilt();
         _filter = new QueryParser(this, new Scanner(text, index.Budget)).Read();
         _filter = Conditions.Count == 0 ? _filter : new Intersection([.. Conditions, _filter]);
         IsRanked = Words.Any();

@@ -18,6 +18,9 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
 
     public long TimeoutMs { get; set; } = SearchLimits.TimeoutMilliseconds;
 
+    /// <summary>The wait for a backfill, which counts for the timeout.</summary>
+    public long WaitedMs { get; init; }
+
     public long BytesMax { get; } = Math.Min(QueryBytesMax, memory.Bytes);
 
     /// <summary>The end of the error for memory.</summary>
@@ -66,7 +69,7 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
         // The meter tells the read's quota, and has the budget of a transaction.
         view.Meter.Compute((Steps - _checkedSteps) * MeterStepsPerStep);
         _checkedSteps = Steps;
-        if (Environment.TickCount64 - _beganMs > TimeoutMs)
+        if (Environment.TickCount64 - _beganMs + WaitedMs > TimeoutMs)
         {
             throw new SearchException("Timeout limit was reached");
         }

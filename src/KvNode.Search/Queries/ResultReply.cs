@@ -46,15 +46,20 @@ internal static class ResultReply
         if (fields is not null)
         {
             Name(reply, "extra_attributes"u8);
-            reply.MapHeader(fields.Count);
-            foreach (var (name, value) in fields)
-            {
-                reply.Bulk(name);
-                value.WriteTo(reply);
-            }
+            WriteFields(reply, fields);
         }
 
         WriteEmpty(reply, "values"u8);
+    }
+
+    public static void WriteFields(RespWriter reply, List<(string Name, Value Value)> fields)
+    {
+        reply.MapHeader(fields.Count);
+        foreach (var (name, value) in fields)
+        {
+            reply.Bulk(name);
+            value.WriteTo(reply);
+        }
     }
 
     public static void End(RespWriter reply, long total)

@@ -65,7 +65,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public IAppliedKeys? AppliedKeys { get; set; }
 
     /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
-    public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null)
+    public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null, long? waitedMs = null)
     {
         if (!LoggedSlots.Admits(command, args, view, reply))
         {
@@ -75,7 +75,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var replyAt = reply.Length;
-        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget };
+        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget, WaitedMs = waitedMs };
         command.Run(ref cx);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.

@@ -238,7 +238,23 @@ internal sealed class DeferredRunner(
         await FetchCursorAsync(read, command);
 
         // A plain one that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
-        await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply), reply, isSlow: !read.IsPlain || command.IsSlow, command.Queue);
+        var isSlow = !read.IsPlain || command.IsSlow;
+        var beganMs = Environment.TickCount64;
+        for (var waitedMs = 0L; ; waitedMs = Environment.TickCount64 - beganMs)
+        {
+            try
+            {
+                await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply, waitedMs), reply, isSlow, command.Queue);
+                return;
+            }
+            catch (ReadNotReadyException e)
+            {
+                if (!await new PostponedRead(services, connection, reader, e).TryWaitAsync(command, reply))
+                {
+                    return;
+                }
+            }
+        }
     }
 
     /// <summary>Asks the node that gave out the command's cursor where the walk stands. If nobody knows, the walk begins anew.</summary>

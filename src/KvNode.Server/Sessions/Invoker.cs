@@ -145,11 +145,12 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     }
 
     /// <summary>Runs a read with the rights of the client's user.</summary>
-    public void Read(PendingCommand command, StoreReadView view, RespWriter reply)
+    /// <param name="waitedMs">See <see cref="ReadContext.WaitedMs"/>.</param>
+    public void Read(PendingCommand command, StoreReadView view, RespWriter reply, long? waitedMs = null)
     {
         var args = client.LogFormOf(command.Spec, command.Args) is { } form ? CommandReader.Parse(form) : command.Args;
         _ = services.Table.TryFindRow(args, out var spec);
-        services.Executor.Read((ReadCommand)spec!, args, view, reply);
+        services.Executor.Read((ReadCommand)spec!, args, view, reply, waitedMs: waitedMs);
     }
 
     /// <param name="estimate">0: the write is plain.</param>

@@ -32,6 +32,7 @@ internal static class RowCases
         {Document}; JSON.ARRINDEX j $ 7 | {Document}; JSON.ARRLEN j | {Document}; JSON.DEBUG MEMORY j | {Document}; JSON.GET j INDENT ---- $..* | {Document}; JSON.MGET j j $
         {Document}; JSON.OBJKEYS j $..* | {Document}; JSON.OBJLEN j $..* | {Document}; JSON.STRLEN j $..* | {Document}; JSON.TYPE j $..*
         {Index} | {Index}; FT._LIST | {Index}; FT.INFO i | {Index}; FT.SEARCH i * | {Index}; FT.TAGVALS i b | {Index}; FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1
+        {Index} vector VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2; FT.HYBRID i SEARCH * VSIM @vector ab LOAD *
         {Index}; FT.ALTER i SCHEMA ADD 2 TEXT | {Index}; FT.DROPINDEX i DD | {Index}; FT.DROP i
         EVAL_RO return(redis.call('hgetall',KEYS[1])) 1 h | SCRIPT LOAD return\x201; EVALSHA_RO e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0 | FUNCTION LOAD {Library}; FCALL_RO f 1 h
         EVAL redis.call('append',KEYS[1],1)return(redis.call('get',KEYS[1])) 1 s | SET s 1 NX GET | SPUBLISH channel {AnyWord}

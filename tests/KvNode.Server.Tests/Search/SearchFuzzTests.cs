@@ -38,6 +38,12 @@ public sealed class SearchFuzzTests
             + "REDUCE STDDEV 1 @n SORTBY 2 @a DESC MAX 3 LIMIT 0 2 WITHCURSOR COUNT 1 MAXIDLE 5",
     ];
 
+    private static readonly string[] Hybrids =
+    [
+        "SEARCH red SCORER BM25 YIELD_SCORE_AS a VSIM @v $q KNN 4 K 2 EF_RUNTIME 5 FILTER 3 @t:{a} POLICY ADHOC YIELD_SCORE_AS b COMBINE RRF 4 CONSTANT 1 WINDOW 2 NOSORT",
+        "2 SEARCH * VSIM @v ab RANGE 2 RADIUS 9 COMBINE LINEAR 4 ALPHA 1 BETA 2 YIELD_SCORE_AS c LOAD 2 @__score @n FILTER @c GROUPBY 1 @n SORTBY 1 @n LIMIT 0 1",
+    ];
+
     private static readonly string[] Edges = ["", "0", "-1", "-0", "180", "85.05", "1e308", "1e-320", "inf", "-inf", "nan", "2147483647", "9223372036854775807", "''", "\\", "\0", "\u00ff", "\r\n", "*"];
 
     [Fact]
@@ -45,15 +51,16 @@ public sealed class SearchFuzzTests
     public void ADamagedQueryGetsOneReply() => Fuzz.Run(nameof(ADamagedQueryGetsOneReply), static random =>
     {
         using var node = Filled();
-        var (before, answers) = (node.Log.Store.ComputeDigest(), new int[4]);
-        for (var i = 0; i < 6000; i++)
+        var (before, answers) = (node.Log.Store.ComputeDigest(), new int[5]);
+        for (var i = 0; i < 7500; i++)
         {
             var index = $"{random.Next(2)}";
-            answers[i % 4] += Call(node, (i % 4) switch
+            answers[i % 5] += Call(node, (i % 5) switch
             {
                 0 => ["FT.SEARCH", index, string.Join(' ', Damage(random, Queries)), .. Words($"{Parameters} WITHSCORES DIALECT {random.Next(1, 3)}")],
                 1 => ["FT.AGGREGATE", index, "*", "APPLY", string.Join(' ', Damage(random, Expressions)), .. Words($"AS a SORTBY 1 @a GROUPBY 1 @a {Parameters}")],
                 2 => ["FT.SEARCH", index, Queries[random.Next(Queries.Length)], .. Words(Parameters), .. Damage(random, Options[..^1])],
+                3 => ["FT.HYBRID", index, .. Damage(random, Hybrids), .. Words(Parameters)],
                 _ => ["FT.AGGREGATE", index, "~red", .. Damage(random, Options[^1..])],
             }) is JsonArray ? 1 : 0;
         }
