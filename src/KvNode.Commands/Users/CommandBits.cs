@@ -19,6 +19,8 @@ internal struct CommandBits
 
     public static CommandBits UpToSecondLevel => Table.UpToSecondLevel;
 
+    public static CommandBits UpToThirdLevel => Table.UpToThirdLevel;
+
     public readonly int Count => CountShared(this);
 
     /// <summary>A command and its subcommands.</summary>
@@ -81,6 +83,8 @@ internal struct CommandBits
         public static readonly CommandBits All = Union(AclCategories.None, Only);
 
         public static readonly CommandBits UpToSecondLevel = Union(AclCategories.None, static row => row.Level <= ClusterLevel.Second ? Only(row) : default);
+
+        public static readonly CommandBits UpToThirdLevel = Union(AclCategories.None, static row => row.Level <= ClusterLevel.Third ? Only(row) : default);
 
         public static readonly FrozenDictionary<AclCategories, (CommandBits Members, CommandBits Changed)> Categories =
             CommandDescription.Categories.ToFrozenDictionary(

@@ -54,10 +54,18 @@ internal sealed class CommandSet
         }
     }
 
-    /// <summary>Whether nothing is forbidden in an entry of this level. A restricted user's script pays more steps, and below level 3 a rule such
-    /// as <c>-@json</c> restricts nobody.</summary>
-    public bool IsAllAt(int entryLevel) =>
-        IsAll || (entryLevel < ClusterLevel.Third && AllowsNewCommands && _allowed.CountShared(CommandBits.UpToSecondLevel) == CommandBits.UpToSecondLevel.Count);
+    /// <summary>Whether nothing is forbidden in an entry of this level. A restricted user's script pays more steps, and a rule such
+    /// as <c>-@json</c> restricts nobody below the level of its commands.</summary>
+    public bool IsAllAt(int entryLevel)
+    {
+        if (IsAll || !AllowsNewCommands || entryLevel >= ClusterLevel.Fourth)
+        {
+            return IsAll;
+        }
+
+        var known = entryLevel == ClusterLevel.Third ? CommandBits.UpToThirdLevel : CommandBits.UpToSecondLevel;
+        return _allowed.CountShared(known) == known.Count;
+    }
 
     public bool Contains(CommandSpec command, CommandArgs args)
     {

@@ -103,7 +103,8 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
         (spec is not AsyncCommand { Routing.MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
-        && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || Reject(spec, reply, "ERR Command not allowed inside a transaction"u8));
+        && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || Reject(spec, reply, "ERR Command not allowed inside a transaction"u8))
+        && AreQueuedReadsKnownToAll(spec, reply);
 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
     public bool AdmitsDeferred(PendingCommand command, RespWriter reply) =>
@@ -309,6 +310,19 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         && (spec.Level1.LacksOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
             || RefuseLevel(spec, "this option of ", ClusterLevel.Second, reply))
         && ((!ShortNames.MayRefuse(args) && spec.Cost.LengthAfter is null) || FitsLevel(spec, args, reply));
+
+    /// <summary>A transaction with a write takes its reads into the log, where one that an older member does not know would stop it.</summary>
+    private bool AreQueuedReadsKnownToAll(CommandSpec next, RespWriter reply)
+    {
+        var queued = client.Queued;
+        if (next is LocalCommand or AsyncCommand || !(queued.HasWrites || next is WriteCommand))
+        {
+            return true;
+        }
+
+        var newest = queued.Newest?.Level > next.Level ? queued.Newest : next;
+        return newest.Level <= ClusterLevel.First || newest.Level <= Level || RefuseLevel(newest, "a transaction with a write and ", newest.Level, reply);
+    }
 
     private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
     {

@@ -44,6 +44,9 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     /// <summary>It must go through the log.</summary>
     public bool HasWrites { get; private set; }
 
+    /// <summary>Of the commands that would go through the log, one with the highest cluster level.</summary>
+    public CommandSpec? Newest { get; private set; }
+
     /// <summary>It is refused beyond <c>maxmemory</c>.</summary>
     public bool TakesSpace { get; private set; }
 
@@ -139,6 +142,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
 
         Append(logForm ?? args.Raw);
         _inView++;
+        Newest = Newest?.Level >= spec.Level ? Newest : spec;
         HasWrites |= spec is WriteCommand;
         TakesSpace |= spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace);
         HasBudgetedWrite |= spec is WriteCommand write && write.NeedsBudget(args);
@@ -180,6 +184,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
         _localBytes = 0;
         _locals.Clear();
         HasWrites = TakesSpace = false;
+        Newest = null;
         Copies = 0;
         HasBudgetedWrite = false;
         _cost = default;

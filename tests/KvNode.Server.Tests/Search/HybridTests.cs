@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using KvNode.Commands;
+using KvNode.Commands.Users;
 using KvNode.Search;
 using KvNode.Storage;
 using Xunit;
@@ -147,10 +148,32 @@ public sealed class HybridTests : IDisposable
         Assert.Contains(":3 +results *1 %1 $1 n $1 3 ", Ask("MULTI", "DEL c", Query, "DEL b", "EXEC"), StringComparison.Ordinal);
         Assert.Contains("not allowed from script", Ask($"EVAL redis.call(unpack(ARGV)) 0 {Query}"), StringComparison.Ordinal);
         Assert.Contains("VSIM", Ask("COMMAND DOCS FT.HYBRID"), StringComparison.Ordinal);
-        Assert.Contains("total_results", Ask("ACL SETUSER u on nopass %R~* +@search +acl", "AUTH u x", Query), StringComparison.Ordinal);
+        Assert.Contains("total_results", Ask("ACL SETUSER u on nopass %R~* +@search +acl +echo", "AUTH u x", Query), StringComparison.Ordinal);
         Assert.Contains("no permissions to read all keys", Ask("ACL SETUSER u resetkeys ~a*", Query), StringComparison.Ordinal);
 
         string Ask(params string[] lines) => client.Ask(Array.ConvertAll(lines, static line => CopyNode.Encode(Words(line)))).Replace("\r\n", " ", StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("GET k", true, false)]
+    [InlineData("SET k 1", true, true)]
+    [InlineData("SET k 1", false, true)]
+    public void NoEntryOfLevelThreeHasTheCommand(string other, bool isFirst, bool isRefused)
+    {
+        const string Query = "FT.HYBRID i SEARCH red VSIM @v AA";
+        using var node = new LoneNode { Level = ClusterLevel.Third };
+        using var client = node.Connect();
+        string[] lines = isFirst ? ["MULTI", Query, "GET k", other, "EXEC"] : ["MULTI", other, Query, "EXEC"];
+        var replies = client.Ask(Array.ConvertAll(lines, static line => CopyNode.Encode(Words(line))));
+        Assert.Matches(isRefused ? "'ft.hybrid' needs cluster level 4.*\n-EXECABORT" : "no such index", replies);
+        Assert.Equal(0, node.Entries);
+    }
+
+    [Fact]
+    public void ARuleAgainstTheCommandChangesNoEntryOfLevelThree()
+    {
+        var rights = UserRights.From(["on", "~*", "&*", "+@all", "-ft.hybrid"]);
+        Assert.Equal((true, false), (rights.IsUnrestrictedAt(ClusterLevel.Third), rights.IsUnrestrictedAt(ClusterLevel.Fourth)));
     }
 
     private static double Number(JsonNode? reply) => double.Parse(Show(reply), CultureInfo.InvariantCulture);
