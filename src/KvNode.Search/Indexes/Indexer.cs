@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Search.Records;
+using KvNode.Search.Records.Statistics;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -33,6 +34,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     // The leader asks NeedsStep all the time. It looks into the store only if the records have changed since the revision of its last look.
     private long _changedRevision;
     private (long Revision, long StepAtMs) _lastLook = (-1, 0);
+    private bool _needsUpgrade;
 
     public Schema Schema => schema;
 
@@ -128,13 +130,13 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             for (var i = 0; i < _keys.Count; i++)
             {
                 var (changed, pathWork) = _keys.NoteAt(i);
-                var (work, bytes, exists) = Amend(view, _keys[i], changed, pathWork);
+                var cost = Amend(view, _keys[i], changed, pathWork);
 
                 // No budget ends a removal, because users need it to make room.
-                if (exists)
+                if (cost.IsOfDocument)
                 {
-                    view.Meter.Write(bytes, count: 0);
-                    view.Meter.Compute(work / WorkMeter.StepPrice);
+                    view.Meter.Write(cost.Bytes, count: 0);
+                    view.Meter.Compute(cost.Work / WorkMeter.StepPrice);
                 }
             }
 
@@ -169,7 +171,9 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             Backfill(view, next);
         }
 
-        (IsPending, _hasLostKeys, _removalWork) = (false, false, 0);
+        IsPending = false;
+        _hasLostKeys = false;
+        _removalWork = 0;
     }
 
     /// <summary>The records may differ from those of earlier revisions.</summary>
@@ -179,11 +183,13 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     {
         if (Volatile.Read(ref _changedRevision) > _lastLook.Revision)
         {
-            var isWalking = _times.NextOfWalk(view) is not null || new IndexItems(view, schema.Name).NextOfSweep is not null;
+            var items = new IndexItems(view, schema.Name);
+            var isWalking = _times.NextOfWalk(view) is not null || items.NextOfSweep is not null;
+            _needsUpgrade = StatisticsWriter.HasGap(schema, items);
             _lastLook = (view.Revision, isWalking ? 0 : _times.FirstTimeMs(view));
         }
 
-        return _lastLook.StepAtMs <= Math.Max(nowMs, view.ClockMs);
+        return _lastLook.StepAtMs <= Math.Max(nowMs, view.ClockMs) || (_needsUpgrade && search.MayUpgrade);
     }
 
     public void Step(scoped in WriteContext cx)
@@ -204,6 +210,10 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         {
             Sweep(cx, items, from);
         }
+        else if (search.KeepsFields && StatisticsWriter.HasGap(schema, new IndexItems(view, schema.Name)))
+        {
+            new StatisticsWriter().FillGap(view, schema, _items);
+        }
 
         _removalWork = 0;
     }
@@ -222,11 +232,12 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         }
 
         ref var note = ref _keys.NoteAt(index);
-        note = (note.Changed.With(changed), Math.Max(note.PathWork, pathWork));
+        note.Changed = note.Changed.With(changed);
+        note.PathWork = Math.Max(note.PathWork, pathWork);
     }
 
     /// <summary>As <see cref="Update"/>, but it keeps the records of unchanged fields where it can.</summary>
-    private (long Work, long Bytes, bool Exists) Amend(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, long pathWork)
+    private UpdateCost Amend(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, long pathWork)
     {
         using var exempt = view.Meter.Exempt();
         using var selected = new SelectedDatabase(view, Database);
@@ -240,9 +251,10 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             return Update(view, key, changed, record);
         }
 
-        var (work, bytes) = (view.Meter.Work, view.Meter.WrittenBytes);
+        var work = view.Meter.Work;
+        var bytes = view.Meter.WrittenBytes;
         _ = _times.SetTime(view, key, info.AbsentAtMs);
-        return (UnchangedWork + pathWork + view.Meter.Work - work, view.Meter.WrittenBytes - bytes, true);
+        return new UpdateCost(UnchangedWork + pathWork + view.Meter.Work - work, view.Meter.WrittenBytes - bytes, IsOfDocument: true);
     }
 
     private bool CanKeep(WriteView view, scoped ReadOnlySpan<byte> key, FieldSet changed, out ReadOnlySpan<byte> record)
@@ -252,18 +264,19 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     }
 
     /// <summary>Makes the records of a key agree with its value.</summary>
-    /// <returns>The cost, which the meter has not counted, and whether the key is a document.</returns>
-    private (long Work, long Bytes, bool Exists) Update(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default)
+    private UpdateCost Update(WriteView view, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default)
     {
         using var exempt = view.Meter.Exempt();
         using var selected = new SelectedDatabase(view, Database);
-        var (work, bytes, document) = (view.Meter.Work, view.Meter.WrittenBytes, search.Document);
+        var work = view.Meter.Work;
+        var bytes = view.Meter.WrittenBytes;
+        var document = search.Document;
         document.Read(view, schema, key, changed, record, isStamped: search.KeepsFields);
         var timeMs = document.Exists && view.TryGetInfo(key, out var info) ? info.AbsentAtMs : 0;
         using var writer = new IndexWriter(view, _items);
         if (!writer.Exists || !(document.Exists || writer.Knows(key)) || (search.Projections.IsOnlyExpiry && writer.State.IsDropping))
         {
-            return (0, 0, document.Exists);
+            return new UpdateCost(0, 0, document.Exists);
         }
 
         if (writer.State.IsDropping)
@@ -275,7 +288,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         {
             writer.Update(schema, key, document);
             _ = _times.SetTime(view, key, timeMs);
-            _removalWork += document.Exists ? 0 : view.Meter.Work - work;
+            _removalWork += document.Exists ? 0 : view.Meter.Work - work + writer.StatisticsWork;
             Wake();
         }
         else
@@ -285,14 +298,15 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 
         // The stamp is free, so a write that fits the budget at level 3 fits it at level 4.
         var free = search.KeepsFields ? Items.StampBytes : 0;
-        return (view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), document.Exists);
+        return new UpdateCost(view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), document.Exists, writer.StatisticsWork);
     }
 
     /// <param name="from">Null: no key is left.</param>
     private void Backfill(WriteView view, byte[]? from)
     {
         using var selected = new SelectedDatabase(view, Database);
-        var (work, passed) = (0L, 0);
+        var work = 0L;
+        var passed = 0;
         foreach (var prefix in from is null ? [] : schema.Prefixes.Order(KeyComparer.Instance).ToArray())
         {
             // One prefix may begin with another, so the position only goes forward.
@@ -305,7 +319,13 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
                     return;
                 }
 
-                work += from.Length + (keys.Info.Kind == ValueKind.String ? 0 : Update(view, from, FieldSet.All).Work);
+                if (keys.Info.Kind != ValueKind.String)
+                {
+                    var cost = Update(view, from, FieldSet.All);
+                    work += cost.Work + cost.FreeWork;
+                }
+
+                work += from.Length;
                 from = [.. from, 0];
             }
         }
@@ -328,7 +348,9 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     /// <summary>Goes on through the index's keys. It removes the records of those that are gone, or the keys of an index that is being dropped.</summary>
     private void Sweep(scoped in WriteContext cx, in IndexItems items, ReadOnlySpan<byte> from)
     {
-        var (view, isDropping, next) = (cx.Db, items.State!.Value.IsDropping, (byte[]?)null);
+        var view = cx.Db;
+        var isDropping = items.State!.Value.IsDropping;
+        byte[]? next = null;
         using var known = items.Scan([Items.ByKey, .. from], [Items.ByKey + 1]);
 
         // The keys of a cluster that has begun to follow a Redis are its primary's.
@@ -361,4 +383,8 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         using var writer = new IndexWriter(view, _items);
         writer.SetSweep(next);
     }
+
+    /// <summary>The cost of a key's records, which the meter has not counted.</summary>
+    /// <param name="FreeWork">It ends a step of a backfill, and no budget pays for it.</param>
+    private readonly record struct UpdateCost(long Work, long Bytes, bool IsOfDocument, long FreeWork = 0);
 }

@@ -19,6 +19,7 @@ internal sealed class SearchFeature : IFeature
     public static readonly CommandGroup Group = new("search", AclCategories.Search);
 
     private ClusterState _state = null!;
+    private IFeatureHost? _host;
 
     // The apply thread replaces it; any thread reads.
     private volatile Dictionary<string, Indexer> _indexers = new(StringComparer.Ordinal);
@@ -37,6 +38,9 @@ internal sealed class SearchFeature : IFeature
 
     /// <summary>The present entry indexes only the fields that it changes. Below cluster level 4 the charge for all fields decides outcomes.</summary>
     public bool KeepsFields => _state.EntryLevel >= ClusterLevel.Fourth;
+
+    /// <summary>A step that the leader logs now will have cluster level 4 or more, also if no entry has had that yet. Any thread.</summary>
+    public bool MayUpgrade => (_host?.Level ?? _state.EntryLevel) >= ClusterLevel.Fourth;
 
     public Cursors Cursors { get; } = new();
 
@@ -68,6 +72,8 @@ internal sealed class SearchFeature : IFeature
     }
 
     public void Open(string dataDirectory) => Cursors.Disk.Directory = dataDirectory;
+
+    public void Start(IFeatureHost host, TimeProvider time) => _host = host;
 
     public void Poll(IFeatureHost host) => Cursors.DropIdle();
 

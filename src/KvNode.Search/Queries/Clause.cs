@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Search.Queries;
@@ -5,11 +6,14 @@ namespace KvNode.Search.Queries;
 /// <summary>A part of a query. Its lists have the numbers of documents, ascending and distinct. Nobody changes a list that it was given.</summary>
 internal abstract class Clause
 {
-    /// <summary>The factor of its words in the ranking.</summary>
+    /// <summary>The factor of its score.</summary>
     public double Weight { get; set; } = 1;
 
-    /// <summary>The parts whose words count for the ranking.</summary>
+    /// <summary>The parts that count for its score.</summary>
     public virtual IReadOnlyList<Clause> Ranked => [];
+
+    /// <summary>It is made of <c>*</c> and <c>~</c>, so it needs no look at the index.</summary>
+    public virtual bool MatchesAll => false;
 
     /// <summary>The words of these parts, at any depth.</summary>
     public IEnumerable<PostingRange> Words => this is PostingRange { TextFields: not null } word ? [word] : Ranked.SelectMany(static part => part.Words);
@@ -36,16 +40,51 @@ internal abstract class Clause
     /// <summary>The candidates that are among the others, or those that are not.</summary>
     protected static List<long> Filter(IndexView index, List<long> candidates, List<long> others, bool areWanted)
     {
-        (candidates, others) = areWanted && others.Count < candidates.Count ? (others, candidates) : (candidates, others);
+        if (areWanted && others.Count < candidates.Count)
+        {
+            (candidates, others) = (others, candidates);
+        }
+
         index.Budget.Spend(candidates.Count);
-        return candidates.FindAll(number => others.BinarySearch(number) >= 0 == areWanted);
+        var kept = new List<long>();
+        var cursor = new NumberCursor(others);
+        foreach (var number in candidates)
+        {
+            if (cursor.TrySeek(number) == areWanted)
+            {
+                kept.Add(number);
+            }
+        }
+
+        return kept;
     }
 
-    protected static List<long> SortDistinct(List<long> numbers)
+    /// <summary>Changes the list itself.</summary>
+    public static List<long> SortDistinct(List<long> numbers)
+    {
+        var highest = 0L;
+        var isAscending = true;
+        var all = CollectionsMarshal.AsSpan(numbers);
+        foreach (var number in all)
+        {
+            isAscending &= number > highest;
+            highest = Math.Max(highest, number);
+        }
+
+        if (!isAscending)
+        {
+            CollectionsMarshal.SetCount(numbers, highest / 64 < all.Length ? SortByBits(all, highest) : SortByComparing(all));
+        }
+
+        return numbers;
+    }
+
+    /// <returns>The count of distinct numbers, which now stand first.</returns>
+    private static int SortByComparing(Span<long> numbers)
     {
         numbers.Sort();
         var count = 0;
-        foreach (var number in CollectionsMarshal.AsSpan(numbers))
+        foreach (var number in numbers)
         {
             if (count == 0 || number != numbers[count - 1])
             {
@@ -53,8 +92,28 @@ internal abstract class Clause
             }
         }
 
-        CollectionsMarshal.SetCount(numbers, count);
-        return numbers;
+        return count;
+    }
+
+    /// <inheritdoc cref="SortByComparing"/>
+    private static int SortByBits(Span<long> numbers, long highest)
+    {
+        var bits = new ulong[(highest / 64) + 1];
+        foreach (var number in numbers)
+        {
+            bits[number >> 6] |= 1UL << (int)number;
+        }
+
+        var count = 0;
+        for (var i = 0; i < bits.Length; i++)
+        {
+            for (var rest = bits[i]; rest != 0; rest &= rest - 1)
+            {
+                numbers[count++] = (64L * i) + BitOperations.TrailingZeroCount(rest);
+            }
+        }
+
+        return count;
     }
 }
 
@@ -64,6 +123,8 @@ internal sealed class Everything(params Clause[] optional) : Clause
 {
     public override IReadOnlyList<Clause> Ranked => optional;
 
+    public override bool MatchesAll => true;
+
     public override List<long> Narrow(IndexView index, List<long> candidates) => candidates;
 }
 
@@ -72,7 +133,7 @@ internal sealed class Negation(Clause part) : Clause
     public override List<long> Narrow(IndexView index, List<long> candidates) => Filter(index, candidates, part.Narrow(index, candidates), areWanted: false);
 }
 
-/// <summary>Tries its parts with growing limits until one ends, and narrows that one's matches. So it costs by its smallest part, without statistics.</summary>
+/// <summary>Tries its parts with growing limits until one ends, and narrows that one's matches. So it costs by its smallest part.</summary>
 internal sealed class Intersection(List<Clause> parts) : Clause
 {
     private const long FirstSteps = 128;
@@ -80,7 +141,10 @@ internal sealed class Intersection(List<Clause> parts) : Clause
 
     public Proximity Proximity { get; set; }
 
-    public override IReadOnlyList<Clause> Ranked => parts;
+    /// <summary>As in Redis, a <c>*</c> beside another part does not count.</summary>
+    public override IReadOnlyList<Clause> Ranked => field ??= parts.TrueForAll(IsStar) ? [.. parts.TakeLast(1)] : parts.FindAll(static part => !IsStar(part));
+
+    public override bool MatchesAll => Proximity == default && parts.TrueForAll(static part => part.MatchesAll);
 
     public override List<long>? Select(IndexView index, long until)
     {
@@ -105,13 +169,20 @@ internal sealed class Intersection(List<Clause> parts) : Clause
 
     public override List<long> Narrow(IndexView index, List<long> candidates) => Narrow(index, candidates, done: null);
 
+    private static bool IsStar(Clause part) => part is Everything { Ranked: [] } || (part is Intersection { Ranked: [var only] } && IsStar(only));
+
     private List<long> Narrow(IndexView index, List<long> candidates, Clause? done)
     {
         foreach (var part in parts)
         {
+            if (part == done || candidates.Count == 0)
+            {
+                continue;
+            }
+
             var heldBytes = (long)candidates.Count * sizeof(long);
             index.Budget.Hold(heldBytes);
-            candidates = part == done || candidates.Count == 0 ? candidates : part.Narrow(index, candidates);
+            candidates = part.Narrow(index, candidates);
             index.Budget.Hold(-heldBytes);
         }
 
@@ -156,7 +227,10 @@ internal sealed class Union(List<Clause> parts) : Clause
             index.Budget.Spend(found.Count);
             index.Budget.Fit(3L * sizeof(long) * (all.Count + found.Count));
             all.AddRange(found);
-            all = all.Count > 2 * index.State.Documents ? SortDistinct(all) : all;
+            if (all.Count > 2 * index.State.Documents)
+            {
+                _ = SortDistinct(all);
+            }
         }
 
         return SortDistinct(all);

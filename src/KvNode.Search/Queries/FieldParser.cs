@@ -236,7 +236,7 @@ internal sealed class FieldParser(Query query, Scanner text)
                     throw text.Error();
                 }
 
-                node?.Weight *= weight;
+                node?.Weight = weight;
                 break;
             case "SLOP":
                 var slop = IntegerOf(value, -1, int.MaxValue);

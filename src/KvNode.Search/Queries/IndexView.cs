@@ -30,6 +30,8 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public QueryWarmer Ahead => field ??= new QueryWarmer(view, this);
 
+    public IndexStatistics Statistics => field ??= new IndexStatistics(this);
+
     public long Records => _items.Count - 1;
 
     /// <summary>The ones that the backfill has completed.</summary>

@@ -6,17 +6,32 @@ internal sealed class Matches
     private readonly IndexView _index;
     private readonly HashSet<long>? _dead;
 
-    public Matches(IndexView index, List<long> numbers) => (_index, Listed) = (index, numbers);
+    public Matches(IndexView index, List<long> numbers)
+    {
+        _index = index;
+        Listed = numbers;
+    }
 
     public Matches(IndexView index, Clause clause)
     {
-        (_index, _dead) = (index, index.FindDead());
-        if (_dead is null || clause is not Everything { Ranked: [] })
+        _index = index;
+        _dead = index.FindDead();
+        if (_dead is not null && clause.MatchesAll)
         {
-            Listed = clause.Select(index, long.MaxValue)!;
-            Listed = _dead is null ? [.. index.Ahead.Documents(Listed).Where(index.IsAlive)] : _dead.Count > 0 ? Listed.FindAll(number => !_dead.Contains(number)) : Listed;
-            index.Budget.Hold((long)Listed.Capacity * sizeof(long));
+            return;
         }
+
+        Listed = clause.Select(index, long.MaxValue)!;
+        if (_dead is null)
+        {
+            Listed = [.. index.Ahead.Documents(Listed).Where(index.IsAlive)];
+        }
+        else if (_dead.Count > 0)
+        {
+            Listed = Listed.FindAll(number => !_dead.Contains(number));
+        }
+
+        index.Budget.Hold((long)Listed.Capacity * sizeof(long));
     }
 
     /// <summary>Null: all documents match.</summary>

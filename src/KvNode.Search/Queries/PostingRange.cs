@@ -17,11 +17,25 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     // A look at one document's postings takes as long as so many steps.
     private const int ProbeSteps = 3 * SearchLimits.LookupSteps;
 
+    private CountedWords? _words;
+    private TermHits? _kept;
+
+    /// <summary>The letter of its <see cref="Items"/>.</summary>
+    public byte Kind => start[0];
+
     /// <summary>The fields in which a word counts; null for other postings.</summary>
     public Field[]? TextFields { get; private init; }
 
-    /// <summary>The word itself, if the test takes its other forms too. Only this one counts in a field with NOSTEM.</summary>
-    private byte[]? Unstemmed { get; init; }
+    /// <inheritdoc cref="TermPattern.Stemmed"/>
+    public StemmedWord? Forms { get; private init; }
+
+    /// <summary>A ranking will need its postings, so it keeps those that it reads.</summary>
+    public bool IsScored { get; set; }
+
+    /// <summary>Its matches differ in their terms or frequencies, so a ranking needs <see cref="HitsOf"/>.</summary>
+    public bool HasHits => Kind == Items.Word || (Kind == Items.Tag && !IsOneTerm);
+
+    private bool IsOneTerm => test is null && start.Length > termAt && start[^1] == 0;
 
     public static PostingRange OfTag(Field field, TermPattern tag)
     {
@@ -32,7 +46,7 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     public static PostingRange OfWord(Field[] fields, TermPattern word)
     {
         byte[] first = [Items.Word, .. word.Prefix];
-        return new PostingRange(first, Items.EndOf(first), 1, word.Test) { TextFields = fields, Unstemmed = word.Unstemmed };
+        return new PostingRange(first, Items.EndOf(first), 1, word.Test) { TextFields = fields, Forms = word.Stemmed };
     }
 
     public static PostingRange OfMissing(Field field) => new(Items.Of(Items.Missing, field), Items.EndOf(Items.Of(Items.Missing, field)));
@@ -55,32 +69,41 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
 
     public override List<long>? Select(IndexView index, long until)
     {
-        var (found, isSorted) = (new List<long>(), true);
-        foreach (var posting in Walk(index, until))
+        var steps = until - index.Budget.Steps;
+        if (_kept is { Among: null })
         {
-            var name = posting.Name;
-            if (TextFields is null || FrequencyOf(name[..^Items.NumberBytes], posting.Value) is not null)
-            {
-                var number = Items.NumberOf(name);
-                isSorted &= found.Count == 0 || found[^1] < number;
-                index.Budget.Add(found, number);
-            }
+            index.Budget.Spend(1);
+            return _kept.Numbers.Count <= steps ? _kept.Numbers : null;
         }
 
-        return index.Budget.Steps > until ? null : isSorted ? found : SortDistinct(found);
+        if (WordsOf(index) is { } words)
+        {
+            return words.Postings <= steps ? Keep(index, words.Read(candidates: null)).Numbers : null;
+        }
+
+        return TryReadAll(index, until)?.Numbers;
     }
 
     public override List<long> Narrow(IndexView index, List<long> candidates) =>
-        Select(index, index.Budget.Steps + ((long)ProbeSteps * candidates.Count)) is { } found
-            ? Filter(index, candidates, found, areWanted: true)
-            : [.. index.Ahead.Postings(candidates).Where(number => IsAmong(index, index.PostingsOf(number)))];
+        Filter(index, candidates, Read(index, candidates, needsCounts: false).Numbers, areWanted: true);
+
+    /// <summary>The hits of these documents, and maybe of others. It must be scored.</summary>
+    public TermHits HitsOf(IndexView index, List<long> candidates) => Read(index, candidates, needsCounts: true);
+
+    /// <summary>The documents that have its one tag.</summary>
+    public long CountTag(IndexView index) =>
+        _kept is not { Among: null } && index.Statistics.AreComplete ? index.Statistics.CountOf(start) : Select(index, long.MaxValue)!.Count;
+
+    /// <summary>The postings of all its words, in any field.</summary>
+    public long CountPostings(IndexView index) => WordsOf(index)?.Postings ?? Walk(index, long.MaxValue).LongCount();
 
     /// <summary>Stands on each posting whose term matches.</summary>
     /// <inheritdoc cref="Clause.Select"/>
     public IEnumerable<IndexCursor> Walk(IndexView index, long until)
     {
         // The beginning that the last test has decided for.
-        var (decided, isWanted) = (new List<byte>(), test is null);
+        var decided = new List<byte>();
+        var isWanted = test is null;
         for (var from = start; from is not null && from.SequenceCompareTo(end) < 0;)
         {
             using var postings = index.Scan(from, end);
@@ -92,9 +115,10 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
                 {
                     var name = postings.Name[..^Items.NumberBytes];
                     var unwanted = Test(index, name);
+                    isWanted = unwanted == 0;
                     decided.Clear();
-                    decided.AddRange(unwanted == 0 ? name : name[..(termAt + unwanted)]);
-                    (isWanted, passed) = (unwanted == 0, 0);
+                    decided.AddRange(isWanted ? name : name[..(termAt + unwanted)]);
+                    passed = 0;
                 }
 
                 if (isWanted)
@@ -109,30 +133,16 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
         }
     }
 
-    /// <summary>The count of a word in a document, each time with the weight of its field. Null: it is only in other fields.</summary>
-    /// <param name="name">Without the document's number.</param>
-    public double? FrequencyOf(ReadOnlySpan<byte> name, ReadOnlySpan<byte> posting)
-    {
-        var (frequency, isOtherForm) = ((double?)null, Unstemmed is not null && !name[termAt..^1].SequenceEqual(Unstemmed));
-        var counts = new Packed(posting);
-        for (_ = counts.Number(); counts.HasMore;)
-        {
-            var (number, count) = (counts.Number(), counts.Number());
-            foreach (var field in TextFields!)
-            {
-                frequency = field.Number == number && (!isOtherForm || field.IsStemmed) ? (frequency ?? 0) + (count * field.Weight) : frequency;
-            }
-        }
-
-        return frequency;
-    }
-
     /// <summary>Whether this word of the query stands for a word of a document's field.</summary>
     public bool Matches(IndexView index, Field field, scoped in TextWords word)
     {
         index.Budget.Spend(1);
-        return word.Name.StartsWith(start) && TextFields!.Contains(field) && !index.Schema.IsStopWord(word.Term)
-            && (Unstemmed is null || field.IsStemmed ? Test(index, word.Name) == 0 : word.Term.SequenceEqual(Unstemmed));
+        if (!word.Name.StartsWith(start) || !TextFields!.Contains(field) || index.Schema.IsStopWord(word.Term))
+        {
+            return false;
+        }
+
+        return Forms is null || field.IsStemmed ? Test(index, word.Name) == 0 : word.Term.SequenceEqual(Forms.Word);
     }
 
     private int Test(IndexView index, ReadOnlySpan<byte> name)
@@ -141,17 +151,106 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
         return test?.Invoke(name[termAt..^1]) ?? 0;
     }
 
-    private bool IsAmong(IndexView index, Packed postings)
+    /// <summary>Null: only a walk finds its terms.</summary>
+    private CountedWords? WordsOf(IndexView index)
     {
-        for (var name = postings.String(); !name.IsEmpty && name.SequenceCompareTo(end) < 0; name = postings.String())
+        if (_words is null && Kind == Items.Word && (Forms is not null || IsOneTerm) && index.Statistics.AreComplete)
         {
-            var value = postings.String();
-            if (name.SequenceCompareTo(start) >= 0 && Test(index, name) == 0 && (TextFields is null || FrequencyOf(name, value) is not null))
+            _words = new CountedWords(index, this, Forms?.Word ?? start[termAt..^1]);
+        }
+
+        return _words;
+    }
+
+    private TermHits Read(IndexView index, List<long> candidates, bool needsCounts)
+    {
+        if (_kept is not null && (_kept.Among is not { } among || Filter(index, candidates, among, areWanted: false).Count == 0))
+        {
+            return _kept;
+        }
+
+        if (WordsOf(index) is { } words)
+        {
+            return Keep(index, words.Read(candidates));
+        }
+
+        var until = needsCounts && !index.Statistics.AreComplete ? long.MaxValue : index.Budget.Steps + ((long)ProbeSteps * candidates.Count);
+        return TryReadAll(index, until) ?? Probe(index, candidates);
+    }
+
+    private TermHits Keep(IndexView index, TermHits hits)
+    {
+        if (IsScored && index.Budget.TryCache(hits.Bytes - (_kept?.Bytes ?? 0)))
+        {
+            _kept = hits;
+        }
+
+        return hits;
+    }
+
+    /// <inheritdoc cref="Clause.Select"/>
+    private TermHits? TryReadAll(IndexView index, long until)
+    {
+        var areScored = IsScored && HasHits;
+        var hits = new TermHits(index, this, areScored);
+        var term = areScored || Kind == Items.Word ? new List<byte>() : null;
+        foreach (var posting in Walk(index, until))
+        {
+            var name = posting.Name;
+            var number = Items.NumberOf(name);
+            if (term is null)
             {
-                return true;
+                hits.AddMatch(number);
+                continue;
+            }
+
+            if (!name[..^Items.NumberBytes].SequenceEqual(term.AsSpan()))
+            {
+                term.Clear();
+                term.AddRange(name[..^Items.NumberBytes]);
+                hits.BeginTerm(term.AsSpan());
+            }
+
+            _ = hits.Add(number, posting.Value);
+        }
+
+        return index.Budget.Steps > until ? null : Keep(index, hits.End());
+    }
+
+    /// <summary>Finds the first matching term in each candidate's own list of postings.</summary>
+    private TermHits Probe(IndexView index, List<long> candidates)
+    {
+        var areScored = IsScored && HasHits && index.Statistics.AreComplete;
+        var hits = new TermHits(index, this, areScored) { Among = candidates };
+        foreach (var number in index.Ahead.Postings(candidates))
+        {
+            var name = AddFirstMatch(index, hits, number);
+            if (areScored && !name.IsEmpty)
+            {
+                hits.EndTerm(index.Statistics.CountOf(name));
             }
         }
 
-        return false;
+        return areScored || !HasHits ? Keep(index, hits) : hits;
+    }
+
+    /// <returns>The name of the posting. Empty: none matches.</returns>
+    private ReadOnlySpan<byte> AddFirstMatch(IndexView index, TermHits hits, long number)
+    {
+        var postings = index.PostingsOf(number);
+        for (var name = postings.String(); !name.IsEmpty && name.SequenceCompareTo(end) < 0; name = postings.String())
+        {
+            var value = postings.String();
+            if (name.SequenceCompareTo(start) >= 0 && Test(index, name) == 0)
+            {
+                hits.BeginTerm(name);
+                if (hits.Add(number, value))
+                {
+                    return name;
+                }
+            }
+        }
+
+        return default;
     }
 }

@@ -26,7 +26,7 @@ internal readonly record struct Proximity(long? Slop, bool IsInOrder)
     }
 
     /// <summary>By position, and within one from the last part to the first.</summary>
-    private static List<(long Position, int Part)> Occurrences(IndexView index, long number, Field[] fields, PostingRange[][] parts)
+    public static List<(long Position, int Part)> Occurrences(IndexView index, long number, Field[] fields, PostingRange[][] parts)
     {
         var (found, position) = (new List<(long, int)>(), 0L);
         index.ReadTexts(number, fields, (field, text) =>

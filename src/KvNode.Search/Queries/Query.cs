@@ -1,3 +1,4 @@
+using KvNode.Search.Queries.Scores;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
@@ -7,9 +8,8 @@ internal sealed class Query(IndexView index, byte[] text)
 {
     private Dictionary<string, byte[]> _parameters = new(StringComparer.Ordinal);
     private Clause _filter = null!;
-    private Matches _matches = null!;
-    private double[]? _scores;
-    private int _scoreAt;
+    private Ranking _ranking = null!;
+    private Scorer _scorer = Scorer.Default;
     private string? _lackingScorer;
 
     public IndexView Index => index;
@@ -38,6 +38,13 @@ internal sealed class Query(IndexView index, byte[] text)
     /// <summary>The words that a result may have; negated ones are not among them.</summary>
     public IEnumerable<PostingRange> Words => _filter.Words;
 
+    /// <summary>It stems the query's words. The documents keep the stems of their index's language.</summary>
+    public Language Language { get; private set; } = index.Schema.Language;
+
+    /// <summary>The client reads the scores, or has named a scorer. Set it before <see cref="Parse"/>.</summary>
+    public bool AsksForScores { get; set; }
+
+    /// <inheritdoc cref="Ranking.Orders"/>
     public bool IsRanked { get; private set; }
 
     /// <returns>False: it is no option of both commands.</returns>
@@ -59,21 +66,20 @@ internal sealed class Query(IndexView index, byte[] text)
                 index.ShowsAllMatches = Dialect >= 3 && index.Schema.IsJson;
                 return true;
             case "TIMEOUT":
-                index.Budget.TimeoutMs = args.Integer(0, long.MaxValue) is > 0 and var timeoutMs ? timeoutMs : long.MaxValue;
+                var timeoutMs = args.Integer(0, long.MaxValue);
+                index.Budget.TimeoutMs = timeoutMs > 0 ? timeoutMs : long.MaxValue;
                 return true;
             case "LANGUAGE":
-                Schema.ReadLanguage(args);
+                Language = Language.Read(args);
                 return true;
             case "SCORER":
-                _lackingScorer = args.Option() is not ("BM25" or "BM25STD") and var scorer ? scorer : null;
+                ReadScorer(args.Option());
+                return true;
+            case "BM25STD_TANH_FACTOR":
+                _scorer = _scorer with { TanhFactor = args.Integer(1, Scorer.TanhFactorMax) };
                 return true;
             case "PARAMS":
-                for (var pairs = args.Counted(); pairs.HasMore;)
-                {
-                    var name = pairs.Next();
-                    _ = _parameters.TryAdd(name, pairs.Bytes()) ? 0 : throw new SearchException($"Duplicate parameter `{SearchException.Show(name)}`");
-                }
-
+                ReadParameters(args.Counted());
                 return true;
             default:
                 return option is "WITHCOUNT" or "WITHOUTCOUNT";
@@ -97,22 +103,81 @@ internal sealed class Query(IndexView index, byte[] text)
     {
         index.RequireBuilt();
         _filter = new QueryParser(this, new Scanner(text, index.Budget)).Read();
-        _filter = Conditions.Count == 0 ? _filter : new Intersection([.. Conditions, _filter]);
-        IsRanked = Words.Any();
+        if (Conditions.Count > 0)
+        {
+            _filter = new Intersection([.. Conditions, _filter]);
+        }
+
+        IsRanked = Ranking.Orders(index, _filter, _scorer, AsksForScores);
     }
 
-    /// <param name="needsScores">Otherwise the scorer does not matter. redis-py names TFIDF in each FT.AGGREGATE.</param>
+    /// <param name="needsScores">The caller will ask for scores or for the best. Otherwise the scorer does not matter.</param>
     public Matches Run(bool needsScores)
     {
-        _matches = needsScores && _lackingScorer is not null ? throw SearchException.Lacks($"the scorer {_lackingScorer}") : new Matches(index, _filter);
-        return _matches = Nearest is null ? _matches : new Matches(index, Nearest.Find(index, _matches));
+        if (needsScores && _lackingScorer is not null)
+        {
+            throw SearchException.Lacks($"the scorer {_lackingScorer}");
+        }
+
+        // A KNN leaves few matches, so their postings are cheaper to look up than those of its filter are to keep.
+        if (needsScores && Nearest is null)
+        {
+            Ranking.KeepHits(_filter);
+        }
+
+        var matches = new Matches(index, _filter);
+        if (Nearest is not null)
+        {
+            matches = new Matches(index, Nearest.Find(index, matches));
+        }
+
+        if (needsScores)
+        {
+            Ranking.KeepHits(_filter);
+            _ranking = new Ranking(index, _filter, _scorer, matches, isNearest: Nearest is not null);
+        }
+
+        return matches;
     }
 
-    public double ScoreOf(long number) =>
-        IsRanked ? (_scores ??= Ranking.Score(index, _filter, _matches.Listed!))[_scoreAt = Ranking.Find(_matches.Listed!, number, _scoreAt)] : index.Schema.Score;
+    /// <inheritdoc cref="Ranking.Best"/>
+    public List<long> Best(long count) => _ranking.Best(count);
+
+    /// <inheritdoc cref="Ranking.Prepare"/>
+    public void PrepareScores(List<long> numbers) => _ranking.Prepare(numbers);
+
+    /// <inheritdoc cref="Ranking.ScoreOf"/>
+    public double ScoreOf(long number) => _ranking.ScoreOf(number);
 
     /// <summary>Finds the distance of a result; null: the query has none of this name.</summary>
-    public Func<long, Value>? DistanceNamed(string name) => Vectors.Find(vector => vector.Alias == name) is { } named
-        ? number => named.Distances.TryGetValue(number, out var distance) ? distance : default(Value)
-        : null;
+    public Func<long, Value>? DistanceNamed(string name)
+    {
+        var named = Vectors.Find(vector => vector.Alias == name);
+        if (named is null)
+        {
+            return null;
+        }
+
+        return number => named.Distances.TryGetValue(number, out var distance) ? distance : default(Value);
+    }
+
+    private void ReadScorer(string name)
+    {
+        var kind = Scorer.KindOf(name);
+        _lackingScorer = kind is null ? name : null;
+        _scorer = _scorer with { Kind = kind ?? ScorerKind.Bm25Std };
+        AsksForScores = true;
+    }
+
+    private void ReadParameters(SearchArgs pairs)
+    {
+        while (pairs.HasMore)
+        {
+            var name = pairs.Next();
+            if (!_parameters.TryAdd(name, pairs.Bytes()))
+            {
+                throw new SearchException($"Duplicate parameter `{SearchException.Show(name)}`");
+            }
+        }
+    }
 }

@@ -34,6 +34,27 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
         }
     }
 
+    /// <summary>So many steps will follow. If they are too many for a socket loop, the query leaves it now.</summary>
+    public void Expect(long steps)
+    {
+        if (Steps + steps - _checkedSteps > SearchLimits.PromptStepsMax)
+        {
+            Check();
+        }
+    }
+
+    /// <summary>Holds memory that only saves time, while the query has used less than a quarter of its own.</summary>
+    public bool TryCache(long bytes)
+    {
+        if (_heldBytes + bytes > BytesMax / 4)
+        {
+            return false;
+        }
+
+        Hold(bytes);
+        return true;
+    }
+
     /// <summary>Counts memory that stays in use. Negative: it is free again.</summary>
     public void Hold(long bytes)
     {

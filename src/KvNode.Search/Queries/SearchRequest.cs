@@ -33,8 +33,13 @@ internal sealed class SearchRequest(Query query)
         query.Parse();
         var sortField = _sortBy is null ? null : _index.Find(_sortBy);
         var keyOf = FindSortKey(sortField);
-        var matches = query.Run(needsScores: true);
+        var matches = query.Run(needsScores: query.AsksForScores || (keyOf is null && query.IsRanked && _count > 0));
         var page = PageOf(matches, sortField, keyOf);
+        if (_hasScores)
+        {
+            query.PrepareScores(page);
+        }
+
         var replyAt = reply.Length;
         ReadOnlySpan<bool> optionalParts = [_hasScores, _hasSortKeys, !_hasNoContent];
         var parts = 1 + optionalParts.Count(value: true);
@@ -61,6 +66,7 @@ internal sealed class SearchRequest(Query query)
                 break;
             case "WITHSCORES":
                 _hasScores = true;
+                query.AsksForScores = true;
                 break;
             case "WITHSORTKEYS":
                 _hasSortKeys = true;
@@ -118,7 +124,7 @@ internal sealed class SearchRequest(Query query)
         return field;
     }
 
-    /// <returns>Null: the results stay in the order of their numbers.</returns>
+    /// <returns>Null: the scores or the numbers order the results.</returns>
     private Func<long, Value>? FindSortKey(Field? field)
     {
         if (field is not null)
@@ -130,11 +136,6 @@ internal sealed class SearchRequest(Query query)
         if (name is not null)
         {
             return query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema");
-        }
-
-        if (query.IsRanked)
-        {
-            return number => -query.ScoreOf(number);
         }
 
         return null;
@@ -151,6 +152,10 @@ internal sealed class SearchRequest(Query query)
         if (keyOf is not null)
         {
             ordered = TryWalkInOrder(matches, field) ?? Sort(matches, field, keyOf);
+        }
+        else if (query.IsRanked)
+        {
+            ordered = query.Best(_offset + _count);
         }
 
         return [.. ordered.Skip(_offset).Take(_count)];

@@ -1,25 +1,20 @@
 using System.Text;
-using Lucene.Net.Tartarus.Snowball.Ext;
+using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
 
 /// <returns>0: the term matches. Otherwise no term matches that begins with so many of its bytes; the 00 behind it counts as one.</returns>
 internal delegate int TermTest(ReadOnlySpan<byte> term);
 
+internal sealed record StemmedWord(byte[] Word, byte[] Stem);
+
 /// <summary>The words or tags that a part of a query stands for. A walk over the ordered terms finds them, so their number has no limit.</summary>
 /// <param name="Prefix">All of them begin with it.</param>
-/// <param name="Unstemmed">The query's own word, if the others are its forms.</param>
-internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null, byte[]? Unstemmed = null)
+/// <param name="Stemmed">The query's own word, if the others are its forms. Only that one counts in a field with NOSTEM.</param>
+internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null, StemmedWord? Stemmed = null)
 {
     // Of a fuzzy word or a wildcard, whose test takes a product of two lengths.
     private const int PatternBytesMax = 1024;
-
-    // As in Redis, a shorter word of a document is its own stem.
-    private const int StemmedBytesMin = 4;
-    private const int StemmedBytesMax = 64;
-
-    [ThreadStatic]
-    private static EnglishStemmer? t_stemmer;
 
     public static TermPattern Exact(byte[] term) => new([.. term, 0]);
 
@@ -40,19 +35,19 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         return new([], term => Verdict(term, term.IndexOf(part) >= 0));
     }
 
-    /// <summary>All words with the same English stem.</summary>
-    public static TermPattern Forms(byte[] word)
+    /// <summary>The word, its stem, and all words that the index has under that stem.</summary>
+    public static TermPattern Forms(byte[] word, Language ofQuery, Language ofIndex)
     {
-        if (word is not [_, .., >= (byte)'a'] || word.Length > StemmedBytesMax || !System.Text.Unicode.Utf8.IsValid(word))
+        if (!Stems.MayHaveStem(word))
         {
             return Exact(word);
         }
 
-        // The stemmer cuts a word, and may change its new end: dying to die, happy to happi, hoping to hope, ability to abl.
-        var stem = StemOf(word);
-        var changed = stem is [_, (byte)'i', (byte)'e'] || stem.EndsWith("ble"u8) ? 2 : "eiy"u8.Contains(stem[^1]) || stem.EndsWith("bl"u8) ? 1 : 0;
-        return new(stem[..Math.Min(stem.Length - changed, word.CommonPrefixLength(stem))], term => Verdict(term, term.SequenceEqual(word) || term.SequenceEqual(stem)
-            || (term.Length is >= StemmedBytesMin and <= StemmedBytesMax && char.IsAsciiLetter((char)term[^1]) && StemOf(term).SequenceEqual(stem))), word);
+        var stem = ofQuery.StemOf(word);
+        var shared = ofIndex == Language.English ? Math.Min(SharedBytesOf(stem), word.CommonPrefixLength(stem)) : 0;
+        return new(stem[..shared], Test, new StemmedWord(word, stem));
+
+        int Test(ReadOnlySpan<byte> term) => Verdict(term, term.SequenceEqual(word) || term.SequenceEqual(stem) || Stems.Of(ofIndex, term).AsSpan().SequenceEqual(stem));
     }
 
     /// <summary>All words within a Levenshtein distance, in characters.</summary>
@@ -90,14 +85,6 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         });
     }
 
-    public static byte[] StemOf(ReadOnlySpan<byte> word)
-    {
-        var stemmer = t_stemmer ??= new EnglishStemmer();
-        stemmer.SetCurrent(Encoding.UTF8.GetString(word));
-        _ = stemmer.Stem();
-        return stemmer.Current is { Length: > 0 } stem ? Encoding.UTF8.GetBytes(stem) : word.ToArray();
-    }
-
     public static int Verdict(ReadOnlySpan<byte> term, bool matches) => matches ? 0 : term.Length + 1;
 
     public static void RequireShort(byte[] pattern)
@@ -106,5 +93,16 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         {
             throw new SearchException($"ERR a pattern or a fuzzy word has at most {PatternBytesMax} bytes");
         }
+    }
+
+    /// <summary>The English stemmer cuts a word, and may change its new end: dying to die, happy to happi, hoping to hope, ability to abl.</summary>
+    private static int SharedBytesOf(byte[] stem)
+    {
+        if (stem is [_, (byte)'i', (byte)'e'] || stem.EndsWith("ble"u8))
+        {
+            return stem.Length - 2;
+        }
+
+        return "eiy"u8.Contains(stem[^1]) || stem.EndsWith("bl"u8) ? stem.Length - 1 : stem.Length;
     }
 }

@@ -170,7 +170,7 @@ internal sealed class TextParser(Query query, Scanner text)
         }
 
         var isStemmed = !query.IsVerbatim && Array.Exists(fields, static field => field.IsStemmed);
-        return PostingRange.OfWord(fields, isStemmed ? TermPattern.Forms(word) : TermPattern.Exact(word));
+        return PostingRange.OfWord(fields, isStemmed ? TermPattern.Forms(word, query.Language, query.Index.Schema.Language) : TermPattern.Exact(word));
     }
 
     private Clause ReadFuzzy(Field[] fields)

@@ -34,6 +34,11 @@ internal sealed class DocumentRecords
     /// <summary>The reason why it has no records; null for most.</summary>
     public string? Failure { get; private set; }
 
+    public bool IsIndexed => Exists && Failure is null;
+
+    /// <summary>Its entry has cluster level 4 or more.</summary>
+    public bool IsStamped { get; private set; }
+
     public long Words { get; private set; }
 
     /// <summary>As the record of the key has them.</summary>
@@ -58,6 +63,7 @@ internal sealed class DocumentRecords
     public void Read(KeyspaceView view, Schema schema, ReadOnlySpan<byte> key, FieldSet changed, ReadOnlySpan<byte> record = default, bool isStamped = false)
     {
         Clear();
+        IsStamped = isStamped;
         _paths.Start(SearchLimits.PathWorkMax);
         var document = new Document(view, key, schema.IsJson, _paths);
         (_schema, _bytes, _keptBytes, Exists, Failure) = (schema, 0, 0, document.Exists, null);
@@ -98,6 +104,32 @@ internal sealed class DocumentRecords
         FieldKind.Tag or FieldKind.Vector => !_changed.Has(field.Number),
         _ => false,
     };
+
+    /// <summary>Gives the postings of its words another <see cref="WordPosting.LengthBound"/> than <see cref="Words"/>.</summary>
+    public void SetLengthBound(long bound)
+    {
+        if (bound == Words)
+        {
+            return;
+        }
+
+        var postings = new Packed([.. Postings]);
+        Postings.Clear();
+        while (postings.HasMore)
+        {
+            Postings.AddString(postings.String());
+            var counts = new Packed(postings.String());
+            _value.Clear();
+            if (counts.HasMore)
+            {
+                _ = counts.Number();
+                _value.AddNumber(bound);
+                _value.AddRange(counts.Rest);
+            }
+
+            Postings.AddString(_value.AsSpan());
+        }
+    }
 
     private void Clear()
     {

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Types.Hashes;
+using KvNode.Search.Records.Statistics;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -11,6 +12,9 @@ internal ref struct IndexWriter
 {
     [ThreadStatic]
     private static List<byte>? t_name;
+
+    [ThreadStatic]
+    private static StatisticsWriter? t_statistics;
 
     private readonly SystemDatabase _system;
     private readonly List<byte> _name = t_name ??= [];
@@ -30,6 +34,9 @@ internal ref struct IndexWriter
     public readonly bool Exists => _items.Exists;
 
     public readonly IndexState State => IndexState.Read(Get(Items.State));
+
+    /// <summary>The work for counts and norms so far. The meter leaves it out, so a write that fits its budget at level 3 fits it at level 4.</summary>
+    public long StatisticsWork { get; private set; }
 
     public void SetState(IndexState state) => _ = Set(Items.State, state.Write(_name));
 
@@ -62,13 +69,14 @@ internal ref struct IndexWriter
     /// <summary>Writes the difference between the records that a key has and those that it must have.</summary>
     public void Update(Schema schema, ReadOnlySpan<byte> key, DocumentRecords document)
     {
-        var (state, isIn) = (State, document is { Exists: true, Failure: null });
-        var before = new Packed(Get(_name.OfKey(key)));
-        var (wasKnown, numberBefore, wordsBefore) = before.HasMore ? (true, before.Number(), before.Number()) : default;
+        var state = State;
+        var isIn = document.IsIndexed;
+        var before = KeyRecord.Read(Get(_name.OfKey(key)));
+        var numberBefore = before.Number;
         var number = numberBefore == 0 && isIn ? state.LastNumber + 1 : numberBefore;
         if (number != 0)
         {
-            UpdatePostings(new Packed(before.Rest[..^document.KeptWordBytes]), new Packed(document.Postings.AsSpan()[..^document.KeptWordBytes]), number);
+            UpdatePostings(schema, document, before.Postings, number);
             _ = Set(_name.Numbered([Items.Row], number), document.Row.AsSpan(), isNew: numberBefore == 0);
             UpdateVectors(schema, document, number, isNew: numberBefore == 0);
         }
@@ -77,7 +85,7 @@ internal ref struct IndexWriter
         record.AddNumber(isIn ? number : 0);
         record.AddNumber(document.Words);
         record.AddRange(document.Postings);
-        _ = Set(_name.OfKey(key), document.Exists ? record.AsSpan() : default, isNew: !wasKnown);
+        _ = Set(_name.OfKey(key), document.Exists ? record.AsSpan() : default, isNew: !before.Exists);
         if (document.Failure is { } reason)
         {
             record.Clear();
@@ -90,8 +98,8 @@ internal ref struct IndexWriter
         {
             LastNumber = Math.Max(state.LastNumber, number),
             Documents = state.Documents + (isIn ? 1 : 0) - (numberBefore != 0 ? 1 : 0),
-            Failures = state.Failures + (document.Failure is null ? 0 : 1) - (wasKnown && numberBefore == 0 ? 1 : 0),
-            Words = state.Words + document.Words - wordsBefore,
+            Failures = state.Failures + (document.Failure is null ? 0 : 1) - (before.Exists && numberBefore == 0 ? 1 : 0),
+            Words = state.Words + document.Words - before.Words,
         });
     }
 
@@ -99,7 +107,17 @@ internal ref struct IndexWriter
     public void Forget(ReadOnlySpan<byte> key) => _ = Set(_name.OfKey(key), default);
 
     /// <param name="next">Null: the sweep has ended.</param>
-    public void SetSweep(byte[]? next) => _ = next is null ? _items.Delete(Collection.Member, Items.Sweep) : _items.Put(Collection.Member, Items.Sweep, next);
+    public void SetSweep(byte[]? next)
+    {
+        if (next is null)
+        {
+            _ = _items.Delete(Collection.Member, Items.Sweep);
+        }
+        else
+        {
+            _ = _items.Put(Collection.Member, Items.Sweep, next);
+        }
+    }
 
     /// <summary>Removes all records at once.</summary>
     public void Clear() => _items.Clear();
@@ -113,27 +131,73 @@ internal ref struct IndexWriter
         }
     }
 
-    /// <summary>It looks no posting up, so a write waits for none of their pages.</summary>
-    private void UpdatePostings(scoped Packed before, scoped Packed after, long number)
+    /// <summary>Reads the cold pages of these counts at the same time, so a write does not wait for one after the other.</summary>
+    public readonly void Warm(CountChanges counts)
     {
-        var had = before.String();
-        var has = after.String();
-        while (!had.IsEmpty || !has.IsEmpty)
+        if (_patch is not null || counts.Count < 2 || !_items.View.MayWaitForDisk)
         {
-            var order = had.IsEmpty ? 1 : has.IsEmpty ? -1 : had.SequenceCompareTo(has);
-            var old = order <= 0 ? before.String() : default;
-            var value = order >= 0 ? after.String() : default;
-            if (order < 0)
-            {
-                Delete(_name.Numbered(had, number));
-            }
-            else if (order > 0 || !old.SequenceEqual(value))
-            {
-                Put(_name.Numbered(has, number), value, isNew: order > 0);
-            }
+            return;
+        }
 
-            had = order <= 0 ? before.String() : had;
-            has = order >= 0 ? after.String() : has;
+        var view = _items.View;
+        var pages = view.Cold = new ColdPages();
+        for (var round = 0; pages.BeginRound(round); round++)
+        {
+            var id = view.Warm(_items.Key, out _);
+            for (var i = 0; id != 0 && i < counts.Count; i++)
+            {
+                view.WarmMember(id, counts.NameAt(i));
+            }
+        }
+
+        view.Cold = null;
+    }
+
+    /// <summary>It looks no posting up, so a write waits for none of their pages.</summary>
+    private void UpdatePostings(Schema schema, DocumentRecords document, scoped ReadOnlySpan<byte> before, long number)
+    {
+        if (document.IsStamped && document.KeptWordBytes == 0)
+        {
+            document.SetLengthBound(WordPosting.NextLengthBound(before, document.Words));
+        }
+
+        var postings = new PostingPairs(before[..^document.KeptWordBytes], document.Postings.AsSpan()[..^document.KeptWordBytes]);
+        if (!schema.TextFields.IsEmpty)
+        {
+            UpdateStatistics(schema, document, number, postings);
+        }
+
+        while (postings.MoveNext())
+        {
+            if (postings.Change < 0)
+            {
+                Delete(_name.Numbered(postings.Name, number));
+            }
+            else if (postings.Change > 0 || !postings.OldValue.SequenceEqual(postings.NewValue))
+            {
+                Put(_name.Numbered(postings.Name, number), postings.NewValue, isNew: postings.Change > 0);
+            }
+        }
+    }
+
+    private void UpdateStatistics(Schema schema, DocumentRecords document, long number, scoped PostingPairs postings)
+    {
+        t_statistics ??= new StatisticsWriter();
+        if (_patch is not null)
+        {
+            t_statistics.Update(ref this, schema, document, number, postings);
+            return;
+        }
+
+        var meter = _items.Meter;
+        using var exempt = meter.Exempt();
+        var work = meter.Work;
+        t_statistics.Update(ref this, schema, document, number, postings);
+
+        // Below level 4 not even a lookup may move the end of a step.
+        if (document.IsStamped)
+        {
+            StatisticsWork += meter.Work - work;
         }
     }
 
@@ -150,7 +214,7 @@ internal ref struct IndexWriter
         }
     }
 
-    private readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name)
+    public readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name)
     {
         if (_patch is not null)
         {
@@ -160,7 +224,7 @@ internal ref struct IndexWriter
         return _items.TryGet(Collection.Member, name, out var value) ? value : default;
     }
 
-    private void Put(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew)
+    public void Put(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew)
     {
         if (_patch is null)
         {
@@ -172,7 +236,7 @@ internal ref struct IndexWriter
         }
     }
 
-    private void Delete(scoped ReadOnlySpan<byte> name)
+    public void Delete(scoped ReadOnlySpan<byte> name)
     {
         if (_patch is null)
         {
@@ -187,7 +251,7 @@ internal ref struct IndexWriter
     /// <param name="value">Empty: there must be no such record.</param>
     /// <param name="isNew">The caller knows that there is none.</param>
     /// <returns>True when that is a change.</returns>
-    private bool Set(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew = false)
+    public bool Set(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew = false)
     {
         var old = isNew ? default : Get(name);
         if (old.SequenceEqual(value))

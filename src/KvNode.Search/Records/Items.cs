@@ -14,11 +14,16 @@ namespace KvNode.Search.Records;
 /// 'd' number 6                       -> key, and for each short value to sort by: field, value. From cluster level 4 on, the stamp is the first of these
 /// 'v' field 2, number 6              -> the floats, little-endian
 /// 'b' field 2, block 6               -> see SignCodes
+/// 'u'                                -> see StatisticsState. This and the next four are the statistics
+/// 'l' block 6                        -> see Norms
+/// 'c' a posting's name up to its 00  -> the documents that have this tag, or this word that is its own stem
+/// 'f' stem, 00                       -> the documents that have another word with this stem in a stemmed field
+/// 'f' stem, 00, 'w' word, 00         -> the documents that have such a word
 /// 't' field 2, tag, 00, number 6     -> nothing
 /// 'n' field 2, score 8, 00, number 6 -> nothing
 /// 'g' field 2, cell 8, 00, number 6  -> nothing
 /// 'm' field 2, 00, number 6          -> nothing: the document lacks the field
-/// 'w' word, 00, number 6             -> the document's words, and for each field that has this one: field, count
+/// 'w' word, 00, number 6             -> a lower bound of the document's words (exact below level 4), and for each field that has this one: field, count
 /// </code></remarks>
 internal static class Items
 {
@@ -31,10 +36,15 @@ internal static class Items
     public const byte Geo = (byte)'g';
     public const byte Missing = (byte)'m';
     public const byte Word = (byte)'w';
+    public const byte Norms = (byte)'l';
+    public const byte Count = (byte)'c';
+    public const byte Forms = (byte)'f';
     public const int NumberBytes = 6;
     public const int StampBytes = 3;
 
     public static ReadOnlySpan<byte> State => "s"u8;
+
+    public static ReadOnlySpan<byte> Statistics => "u"u8;
 
     public static ReadOnlySpan<byte> Sweep => "p"u8;
 

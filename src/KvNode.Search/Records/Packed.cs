@@ -9,9 +9,13 @@ internal ref struct Packed(ReadOnlySpan<byte> bytes)
 
     public readonly bool HasMore => !Rest.IsEmpty;
 
+    /// <summary>The number of a record that has just one. An absent record stands for 0.</summary>
+    public static long NumberOrZero(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : new Packed(record).Number();
+
     public long Number()
     {
-        var (number, at) = (0L, 0);
+        var number = 0L;
+        var at = 0;
         do
         {
             number |= (long)(Rest[at] & 0x7f) << (7 * at);

@@ -33,6 +33,7 @@ internal sealed class Schema
 
         Array.ForEach(StopWords ?? Array.ConvertAll(EnglishStopWords.Split(' '), ByteStrings.ToBytes), word => _stopWords.Add(word));
         Fields = ReadFields(args);
+        Weights = Array.ConvertAll(Fields, TextWeight.Of);
         foreach (var field in Fields)
         {
             _bySource[field.Source] = FieldsOf(field.Source).With(field);
@@ -55,6 +56,9 @@ internal sealed class Schema
     /// <summary>The ones whose words are indexed.</summary>
     public FieldSet TextFields { get; }
 
+    /// <summary>By the number of a field.</summary>
+    public TextWeight[] Weights { get; }
+
     public bool IsJson { get; private set; }
 
     public byte[][] Prefixes { get; private set; } = [[]];
@@ -70,14 +74,6 @@ internal sealed class Schema
     public Language Language { get; private set; } = Language.English;
 
     public bool SkipsBackfill { get; private set; }
-
-    public static void ReadLanguage(SearchArgs args)
-    {
-        if (!args.Take("ENGLISH"))
-        {
-            throw SearchException.Lacks($"the language {args.Next()}");
-        }
-    }
 
     public bool IsStopWord(ReadOnlySpan<byte> term) => _stopWords.Contains(term);
 

@@ -71,7 +71,15 @@ internal sealed class RecordedRelease : IDisposable
         // A node without a leader closes the connection after its error, so each try has its own.
         Waiting.Until(() => !UpgradeSteps.Ask(node, "DBSIZE").IsError, "the node finds no leader");
         string[] address = ["-h", node.Options.Address.ToString(), "-p", node.Port.ToString()];
-        Assert.Equal(File.ReadAllText(this["expected"]), Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
+        var expected = File.ReadAllText(this["expected"]);
+        if (node.Options.Program == Repository.NodeBinary)
+        {
+            // Release 1.2.0 counted the forms of a word as one word. These two scores are among the corrected results.
+            expected = expected.Replace("0.21110917102457905", "0.802591474516213", StringComparison.Ordinal)
+                .Replace("0.16044296997868007", "0.6099695175706785", StringComparison.Ordinal);
+        }
+
+        Assert.Equal(expected, Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
     }
 
     /// <summary>The shards answer the recorded reads as the release did, to a client that follows them from this one.</summary>

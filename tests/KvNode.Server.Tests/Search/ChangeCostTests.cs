@@ -96,7 +96,8 @@ public sealed class ChangeCostTests : IDisposable
         void Both(string line) => Assert.Equal(anew.Ask(line), _node.Ask(line));
 
         static List<(string, string)> Compared(SearchNode node, string index) =>
-            node.Records(index).ConvertAll(static record => (record.Name, record.Value.Replace("\u0086\b\0", "", StringComparison.Ordinal)));
+            node.Records(index).FindAll(static record => !StatisticsTests.IsOfStatistics(record))
+                .ConvertAll(static record => (record.Name, record.Value.Replace("\u0086\b\0", "", StringComparison.Ordinal)));
     });
 
     [Theory]

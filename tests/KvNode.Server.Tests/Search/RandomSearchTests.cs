@@ -30,9 +30,10 @@ public sealed class RandomSearchTests : IDisposable
     {
         SearchModel[] models = [new(_node, random, isJson: false), new(_node, random, isJson: true)];
         Run("CONFIG SET work-budget 2", Fill, "SWAPDB 0 1", Fill, "FEED CREATE p:feed p: MAXLEN 5");
+        var upgradeRound = random.Next(Rounds / 5, Rounds - (Rounds / 5));
         for (var round = 1; round <= Rounds; round++)
         {
-            _other.Log.Level = _node.Log.Level = round < Rounds / 5 ? ClusterLevel.Third : ClusterLevel.Fourth;
+            _other.Log.Level = _node.Log.Level = round < upgradeRound ? ClusterLevel.Third : ClusterLevel.Fourth;
             _other.Log.ClockMs = _node.Log.ClockMs += random.Next(40);
             for (var i = 0; i < 12; i++)
             {

@@ -94,7 +94,7 @@ public sealed class SearchCommandTests : IDisposable
     {
         _ = Ask("HELLO 3");
         Expect("""
-            FT.SEARCH i @n>3 WITHSCORES RETURN 1 n -> {attributes: [], format: STRING, results: [{id: p:3, score: 1, extra_attributes: {n: 8}, values: []}], total_results: 1, warning: []}
+            FT.SEARCH i @n>3 WITHSCORES RETURN 1 n -> {attributes: [], format: STRING, results: [{id: p:3, score: 0, extra_attributes: {n: 8}, values: []}], total_results: 1, warning: []}
             FT.AGGREGATE i @n>3 LOAD 1 n WITHCURSOR -> [{attributes: [], format: STRING, results: [{extra_attributes: {n: 8}, values: []}], total_results: 1, warning: []} 0]
             """);
         Assert.Equal("{identifier: n, attribute: n, type: NUMERIC, flags: []}", Show(Call("FT.INFO i")[0]!["attributes"]![1]));
@@ -122,7 +122,7 @@ public sealed class SearchCommandTests : IDisposable
     [InlineData("FT.CREATE x SCHEMA t TEXT # dm:en", "PHONETIC")]
     [InlineData("FT.CREATE x SCHEMA t VECTOR # 0", "SVS-VAMANA")]
     [InlineData("FT.SEARCH i * #", "NOSTOPWORDS EXPLAINSCORE WITHPAYLOADS")]
-    [InlineData("FT.SEARCH i * SCORER #", "DISMAX")]
+    [InlineData("FT.SEARCH i * SCORER #", "HAMMING")]
     [InlineData("FT.SEARCH i red=>{$#:1}", "phonetic")]
     [InlineData("FT.AGGREGATE i * GROUPBY 0 REDUCE # 0", "HLL")]
     [InlineData("FT.AGGREGATE i * APPLY #()", "matched_terms")]

@@ -8,13 +8,14 @@ namespace KvNode.Server.Tests;
 /// <summary>Random documents and queries of one index. It answers a query by looking at each document, and shares no code with search.</summary>
 internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
 {
-    // The first three letters of a word tell its stem. No two stems are within a Levenshtein distance of 1.
+    // No two stems are within a Levenshtein distance of 1.
     private static readonly string[] Vocabulary = ["run", "runs", "running", "shoe", "shoes", "happy", "happiness", "red", "blue", "x1"];
     private static readonly string[] Tags = ["a", "ab", "b", "b c", "c-d"];
     private static readonly string[] Places = ["13.4,52.5", "2.35,48.86", "-74,40.7"];
     private static readonly string[] Fields = ["t", "n", "title", "body", "g", "v", "late"];
 
     private Entry[] _all = [];
+    private ScoreModel<Entry> _scores = null!;
     private bool _hasLateField;
 
     public static string[] Keys { get; } = [.. "pqz".SelectMany(static letter => Enumerable.Range(0, letter == 'p' ? 100 : 10).Select(i => $"{letter}:{i}"))];
@@ -54,6 +55,7 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
 
         Entry[] stored = [.. Keys.Where(static key => key[0] != 'z').Select(Read).OfType<Entry>()];
         _all = Array.FindAll(stored, static entry => !entry["n"].Contains("x") && entry["v"].Length is 0 or 3);
+        _scores = new ScoreModel<Entry>(_all, static entry => (2 * entry["title"].Length) + entry["body"].Length);
         _hasLateField = node.Call("FT.SEARCH", Name, "@late:{a}") is JsonArray;
         Assert.Equal($"{_all.Length}", node.Info("num_docs", Name));
         Assert.True(!isSettled || node.Info("hash_indexing_failures", Name) == $"{stored.Length - _all.Length}");
@@ -64,13 +66,22 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
             var (matches, options) = (Array.FindAll(_all, query.Matches), $"DIALECT 2 PARAMS 2 q {target} NOCONTENT");
 
             // Documents that wait for their removal still count in the statistics of BM25.
-            Check($"`{query.Text}` {options} WITHSCORES", matches, matches.Length, 0, 1000, isSettled ? query.Score ?? (static _ => 1) : null, sign: -1);
+            Check($"`{query.Text}` {options} WITHSCORES", matches, matches.Length, 0, 1000, isSettled ? query.ScoreOf : null, sign: -1);
+            Check($"`{query.Text}` {options} WITHSCORES", matches, matches.Length, 0, 1 + (i % 2), isSettled ? query.ScoreOf : null, sign: -1);
             Check($"`{query.Text}` {options} WITHSORTKEYS SORTBY n {(i % 2 == 0 ? "ASC" : "DESC")}", matches, matches.Length, random.Next(3), most,
                 static entry => entry["n"] is [var first, ..] ? Number(first) : double.NaN, sign: i % 2 == 0 ? 1 : -1);
             matches = Array.FindAll(matches, static entry => entry["v"].Length > 0);
             Check($"`({query.Text})=>[KNN {most} @v $q AS d]` {options} WITHSORTKEYS SORTBY d", matches, Math.Min(most, matches.Length), 0, most, entry => Distance(entry, target), sign: 1);
         }
     }
+
+    private static string StemOf(string word) => word switch
+    {
+        "runs" or "running" => "run",
+        "shoes" => "shoe",
+        "happy" or "happiness" => "happi",
+        _ => word,
+    };
 
     private static double Number(string text) => text == "nil" ? double.NaN : double.Parse(text.TrimStart('#'), CultureInfo.InvariantCulture);
 
@@ -96,15 +107,17 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
         }
 
         var (left, right) = (NextQuery(depth - 1, target), NextQuery(random.Next(depth), target));
-        Func<Entry, double>? sum = (left.Score ?? right.Score) is null ? null : entry => (left.Score?.Invoke(entry) ?? 0) + (right.Score?.Invoke(entry) ?? 0);
         return random.Next(7) switch
         {
             0 => new($"-({left.Text})", entry => !left.Matches(entry)),
-            1 => new($"({left.Text}) ~({right.Text})", left.Matches, sum),
-            2 => new($"({left.Text})=>{{$weight: 3}}", left.Matches, left.Score is null ? null : entry => 3 * left.Score(entry)),
-            3 or 4 => new($"{left.Text} | {right.Text}", entry => left.Matches(entry) || right.Matches(entry), sum),
-            _ => new($"({left.Text}) ({right.Text})", entry => left.Matches(entry) && right.Matches(entry), sum),
+            1 => new($"({left.Text}) ~({right.Text})", left.Matches, left.IsStar ? right.ScoreOf : Sum),
+            2 => left with { Text = $"({left.Text})=>{{$weight: 3}}", Weight = 3 },
+            3 or 4 => new($"{left.Text} | {right.Text}", entry => left.Matches(entry) || right.Matches(entry), Sum),
+            _ when left.IsStar => new($"({left.Text}) ({right.Text})", right.Matches, right.ScoreOf) { IsStar = right.IsStar },
+            _ => new($"({left.Text}) ({right.Text})", entry => left.Matches(entry) && right.Matches(entry), right.IsStar ? left.ScoreOf : Sum),
         };
+
+        double Sum(Entry entry) => left.ScoreOf(entry) + right.ScoreOf(entry);
     }
 
     private Condition NextFilter(string target)
@@ -112,15 +125,18 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
         var (tag, other, field, place) = (Any(Tags), Any(Tags), _hasLateField ? Any("t", "late") : "t", Any(Places));
         var (least, most, radius) = (random.Next(-9, 9), random.Next(-3, 12), isJson ? -random.Next(14_000, 16_000) : random.Next(60));
         return Any<Condition>(
-            new("*", static _ => true),
-            new($"@{field}:{{{tag} | {other}}}", entry => entry[field].Contains(tag) || entry[field].Contains(other)),
-            new($"@{field}:{{{tag[0]}*}}", entry => entry[field].Any(own => own[0] == tag[0])),
+            new("*", static _ => true, _scores.Star) { IsStar = true },
+            new($"@{field}:{{{tag} | {other}}}", entry => entry[field].Contains(tag) || entry[field].Contains(other), entry => TagScore(entry, tag) + TagScore(entry, other)),
+            new($"@{field}:{{{tag[0]}*}}", entry => entry[field].Any(own => own[0] == tag[0]),
+                entry => TagScore(entry, entry[field].Order(StringComparer.Ordinal).First(own => own[0] == tag[0]))),
             new("ismissing(@t)", static entry => entry["t"] is []),
             new($"@n:[({least} {most}]", entry => entry["n"].Select(Number).Any(number => number > least && number <= most)),
             new($"@n=={least}", entry => entry["n"].Select(Number).Contains(least)),
             new($"@n<{most}", entry => entry["n"].Any(number => Number(number) < most)),
             new($"@g:[{place} 500 km]", entry => entry["g"].Contains(place)),
             new($"@v:[VECTOR_RANGE {radius} $q]", entry => entry["v"].Length > 0 && Distance(entry, target) <= radius));
+
+        double TagScore(Entry entry, string wanted) => _scores.Term(entry, any => any[field].Contains(wanted) ? 1 : 0);
     }
 
     private Condition NextText()
@@ -129,25 +145,32 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
         var scope = fields is [var only] ? $"@{only}:" : Any("", "@title|body:");
         return random.Next(6) switch
         {
-            0 => Term($"{word[..2]}*", (_, own) => own[..2] == word[..2]),
-            1 => Term($"*{word[^1]}", (_, own) => own[^1] == word[^1]),
-            2 => Term($"%{word}z%", (_, own) => own == word || own[..^1] == word),
-            3 when (Term("", (_, own) => own == word), Term("", (_, own) => own == next)) is var (first, second) => new($"{scope}\"{word} {next}\"",
-                entry => fields.Any(field => entry[field].Zip(entry[field].Skip(1)).Contains((word, next))), entry => first.Score!(entry) + second.Score!(entry)),
-            _ => Term(word, (field, own) => own == word || (field == "body" && own.Take(3).SequenceEqual(word.Take(3)))),
+            0 => Pattern($"{word[..2]}*", own => own[..2] == word[..2]),
+            1 => Pattern($"*{word[^1]}", own => own[^1] == word[^1]),
+            2 => Pattern($"%{word}z%", own => own == word || own[..^1] == word),
+            3 => new($"{scope}\"{word} {next}\"", entry => fields.Any(field => entry[field].Zip(entry[field].Skip(1)).Contains((word, next))),
+                entry => WordScore(entry, word) + WordScore(entry, next)),
+            _ => new(scope + word, entry => InScope(entry).Contains(word) || HasForm(entry), entry => InScope(entry).Contains(word) ? WordScore(entry, word) : 0)
+            {
+                StemScore = entry => HasForm(entry) ? StemScore(entry, word) : 0,
+            },
         };
 
-        Condition Term(string text, Func<string, string, bool> counts)
-        {
-            var (having, meanLength) = (_all.Count(entry => Frequency(entry) > 0), (double)_all.Sum(Length) / _all.Length);
-            var rarity = Math.Log(1 + ((_all.Length - having + 0.5) / (having + 0.5)));
-            return new(scope + text, entry => Frequency(entry) > 0,
-                entry => Frequency(entry) is > 0 and var frequency ? rarity * frequency * 2.2 / (frequency + (1.2 * (0.25 + (0.75 * Length(entry) / meanLength)))) : 0);
+        IEnumerable<string> InScope(Entry entry) => fields.SelectMany(field => entry[field]).Order(StringComparer.Ordinal);
 
-            int Frequency(Entry entry) => fields.Sum(field => (field == "title" ? 2 : 1) * entry[field].Count(own => counts(field, own)));
-        }
+        bool HasForm(Entry entry) => fields.Contains("body") && entry["body"].Any(own => StemOf(own) == StemOf(word));
 
-        static int Length(Entry entry) => entry["title"].Length + entry["body"].Length;
+        Condition Pattern(string text, Func<string, bool> fits) => new(scope + text, entry => InScope(entry).Any(fits), entry => WordScore(entry, InScope(entry).First(fits)));
+    }
+
+    private double WordScore(Entry entry, string word) => _scores.Term(entry, any => (2 * any["title"].Count(own => own == word)) + any["body"].Count(own => own == word));
+
+    /// <summary>The words that differ from their stem count as one term, and a word that is the stem as another.</summary>
+    private double StemScore(Entry entry, string word)
+    {
+        var stem = StemOf(word);
+        var ofForms = _scores.Term(entry, any => any["body"].Count(own => own != stem && StemOf(own) == stem));
+        return word != stem && entry["body"].Contains(stem) ? ofForms + WordScore(entry, stem) : ofForms;
     }
 
     private double Distance(Entry entry, string target) =>
@@ -190,8 +213,18 @@ internal sealed class SearchModel(SearchNode node, Random random, bool isJson)
 
     private T Any<T>(params T[] choices) => choices[random.Next(choices.Length)];
 
-    /// <param name="Score">Null: it has no word that ranks.</param>
-    private sealed record Condition(string Text, Predicate<Entry> Matches, Func<Entry, double>? Score = null);
+    /// <param name="Score">Of a match. Null: 0.</param>
+    private sealed record Condition(string Text, Predicate<Entry> Matches, Func<Entry, double>? Score = null)
+    {
+        public double Weight { get; init; } = 1;
+
+        public bool IsStar { get; init; }
+
+        /// <summary>The part of a word's score that its weight does not reach.</summary>
+        public Func<Entry, double>? StemScore { get; init; }
+
+        public double ScoreOf(Entry entry) => Matches(entry) ? (Weight * (Score?.Invoke(entry) ?? 0)) + (StemScore?.Invoke(entry) ?? 0) : 0;
+    }
 
     /// <summary>A document, with the tags, numbers or words of each field.</summary>
     private sealed record Entry(string Key, string[][] Values)

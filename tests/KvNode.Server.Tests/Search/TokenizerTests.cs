@@ -43,9 +43,9 @@ public sealed class TokenizerTests
         var words = roots.SelectMany(root => endings.SelectMany(first => ((string[])["", "s", "ed", "ing", "ly", "ness"]).Select(second => root + first + second)));
         var missed =
             from word in words.Distinct().Where(static word => word.Length > 1).Select(Encoding.UTF8.GetBytes)
-            group word by Wire.Text(TermPattern.StemOf(word)) into forms
+            group word by Wire.Text(Language.English.StemOf(word)) into forms
             from word in forms
-            let pattern = TermPattern.Forms(word)
+            let pattern = TermPattern.Forms(word, Language.English, Language.English)
             from form in forms
             where form.Length >= 4 && !(form.Append((byte)0).ToArray().StartsWith(pattern.Prefix) && pattern.Test?.Invoke(form) is null or 0)
             select $"{Wire.Text(word)} misses {Wire.Text(form)}";

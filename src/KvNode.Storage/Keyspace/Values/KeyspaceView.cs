@@ -149,6 +149,9 @@ public abstract class KeyspaceView
         set => Layers.Disk.Cold = value;
     }
 
+    /// <summary>The store has cold pages, and a lookup would wait for them. Nodes differ in this.</summary>
+    public bool MayWaitForDisk => Layers.Disk is { Cold: null, HasColdPages: true };
+
     /// <summary>Others wait for the view's thread, which has set <see cref="DeletedItemsMax"/>. A walk over megabytes of long names then throws too.</summary>
     public bool IsPrompt => Layers.Disk.IsPrompt;
 
