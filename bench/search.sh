@@ -78,6 +78,19 @@ measure_writes() { # kind title
     cost "HSET of $2" $KEYS add "$1" 0 $KEYS
 }
 
+# All documents have shoes, and only the ten of one owner have sandals. So both queries have the same results.
+measure_ranking() {
+    local owner='@owner:{u7}'
+    start_empty
+    create article
+    awk 'BEGIN {for (i = 0; i < 40000; i++) printf "hset doc:%d owner u%d text shoes,%s,word%d\r\n", i, i % 4000, i % 4000 == 7 ? "sandals" : "boots", i}' |
+        ask "$server" --pipe --pipe-timeout 0 >/dev/null
+    flush "$server"
+    expect_total 10 "$owner sandal"
+    repeat "one owner's ten of 40000, ranked by a rare word" 8192 1 ft.search docs "$owner sandal"
+    repeat "one owner's ten of 40000, ranked by a word that all have" 8192 1 ft.search docs "$owner shoe"
+}
+
 measure_index() {
     local began load
     measure_writes small "two tags and two numbers"
@@ -86,6 +99,8 @@ measure_index() {
     is_kvnode "$server" || return 0
     measure_writes text "100 distinct words"
     repeat "the best ten by a word that 1 % have" 2048 1 ft.search docs word1200
+    repeat "the best ten by any of three words that nearly all have" 128 1 ft.search docs 'word1|word2|word3'
+    measure_ranking
     measure_writes vector "768 floats"
     start_empty
     add small 0 $((10 * KEYS))
