@@ -107,6 +107,16 @@ public sealed class JsonCommandTests
     }
 
     [Fact]
+    public void AReplicaRoundsAnUnsignedIntegerAsItsSourceHas()
+    {
+        using var node = new SearchNode();
+        node.Log.Level = ClusterLevel.Fourth;
+        node.Run("JSON.SET k $ 18446744073709551615");
+        node.Log.Node.State.BeginReplay(static (_, _) => { });
+        Assert.Equal("18446744073709552000.0", node.Ask("JSON.NUMINCRBY k . 1"));
+    }
+
+    [Fact]
     public void ClientsFindTheModuleAndItsCategory()
     {
         using var runner = new CommandRunner();

@@ -31,7 +31,8 @@ internal static class JsonChangeCommands
             return wrongOperand;
         }
 
-        var keepsUnsigned = cx.Level >= ClusterLevel.Fourth;
+        // Redis rounds such integers, and its replica must store the same number.
+        var keepsUnsigned = cx.Level >= ClusterLevel.Fourth && !cx.State.IsReplaying;
         return JsonChange.Run(ref cx, cx.Args[2], JsonKind.Number, (document, match, edits) =>
         {
             var old = document.At(match).Bytes;
