@@ -262,7 +262,8 @@ internal sealed class Pipeline(Query query, string command)
 
     private Expression PropertyOf(Field field)
     {
-        if (field.Kind == FieldKind.Numeric || (field.IsSortable && !_hasAllFields && !_index.Schema.IsJson))
+        var isInRow = field.Kind == FieldKind.Numeric || (field.IsSortable && !_hasAllFields && !_index.Schema.IsJson);
+        if (isInRow && !_index.ShowsAllMatches)
         {
             return row => row.Load(field.Name, _index.SortValueOf(row.Number, field));
         }
