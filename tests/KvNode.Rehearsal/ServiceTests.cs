@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Rehearsal.Harness;
 using KvNode.Testing;
 
@@ -12,6 +13,19 @@ public sealed class ServiceTests : IDisposable
     private readonly Stage _stage = new();
 
     public void Dispose() => _stage.Dispose();
+
+    /// <summary>The native compiler leaves out code that a library reaches by reflection.</summary>
+    [Fact]
+    public void ThePackagedProgramHasTheStemmerOfEachLanguage()
+    {
+        using var client = _stage.AddMachine().Start().Connect();
+        foreach (var (language, text, query) in LanguageSamples.All)
+        {
+            Assert.Equal("+OK", client.Text("FT.CREATE", language, "PREFIX", 1, language, "LANGUAGE", language, "SCHEMA", "t", "TEXT"));
+            Assert.Equal(":1", client.Text("HSET", language, "t", Encoding.UTF8.GetBytes(text)));
+            Assert.Equal(language, client.Call("FT.SEARCH", language, Encoding.UTF8.GetBytes(query), "NOCONTENT").Items![^1].Text);
+        }
+    }
 
     [Fact]
     public void AReloadACompactionASnapshotAndACrashNeedNoOtherCall()

@@ -36,6 +36,10 @@ internal sealed record ClusterSettings
     /// <summary>PERSISTED. In the order of <see cref="ScriptSlotRule"/>.</summary>
     private static string[] ScriptSlotWords { get; } = ["unset", "strict", "loose"];
 
+    /// <summary>PERSISTED. The languages of search.</summary>
+    public static string[] SearchLanguages { get; } = ("english arabic armenian basque catalan danish dutch finnish french german greek hindi hungarian indonesian "
+        + "irish italian malay norwegian portuguese romanian russian spanish swedish turkish chinese japanese korean thai").Split(' ');
+
     /// <summary>One row a setting.</summary>
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
@@ -147,6 +151,9 @@ internal sealed record ClusterSettings
             "The [order](commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
             static settings => settings.HasRedisOrder ? "redis" : "bytes",
             static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = ClusterLevel.Fourth },
+        ClusterSetting.Word(
+            "search-default-language", SearchLanguages, "The [language](search.md#languages) of a new search index whose `FT.CREATE` names none.",
+            static settings => settings.SearchLanguage, static (settings, value) => settings with { SearchLanguage = value }) with { Level = ClusterLevel.Fourth },
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
@@ -236,6 +243,8 @@ internal sealed record ClusterSettings
 
     /// <summary><c>collection-order redis</c>.</summary>
     public bool HasRedisOrder { get; init; }
+
+    public string SearchLanguage { get; private init; } = "english";
 
     public ScriptSlotRule ScriptSlots { get; private init; }
 

@@ -122,8 +122,20 @@ internal sealed class IndexChange
         }
 
         var schema = new Schema(words, _level);
+        if (_level >= ClusterLevel.Fourth && !schema.NamesLanguage)
+        {
+            schema = WithDefaultLanguage(schema);
+        }
+
         Subjects.Add(schema);
         return Define(schema, schema.SkipsBackfill);
+    }
+
+    /// <summary>The language becomes a part of the stored words, so a later change of the setting leaves the index as it is.</summary>
+    private Schema WithDefaultLanguage(Schema schema)
+    {
+        var language = ClusterSettings.In(_view).SearchLanguage;
+        return language == Language.English.Name ? schema : new Schema([.. schema.Words[..2], "LANGUAGE".ToBytes(), language.ToBytes(), .. schema.Words[2..]], _level);
     }
 
     private WriteHandler Alter(Schema schema)

@@ -13,15 +13,18 @@ internal static class IndexReport
     /// <summary>node-redis 4 reads the pairs by position, so their order is that of RediSearch 2.4. The figures of its structures in memory are 0.</summary>
     public static void WriteInfo(RespWriter reply, IndexView index)
     {
-        var (schema, state, documents) = (index.Schema, index.State, new Matches(index, new Everything()).Count);
+        var schema = index.Schema;
+        var state = index.State;
+        var documents = new Matches(index, new Everything()).Count;
         var isBuilding = state.ReadyFields < schema.Fields.Length;
         var failure = new Packed(index.Get(Items.LastFailure));
-        var (failedKey, reason) = failure.HasMore ? (failure.String().ToText(), failure.String().ToText()) : ("N/A", "N/A");
+        var failedKey = failure.HasMore ? failure.String().ToText() : "N/A";
+        var reason = failure.HasMore ? failure.String().ToText() : "N/A";
         Map info =
         [
             ("index_name", schema.Name),
             ("index_options", schema.Noted),
-            ("index_definition", Pairs(("key_type", schema.IsJson ? "JSON" : "HASH"), ("prefixes", schema.Prefixes), ("default_score", schema.Score))),
+            ("index_definition", DefinitionOf(schema)),
             ("attributes", Array.ConvertAll(schema.Fields, field => Describe(field, reply.Protocol))),
             ("num_docs", documents),
             ("max_doc_id", state.LastNumber),
@@ -62,6 +65,19 @@ internal static class IndexReport
 
     private static Map Zeros(string names) => [.. names.Split(' ').Select(static name => (name, (object)0.0))];
 
+    /// <summary>In Redis's order.</summary>
+    private static Map DefinitionOf(Schema schema)
+    {
+        Map definition = [("key_type", schema.IsJson ? "JSON" : "HASH"), ("prefixes", schema.Prefixes)];
+        if (schema.Language != Language.English)
+        {
+            definition.Add(("default_language", schema.Language.Name));
+        }
+
+        definition.Add(("default_score", schema.Score));
+        return definition;
+    }
+
     private static object Describe(Field field, int protocol)
     {
         Map own = field switch
@@ -77,7 +93,13 @@ internal static class IndexReport
             _ => [],
         };
         Map pairs = [("identifier", field.Source), ("attribute", field.Name), ("type", field.Kind.ToString().ToUpperInvariant()), .. own];
-        return protocol > 2 ? Pairs([.. pairs, ("flags", field.Flags)]) : (object[])[.. pairs.SelectMany(static pair => (object[])[pair.Name, pair.Value]), .. field.Flags];
+        if (protocol > 2)
+        {
+            pairs.Add(("flags", field.Flags));
+            return pairs;
+        }
+
+        return (object[])[.. pairs.SelectMany(static pair => (object[])[pair.Name, pair.Value]), .. field.Flags];
     }
 
     private static void Write(RespWriter reply, object value)

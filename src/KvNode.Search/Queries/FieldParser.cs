@@ -332,7 +332,7 @@ internal sealed class FieldParser(Query query, Scanner text)
     private TermPattern[] ReadTag(Field field)
     {
         var hasHead = text.Take("*");
-        if (!hasHead && Wildcard.TryRead(query, text, field.KeepsCase) is { } wildcard)
+        if (!hasHead && Wildcard.TryRead(query, text, pattern => Tokenizer.Of(pattern, unescapes: false, field.KeepsCase)) is { } wildcard)
         {
             return [wildcard];
         }

@@ -30,12 +30,17 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
     private void Add(IndexView index, ReadOnlySpan<byte> value)
     {
         _text.Add(0);
-        while (Tokenizer.TryTakeWord(ref value, out var word))
+        var reader = new WordReader(value, index.Schema.Language);
+        for (var at = _text.Count; reader.TryRead(_text); at = _text.Count)
         {
-            var at = _text.Count;
-            Tokenizer.Normalize(word, _text, unescapes: true);
-            _text.Add(0);
-            _text.RemoveRange(at, index.Schema.IsStopWord(_text.AsSpan()[at..^1]) ? _text.Count - at : 0);
+            if (index.Schema.IsStopWord(_text.AsSpan()[at..]))
+            {
+                _text.RemoveRange(at, _text.Count - at);
+            }
+            else
+            {
+                _text.Add(0);
+            }
         }
     }
 }

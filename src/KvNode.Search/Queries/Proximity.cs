@@ -19,28 +19,45 @@ internal readonly record struct Proximity(long? Slop, bool IsInOrder)
             return candidates;
         }
 
+        Clause[][] parts = [.. clauses.Where(static part => part is not Everything).Select(TextWords.SoughtBy).Where(static sought => sought.Length > 0)];
+        if (parts.Length < 2)
+        {
+            return candidates;
+        }
+
         var rule = this;
-        PostingRange[][] parts = [.. clauses.Where(static part => part is not Everything).Select(static part => part.Words.ToArray()).Where(Enumerable.Any)];
         var fields = Array.FindAll(index.Fields, static field => field is { Kind: FieldKind.Text, IsIndexed: true });
-        return parts.Length < 2 ? candidates : [.. index.Ahead.Documents(candidates).Where(number => rule.Holds(Occurrences(index, number, fields, parts)))];
+        return [.. index.Ahead.Documents(candidates).Where(number => rule.Holds(Occurrences(index, number, fields, parts)))];
     }
 
-    /// <summary>By position, and within one from the last part to the first.</summary>
-    public static List<(long Position, int Part)> Occurrences(IndexView index, long number, Field[] fields, PostingRange[][] parts)
+    /// <summary>By position, and within one from the last part to the first. An occurrence of several characters takes one position.</summary>
+    public static List<(long Position, int Part)> Occurrences(IndexView index, long number, Field[] fields, Clause[][] parts)
     {
-        var (found, position) = (new List<(long, int)>(), 0L);
+        var found = new List<(long, int)>();
+        var position = 0L;
         index.ReadTexts(number, fields, (field, text) =>
         {
             position += ValueGap;
-            for (var word = new TextWords(text, index.Budget); word.MoveNext(); position += index.Schema.IsStopWord(word.Term) ? 0 : 1)
+            var foundEnd = 0;
+            var word = new TextWords(text, index);
+            while (word.MoveNext())
             {
+                var takesPosition = word.Start >= foundEnd && !index.Schema.IsStopWord(word.Term);
                 for (var part = parts.Length - 1; part >= 0; part--)
                 {
-                    if (word.IndexIn(parts[part], index, field) >= 0)
+                    var end = word.EndOfAny(parts[part], field, out _);
+                    if (end > 0)
                     {
                         index.Budget.Spend(parts.Length / 8);
                         index.Budget.Add(found, (position, part));
+                        foundEnd = Math.Max(foundEnd, end);
+                        takesPosition = true;
                     }
+                }
+
+                if (takesPosition)
+                {
+                    position++;
                 }
             }
         });
@@ -58,7 +75,8 @@ internal readonly record struct Proximity(long? Slop, bool IsInOrder)
         {
             var at = Array.BinarySearch(parts, part);
             latest[at] = IsInOrder && at > 0 ? latest[at - 1] : position;
-            if (latest.Min() is > 0 and var first && position - first + 1 - parts.Length <= (Slop ?? long.MaxValue))
+            var first = latest.Min();
+            if (first > 0 && position - first + 1 - parts.Length <= (Slop ?? long.MaxValue))
             {
                 return true;
             }

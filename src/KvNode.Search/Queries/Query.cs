@@ -36,7 +36,7 @@ internal sealed class Query(IndexView index, byte[] text)
     public Proximity Proximity { get; private set; }
 
     /// <summary>The words that a result may have; negated ones are not among them.</summary>
-    public IEnumerable<PostingRange> Words => _filter.Words;
+    public Clause[] Sought => TextWords.SoughtBy(_filter);
 
     /// <summary>It stems the query's words. The documents keep the stems of their index's language.</summary>
     public Language Language { get; private set; } = index.Schema.Language;

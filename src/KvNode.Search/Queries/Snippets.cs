@@ -10,7 +10,7 @@ internal sealed class Snippets(Query query)
     private readonly Dictionary<Field, Summary> _summaries = [];
     private readonly List<Word> _words = [];
     private readonly List<byte> _output = [];
-    private PostingRange[]? _wanted;
+    private Clause[]? _wanted;
 
     /// <summary><c>[FIELDS count field…] [TAGS open close]</c></summary>
     public void ReadHighlight(SearchArgs args)
@@ -50,11 +50,10 @@ internal sealed class Snippets(Query query)
 
         _words.Clear();
         _output.Clear();
-        _wanted ??= [.. query.Words];
-        for (var word = new TextWords(text, _index.Budget); word.MoveNext();)
+        _wanted ??= query.Sought;
+        for (var word = new TextWords(text, _index); word.MoveNext();)
         {
-            var wanted = field.IsIndexed ? word.IndexIn(_wanted, _index, field) : -1;
-            _index.Budget.Add(_words, new Word(word.Start, word.End, wanted));
+            _index.Budget.Add(_words, new Word(word.Start, word.End, field.IsIndexed ? word.IndexIn(_wanted, field) : -1));
         }
 
         var tags = _tags.GetValueOrDefault(field);
@@ -123,13 +122,25 @@ internal sealed class Snippets(Query query)
     private void Write(ReadOnlySpan<byte> text, int first, int end, Tags? tags, bool isOneLine)
     {
         var at = first == 0 ? 0 : _words[first].Start;
-        foreach (var word in _words.Take(first..end).Where(static word => word.Wanted >= 0))
+        for (var i = first; i < end; i++)
         {
-            Add(text[at..word.Start], isOneLine);
+            if (_words[i].Wanted < 0)
+            {
+                continue;
+            }
+
+            // Characters without a blank between them share their tags.
+            var start = _words[i].Start;
+            while (i + 1 < end && _words[i + 1].Wanted >= 0 && _words[i + 1].Start == _words[i].End)
+            {
+                i++;
+            }
+
+            Add(text[at..start], isOneLine);
+            at = _words[i].End;
             Add(tags?.Open);
-            Add(text[word.Start..word.End], isOneLine);
+            Add(text[start..at], isOneLine);
             Add(tags?.Close);
-            at = word.End;
         }
 
         var textEnd = end == _words.Count ? text.Length : _words[end - 1].End;

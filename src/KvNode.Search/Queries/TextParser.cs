@@ -11,7 +11,9 @@ internal sealed class TextParser(Query query, Scanner text)
 
     private int NumberLength => NumberToken.LengthOf(text.Rest, query.Dialect);
 
-    private int TokenLength => Math.Max(NumberLength, Tokenizer.LengthOfWord(text.Rest));
+    private Schema Schema => query.Index.Schema;
+
+    private int TokenLength => Math.Max(NumberLength, Schema.Language.SplitsBeyondAscii ? QueryWords.LengthOfToken(text.Rest) : Tokenizer.LengthOfWord(text.Rest));
 
     private bool IsAtQuote => text.Here is '"' or '\'' && !IsAtSeparator;
 
@@ -62,7 +64,7 @@ internal sealed class TextParser(Query query, Scanner text)
             return NodeOf(ReadFuzzy(fields));
         }
 
-        if (Wildcard.TryRead(query, text, keepsCase: false) is { } wildcard)
+        if (Wildcard.TryRead(query, text, written => QueryWords.PatternOf(written, Schema.Language)) is { } wildcard)
         {
             return NodeOf(PostingRange.OfWord(fields, wildcard));
         }
@@ -102,6 +104,11 @@ internal sealed class TextParser(Query query, Scanner text)
     /// <returns>Whether it is a pattern.</returns>
     private bool ReadToken(Field[] fields, bool hasHead, List<QueryNode> words)
     {
+        if (Schema.Language.SplitsBeyondAscii && NumberLength <= Tokenizer.LengthOfWord(text.Rest))
+        {
+            return ReadAndSplitToken(fields, hasHead, words);
+        }
+
         // A text loses the sign of -4, so the word 4 does not match it. The hyphen of gpt-4 is no sign.
         var isNegative = text.Here == '-' && !text.IsBehindLetter;
         var isSplitNumber = NumberLength > Tokenizer.LengthOfWord(text.Rest) && !isNegative;
@@ -121,6 +128,23 @@ internal sealed class TextParser(Query query, Scanner text)
 
         return hasHead || hasTail;
     }
+
+    /// <inheritdoc cref="ReadToken"/>
+    private bool ReadAndSplitToken(Field[] fields, bool hasHead, List<QueryNode> words)
+    {
+        var written = ReadWritten();
+        var hasTail = text.TakeHere("*");
+        var clauses = new QueryWords(Schema, text, written, hasHead, hasTail).ToClauses(fields, written, word => ClauseOf(fields, word.Term, word.HasHead, word.HasTail));
+        if (written.IsEmpty && ClauseOf(fields, [], hasHead, hasTail) is { } empty)
+        {
+            clauses.Add(empty);
+        }
+
+        words.AddRange(clauses.Select(NodeOf));
+        return hasHead || hasTail;
+    }
+
+    private ReadOnlySpan<byte> ReadWritten() => text.TakeHere("$") ? query.Parameter(text.Name()) : text.Next(TokenLength);
 
     /// <summary>A text has 3.5 as the words 3 and 5, or as one word if it escapes the point. Both match.</summary>
     private void AddNumber(Field[] fields, byte[] number, bool hasHead, bool hasTail, List<QueryNode> words)
@@ -181,7 +205,8 @@ internal sealed class TextParser(Query query, Scanner text)
             distance++;
         }
 
-        var clause = AnyOf([.. ReadTerms().Select(term => PostingRange.OfWord(fields, TermPattern.Fuzzy(term, distance)))]);
+        byte[][] terms = Schema.Language.SplitsBeyondAscii ? [QueryWords.PatternOf(Escapes.RemoveAll(ReadWritten()), Schema.Language)] : ReadTerms();
+        var clause = AnyOf([.. terms.Select(term => PostingRange.OfWord(fields, TermPattern.Fuzzy(term, distance)))]);
         Expect(new string('%', distance));
         return clause;
     }
@@ -196,9 +221,14 @@ internal sealed class TextParser(Query query, Scanner text)
             return PhraseOf(fields, quoted);
         }
 
-        var pattern = ClauseOf(fields, Tokenizer.Of(quoted, unescapes: true), hasHead, hasTail)!;
-        var isOneWord = Tokenizer.LengthOfWord(quoted) == quoted.Length;
-        return isOneWord ? pattern : new Union([pattern, PhraseOf(fields, quoted)]);
+        var words = new QueryWords(Schema, text, quoted, hasHead, hasTail);
+        if (words.HasPaired)
+        {
+            return words.ToPhrase(fields);
+        }
+
+        var pattern = ClauseOf(fields, WordReader.Fold(Escapes.RemoveAll(quoted), Schema.Language), hasHead, hasTail)!;
+        return words.IsOneWord ? pattern : new Union([pattern, words.ToPhrase(fields)]);
     }
 
     private Clause PhraseOf(Field[] fields, ReadOnlySpan<byte> quoted)
@@ -213,22 +243,6 @@ internal sealed class TextParser(Query query, Scanner text)
             return PostingRange.OfWord(fields, TermPattern.Exact([]));
         }
 
-        var words = new List<byte[]>();
-        while (Tokenizer.TryTakeWord(ref quoted, out var word))
-        {
-            var term = Tokenizer.Of(word, unescapes: true);
-            if (!query.Index.Schema.IsStopWord(term))
-            {
-                text.CountOperand();
-                words.Add(term);
-            }
-        }
-
-        return words switch
-        {
-            [] => new Union([]),
-            [var only] => PostingRange.OfWord(fields, TermPattern.Exact(only)),
-            _ => new Phrase(fields, words),
-        };
+        return new QueryWords(Schema, text, quoted).ToPhrase(fields);
     }
 }

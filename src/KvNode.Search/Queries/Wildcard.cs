@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
 
@@ -36,8 +35,9 @@ internal sealed class Wildcard
         }
     }
 
+    /// <param name="fold">Spells it as the terms are spelled.</param>
     /// <returns>Null: something else comes next.</returns>
-    public static TermPattern? TryRead(Query query, Scanner text, bool keepsCase)
+    public static TermPattern? TryRead(Query query, Scanner text, Func<ReadOnlySpan<byte>, byte[]> fold)
     {
         if (query.Dialect == 1 || text.Rest is not [(byte)'w', (byte)'\'' or (byte)'"', ..])
         {
@@ -51,7 +51,7 @@ internal sealed class Wildcard
             written = query.Parameter(written[1..].ToText());
         }
 
-        var pattern = Tokenizer.Of(written, unescapes: false, keepsCase);
+        var pattern = fold(written);
         TermPattern.RequireShort(pattern);
         var wildcard = new Wildcard(pattern, query.Index.Budget);
         byte[] prefix = [.. wildcard._elements.TakeWhile(static element => element >= 0).Select(static element => (byte)element)];

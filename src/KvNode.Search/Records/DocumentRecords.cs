@@ -260,12 +260,14 @@ internal sealed class DocumentRecords
     private void AddWords(Field field, ReadOnlySpan<byte> text)
     {
         var before = _occurrences.Count;
-        for (var isEmpty = text.IsEmpty && field.IndexesEmpty; Tokenizer.TryTakeWord(ref text, out var word) || isEmpty; isEmpty = false)
+        var reader = new WordReader(text, _schema.Language);
+        for (var isThere = true; isThere;)
         {
             var at = _names.Count;
             _names.Add(Items.Word);
-            Tokenizer.Normalize(word, _names, unescapes: true);
-            EndPosting(field, at, isWanted: !_schema.IsStopWord(_names.AsSpan()[(at + 1)..]));
+            isThere = reader.TryRead(_names);
+            var isWord = isThere || (text.IsEmpty && field.IndexesEmpty);
+            EndPosting(field, at, isWanted: isWord && !_schema.IsStopWord(_names.AsSpan()[(at + 1)..]));
         }
 
         Words += _occurrences.Count - before;

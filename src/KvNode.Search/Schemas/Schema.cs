@@ -31,6 +31,11 @@ internal sealed class Schema
             ReadOption(args);
         }
 
+        if (StopWords is not null)
+        {
+            StopWords = Array.ConvertAll(StopWords, word => WordReader.Fold(word, Language));
+        }
+
         Array.ForEach(StopWords ?? Array.ConvertAll(EnglishStopWords.Split(' '), ByteStrings.ToBytes), word => _stopWords.Add(word));
         Fields = ReadFields(args);
         Weights = Array.ConvertAll(Fields, TextWeight.Of);
@@ -73,9 +78,15 @@ internal sealed class Schema
 
     public Language Language { get; private set; } = Language.English;
 
+    public bool NamesLanguage { get; private set; }
+
     public bool SkipsBackfill { get; private set; }
 
-    public bool IsStopWord(ReadOnlySpan<byte> term) => _stopWords.Contains(term);
+    /// <summary>The index leaves the term out. It keeps paired characters, because they may be a part of a longer word.</summary>
+    public bool IsStopWord(ReadOnlySpan<byte> term) => _stopWords.Contains(term) && !Language.IsPaired(term);
+
+    /// <summary>A query leaves this whole word out.</summary>
+    public bool ListsStopWord(ReadOnlySpan<byte> word) => _stopWords.Contains(word);
 
     /// <summary>The fields that index this field of a hash.</summary>
     public FieldSet FieldsOf(ReadOnlySpan<byte> source) => _bySource.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(source, out var fields) ? fields : default;
@@ -161,10 +172,11 @@ internal sealed class Schema
 
                 break;
             case "STOPWORDS":
-                StopWords = Array.ConvertAll(args.Counted().Rest(), static word => Tokenizer.Of(word, unescapes: false));
+                StopWords = args.Counted().Rest();
                 break;
             case "LANGUAGE":
                 Language = Language.Read(args);
+                NamesLanguage = true;
                 break;
             case "SKIPINITIALSCAN":
                 SkipsBackfill = true;

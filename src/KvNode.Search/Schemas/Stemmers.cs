@@ -3,6 +3,7 @@ using Lucene.Net.Analysis.Ar;
 using Lucene.Net.Analysis.Hi;
 using Lucene.Net.Analysis.Id;
 using Lucene.Net.Tartarus.Snowball;
+using Lucene.Net.Tartarus.Snowball.Ext;
 
 namespace KvNode.Search.Schemas;
 
@@ -14,6 +15,11 @@ internal static class Stemmers
 {
     // Some rules make a word longer.
     private const int SpareLetters = 8;
+    private const int GreekStemLettersMin = 2;
+
+    // Of nouns, adjectives and verbs, the longest first. A vowel of the stem that only some forms have goes with them.
+    private static readonly string[] GreekEndings = ("ομαστε ονται οντασ ιουσ ουμε ουνε ομαι εσαι εται εστε αμε ατε ανε ετε εισ ουν ουσ εωσ εων "
+        + "ιοσ ιου ιοι ιων ιασ ιεσ οσ ου οι ων ασ εσ ησ υσ ει αν ια ιο α ε η ι ο υ ω").Split(' ');
 
     public static byte[] Run(Stemmer stemmer, ReadOnlySpan<byte> word)
     {
@@ -48,9 +54,83 @@ internal static class Stemmers
         return stemmer.CurrentBuffer.AsSpan(0, stemmer.CurrentBufferLength);
     }
 
+    /// <summary>This variant reads ae as ä. The library's rules leave the double s of Ergebnisse.</summary>
+    public static ReadOnlySpan<char> German(char[] letters, int length)
+    {
+        var stem = Snowball<German2Stemmer>(letters, length);
+        return stem.EndsWith("niss", StringComparison.Ordinal) ? stem[..^1] : stem;
+    }
+
+    /// <summary>The library's rules spell ő and ű with their substitutes in Latin-1.</summary>
+    public static ReadOnlySpan<char> Hungarian(char[] letters, int length)
+    {
+        letters.AsSpan().Replace('ő', 'õ');
+        letters.AsSpan().Replace('ű', 'û');
+        var stem = Snowball<HungarianStemmer>(letters, length);
+        return stem.ToString().Replace('õ', 'ő').Replace('û', 'ű');
+    }
+
+    /// <summary>The library's rules lack the plural of execução.</summary>
+    public static ReadOnlySpan<char> Portuguese(char[] letters, int length)
+    {
+        const string Plural = "uções";
+        if (letters.AsSpan(0, length).EndsWith(Plural, StringComparison.Ordinal))
+        {
+            "ução".CopyTo(letters.AsSpan(length - Plural.Length));
+            length--;
+        }
+
+        return Snowball<PortugueseStemmer>(letters, length);
+    }
+
     public static ReadOnlySpan<char> Arabic(char[] letters, int length) => letters.AsSpan(0, new ArabicStemmer().Stem(letters, new ArabicNormalizer().Normalize(letters, length)));
 
     public static ReadOnlySpan<char> Hindi(char[] letters, int length) => letters.AsSpan(0, new HindiStemmer().Stem(letters, new HindiNormalizer().Normalize(letters, length)));
 
     public static ReadOnlySpan<char> Indonesian(char[] letters, int length) => letters.AsSpan(0, new IndonesianStemmer().Stem(letters, length, stemDerivational: true));
+
+    /// <summary>Removes one inflectional ending. The library's Greek stemmer links code with dynamic binding, which a native program cannot have.</summary>
+    public static ReadOnlySpan<char> Greek(char[] letters, int length)
+    {
+        ReadOnlySpan<char> word = letters.AsSpan(0, length);
+        foreach (var ending in GreekEndings)
+        {
+            if (length - ending.Length >= GreekStemLettersMin && word.EndsWith(ending, StringComparison.Ordinal))
+            {
+                word = word[..^ending.Length];
+                break;
+            }
+        }
+
+        // As in κύμα and κύματα.
+        return word is [_, .., 'μ', 'α', 'τ'] ? word[..^2] : word;
+    }
+
+    /// <summary>Four case endings have a condition. The library tests it on a shared stemmer without a word, where it never holds.</summary>
+    internal sealed class Finnish : FinnishStemmer
+    {
+        private const string Vowels = "aeiouäö";
+
+        private ReadOnlySpan<char> BeforeEnding => m_current.AsSpan(m_limit_backward..m_cursor);
+
+        protected override int FindAmongB(Among[] v, int v_size)
+        {
+            var hasConditions = Array.Exists(v, static ending => ending.Action is not null);
+            return base.FindAmongB(hasConditions ? Array.ConvertAll(v, WithOwnCondition) : v, v_size);
+        }
+
+        private Among WithOwnCondition(Among ending)
+        {
+            if (ending.Action is null)
+            {
+                return ending;
+            }
+
+            return new Among(ending.SearchString, ending.MatchIndex, ending.Result, ending.SearchString == "seen" ? FollowsLongVowel : FollowsVowelAndI);
+        }
+
+        private bool FollowsLongVowel() => BeforeEnding is [.., var first, var second] && first == second && Vowels.Contains(first, StringComparison.Ordinal);
+
+        private bool FollowsVowelAndI() => BeforeEnding is [.., var first, 'i'] && Vowels.Contains(first, StringComparison.Ordinal);
+    }
 }

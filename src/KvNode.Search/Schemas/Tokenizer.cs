@@ -3,12 +3,9 @@ using System.Text;
 
 namespace KvNode.Search.Schemas;
 
-/// <summary>Splits text into words, and gives words and tags the form that an index has. PERSISTED.</summary>
+/// <summary>Splits English text into words, and gives these words and all tags the form that an index has. PERSISTED.</summary>
 internal static class Tokenizer
 {
-    // Later versions of Unicode add letters above it. TokenizerTests freezes the table below it.
-    private const int FoldedEnd = 0x2000;
-
     public static bool IsLetter(int octet) => octet > sbyte.MaxValue || octet == '_' || char.IsAsciiLetterOrDigit((char)octet);
 
     /// <summary>A backslash makes the next character a part of the word.</summary>
@@ -45,15 +42,19 @@ internal static class Tokenizer
         Span<byte> folded = stackalloc byte[4];
         for (var at = 0; at < text.Length; at++)
         {
-            at += unescapes && IsEscape(text, at) ? 1 : 0;
+            if (unescapes && IsEscape(text, at))
+            {
+                at++;
+            }
+
             var octet = text[at];
             if (octet <= 1)
             {
                 target.AddRange([1, (byte)(octet + 1)]);
             }
-            else if (octet > sbyte.MaxValue && !keepsCase && Rune.DecodeFromUtf8(text[at..], out var rune, out var length) == OperationStatus.Done && rune.Value < FoldedEnd)
+            else if (octet > sbyte.MaxValue && !keepsCase && Rune.DecodeFromUtf8(text[at..], out var rune, out var length) == OperationStatus.Done)
             {
-                target.AddRange(folded[..Rune.ToLowerInvariant(rune).EncodeToUtf8(folded)]);
+                target.AddRange(folded[..new Rune(LowerCase.Of(rune.Value)).EncodeToUtf8(folded)]);
                 at += length - 1;
             }
             else

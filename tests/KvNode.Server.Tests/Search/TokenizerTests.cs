@@ -8,7 +8,7 @@ namespace KvNode.Server.Tests;
 
 public sealed class TokenizerTests
 {
-    /// <summary>If a newer .NET fails here, <see cref="Tokenizer"/> must keep the old table: stored records have it.</summary>
+    /// <summary>Stored records have this table.</summary>
     [Fact]
     public void TheLowerCaseTableIsFrozen()
     {

@@ -9,7 +9,7 @@ internal sealed class WordDistance
     private readonly IndexView _index;
     private readonly Field[] _fields;
     private readonly Clause[] _parts;
-    private readonly PostingRange[][] _words;
+    private readonly Clause[][] _words;
     private readonly bool _isUnion;
 
     public WordDistance(IndexView index, Clause query)
@@ -31,7 +31,7 @@ internal sealed class WordDistance
             _parts = [.. _parts.OrderBy(part => part is Everything ? long.MaxValue : part.Words.Sum(word => word.CountPostings(index)))];
         }
 
-        _words = Array.ConvertAll(_parts, static part => part.Words.ToArray());
+        _words = Array.ConvertAll(_parts, TextWords.SoughtBy);
     }
 
     public void Divide(List<long> numbers, double[] scores)
