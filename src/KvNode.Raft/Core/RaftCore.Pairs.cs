@@ -112,7 +112,21 @@ internal sealed partial class RaftCore
         isSteady |= Planted.Is(Bug.OffersOlderTerms) && !HasCommittedInTerm;
         hasLease &= !Planted.Is(Bug.OffersUnderLease);
 #endif
-        return TakesOffers && isPair && isSteady && !hasLease;
+        return TakesOffers && isPair && isSteady && !hasLease && peer.RecentlyActive && !HasStalledVoter();
+    }
+
+    /// <summary>Such a voter still confirms reads. But it cannot settle an offer to a follower that dies, and the reads would wait for that.</summary>
+    private bool HasStalledVoter()
+    {
+        foreach (var voter in _incoming)
+        {
+            if (voter.RecentlyActive && voter.StalledTicks >= _options.ElectionTicks)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>The leader's commit rule, at a follower: two of three disks have an entry of this term. The offer may come before its entries.</summary>

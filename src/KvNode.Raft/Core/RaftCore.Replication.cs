@@ -114,7 +114,7 @@ internal sealed partial class RaftCore
         TickThrift();
         foreach (var peer in _peers)
         {
-            peer.Tick(_options.ElectionTicks);
+            peer.Tick(_options.ElectionTicks, Log.Last.Index);
         }
 
         if (!IsQuorumActive())

@@ -42,6 +42,11 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     /// <summary>Since it was heard from, or since this record was made. Stops at the election timeout.</summary>
     public int SilentTicks { get; private set; }
 
+    /// <summary>For so long it has lacked entries and stored none. Stops at the election timeout.</summary>
+    public int StalledTicks { get; private set; }
+
+    private ulong _matchAtTick;
+
     /// <summary>As it said last: see <see cref="ReachSurvey"/>.</summary>
     public ulong Reach { get; set; }
 
@@ -119,10 +124,13 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
         }
     }
 
-    public void Tick(int electionTicks)
+    public void Tick(int electionTicks, ulong lastIndex)
     {
         SilentTicks = Math.Min(SilentTicks + 1, electionTicks);
         RecentlyActive &= SilentTicks < electionTicks;
+        var isStalled = Match < lastIndex && Match <= _matchAtTick;
+        StalledTicks = isStalled ? Math.Min(StalledTicks + 1, electionTicks) : 0;
+        _matchAtTick = Match;
     }
 
     /// <summary>For the leader's own place among the voters: what its own disk has.</summary>

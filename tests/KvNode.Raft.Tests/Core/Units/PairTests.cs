@@ -137,6 +137,32 @@ public sealed class PairTests
         Assert.Equal(new ReadState(1, 1, Ok: true), Assert.Single(Tell(leader, 2, round, durable: 1).Reads));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ReadsGoOnWithOneFollowerDownAndTheOtherFull(bool isFullFirst)
+    {
+        const int ElectionTicks = 10;
+        var leader = WithOffer();
+        _ = leader.Ack(isFullFirst ? 2UL : 3UL, 2);
+        var stored = isFullFirst ? 1UL : 2UL;
+        for (var tick = 0; tick <= ElectionTicks; tick++)
+        {
+            _ = Tell(leader, 3, round: 0, stored);
+            if (isFullFirst)
+            {
+                _ = Tell(leader, 2, round: 0, durable: 2);
+            }
+
+            leader.Core.Tick();
+        }
+
+        Assert.False(IsWriteOffered(leader));
+        _ = leader.Core.ReadIndex(1);
+        var round = RoundOf(leader.Take());
+        Assert.Equal(new ReadState(1, 2, Ok: true), Assert.Single(Tell(leader, 3, round, stored).Reads));
+    }
+
     private static CoreOptions Far(CoreOptions options) => options with { UsesPairs = true, FarNanoseconds = 0 };
 
     private static ulong RoundOf(Ready ready) => ready.Messages.Max(static message => message.ReadRound);
