@@ -96,6 +96,9 @@ internal static class Limits
     /// <summary>Such a push wakes the clients of so many queues of its key. Their replies have no estimate, and must fit into a wave.</summary>
     public const int EarlyQueuesMax = WaveBytesMax / PreviewedBytesMax;
 
+    /// <summary>While a push has waited longer for its commit, further ones wake their clients only when they are applied.</summary>
+    public const int EarlyWakeStallMilliseconds = 250;
+
     /// <summary>A command waits so long for a chain of BLMOVEs. A read that needs no leader must not wait for one.</summary>
     public const int MovesWaitSeconds = 2;
 

@@ -29,7 +29,7 @@ internal sealed class LoneNode : IDisposable
     /// <param name="readsLocally">False: reads wait for the engine, as in a cluster.</param>
     /// <param name="fill">Fills the store before it has clients.</param>
     /// <param name="table">Null: the program's.</param>
-    public LoneNode(bool readsLocally = true, Action<Store>? fill = null, CommandTable? table = null)
+    public LoneNode(bool readsLocally = true, Action<Store>? fill = null, CommandTable? table = null, Func<long>? clusterMs = null)
     {
         table ??= CommandTable.Default;
         Store = Store.Open(_directory.Sub("data"), new StoreOptions
@@ -39,7 +39,7 @@ internal sealed class LoneNode : IDisposable
         });
         fill?.Invoke(Store);
         var stats = new ServerStats();
-        var executor = new Executor(table, stats);
+        var executor = new Executor(table, stats, clusterMs: clusterMs);
         _machine = new KvStateMachine(Store, executor);
         _engine = new Engine(_machine, readsLocally, () => Store.Status.BufferBytes, Store.AppliedIndex);
         _services = new SessionServices(

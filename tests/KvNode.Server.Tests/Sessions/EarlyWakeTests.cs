@@ -13,11 +13,16 @@ public sealed class EarlyWakeTests : IDisposable
 
     private static readonly byte[] Timeout = "*-1\r\n"u8.ToArray();
 
-    private readonly LoneNode _node = new(readsLocally: false);
+    private readonly LoneNode _node;
     private readonly LoneNode.LoneClient _client;
     private readonly List<Waiter> _waiters = [];
+    private long _nowMs;
 
-    public EarlyWakeTests() => _client = _node.Connect();
+    public EarlyWakeTests()
+    {
+        _node = new LoneNode(readsLocally: false, clusterMs: () => _nowMs);
+        _client = _node.Connect();
+    }
 
     private WaitingClients Waiting => _node.Services.Waiting;
 
@@ -110,6 +115,21 @@ public sealed class EarlyWakeTests : IDisposable
         Waiting.End(late, Timeout);
         Commit();
         Assert.Equal(("*-1", "*2 a 1", "*1 2"), (ReplyOf(gone), ReplyOf(late), _client.Run("LRANGE a 0 -1")));
+    }
+
+    [Fact]
+    public void AClientThatGivesUpDuringAStallTakesNothing()
+    {
+        var (first, second) = (Block("BLPOP a 0"), Block("BLPOP a 0"));
+        Assert.Equal([first], Log("RPUSH a 1"));
+        _nowMs += Limits.EarlyWakeStallMilliseconds + 1;
+        Assert.Equal([first], Log("RPUSH a 2"));
+        Waiting.End(second, Timeout);
+        Commit();
+        Assert.Equal("*1 2", _client.Run("LRANGE a 0 -1"));
+
+        var third = Block("BLPOP b 0");
+        Assert.Equal([third], Log("RPUSH b 3"));
     }
 
     [Fact]

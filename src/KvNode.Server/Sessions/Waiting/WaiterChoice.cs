@@ -12,6 +12,9 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]>
     // A node's clock may be ahead of the log's. Its alarm then rings again, but not sooner than this.
     private const int AlarmMillisecondsMin = 5;
 
+    // A push that was not applied at the last look, and the time at which this node saw it.
+    private (ulong Index, long SinceMs) _awaited;
+
     /// <summary>The commands that must run, in this order.</summary>
     public List<(Waiter Waiter, int Database, byte[][] Args)> Chosen { get; } = [];
 
@@ -76,7 +79,7 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]>
     /// <param name="unknownAt">See <see cref="LoggedPushes.UnknownAt"/>.</param>
     public void ChooseEarly(in LoggedPush push, ulong unknownAt, StoreReadView view)
     {
-        if (push.Index <= view.Index)
+        if (push.Index <= view.Index || IsLogStalled(push.Index, view))
         {
             return;
         }
@@ -154,6 +157,18 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]>
                 left--;
             }
         }
+    }
+
+    /// <summary>Clients give up during a stall, and a pop in the log would still take their elements.</summary>
+    private bool IsLogStalled(ulong pushIndex, StoreReadView view)
+    {
+        var nowMs = clusterMs?.Invoke() ?? view.ClockMs;
+        if (_awaited.Index <= view.Index)
+        {
+            _awaited = (pushIndex, nowMs);
+        }
+
+        return nowMs - _awaited.SinceMs > Limits.EarlyWakeStallMilliseconds;
     }
 
     private void ChooseEarly(WaitQueue queue, in LoggedPush push, ulong unknownAt, StoreReadView view)
