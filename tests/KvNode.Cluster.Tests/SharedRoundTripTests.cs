@@ -29,9 +29,42 @@ public sealed class SharedRoundTripTests
 
         RequireUncommitted(cluster, leader, taker.Flush, entries: 1);
         Assert.All(Enumerable.Range(1, Topics), count => Assert.Equal(count, taker.Read()[2].Integer));
-
-        // Each second a node takes back the announced topics that have no subscriber yet.
         Assert.InRange(leader.TryInfo()!.LastLog - before, 1ul, (Topics / 2ul) - 1);
+    }
+
+    /// <summary>The script stands right behind the entry that counts the pipeline, and is applied with it.</summary>
+    [Fact]
+    public void ASubscriberThatAScriptCountsGetsItsMessagesInOrderBehindTheConfirmations()
+    {
+        const int Channels = 50;
+        using var cluster = Start(3, new ClusterOptions().WithElectionTimeout(ClusterOptions.LongElectionMs));
+        var leader = cluster.WaitForLeader();
+        using var listener = Connect(leader);
+        using var publisher = Connect(leader);
+        for (var i = 1; i <= Channels; i++)
+        {
+            listener.Send("SUBSCRIBE", i);
+        }
+
+        publisher.Send("EVAL", "local n = 0 for i = ARGV[1], 1, -1 do n = n + redis.call('PUBLISH', i, 'm') end return n", 0, Channels);
+        var before = cluster.WaitUntilLevel();
+        RequireUncommitted(cluster, leader, SendBoth, entries: 2);
+        Assert.Equal(Channels, publisher.Read().Integer);
+        Assert.All(Enumerable.Range(1, Channels), count => Assert.Equal(count, listener.Read()[2].Integer));
+        _ = publisher.Call("PUBLISH", 1, "last");
+        for (var channel = Channels; channel > 0; channel--)
+        {
+            Assert.Equal($"{channel}", listener.Read()[1].Text);
+        }
+
+        Assert.Equal("last", listener.Read()[2].Text);
+
+        void SendBoth()
+        {
+            listener.Flush();
+            cluster.WaitUntil(() => leader.TryInfo()?.LastLog > before, "the leader has not logged the subscriptions");
+            publisher.Flush();
+        }
     }
 
     private static void RequireUncommitted(Harness.Cluster cluster, ClusterNode leader, Action send, ulong entries)

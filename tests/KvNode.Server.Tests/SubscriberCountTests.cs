@@ -33,7 +33,7 @@ public sealed class SubscriberCountTests : IDisposable
         var ledger = new SubscriberLedger(new Channels(), Limits.LoggedChannelsBytesMax);
         for (var i = 0; i <= Limits.ExpectedPatternsMax; i++)
         {
-            ledger.Expect([(byte)TopicKind.Pattern, (byte)i]);
+            ledger.Expect(new AnnouncedTopics(null!, null!, [[(byte)TopicKind.Pattern, (byte)i]]));
         }
 
         ledger.BeginRound();
@@ -50,6 +50,7 @@ public sealed class SubscriberCountTests : IDisposable
         var ledger = new SubscriberLedger(channels, Listed * (2 + Limits.LoggedTopicBytes));
         var registration = new Registration(7, 1);
         var clients = new List<(Subscription Subscription, bool IsConfirmed)>();
+        var announced = new AnnouncedTopics(channels, null!, []);
         for (var round = 0; round < 300; round++)
         {
             Change();
@@ -61,6 +62,7 @@ public sealed class SubscriberCountTests : IDisposable
             Leave(0);
         }
 
+        ledger.Settle(announced, listens: false);
         ledger.Sweep();
         Report(static () => { });
         Assert.Equal(1, CountRecords());
@@ -93,7 +95,9 @@ public sealed class SubscriberCountTests : IDisposable
             else if (random.Next(5) == 0)
             {
                 ledger.Sweep();
-                ledger.Expect([0, .. name]);
+                ledger.Settle(announced, listens: false);
+                announced = new AnnouncedTopics(channels, null!, [[0, .. name]]);
+                ledger.Expect(announced);
             }
             else
             {

@@ -21,10 +21,17 @@ internal interface ISubscriberLog
     /// <returns>True: the log already has at least this number.</returns>
     bool Note(Topic topic);
 
-    /// <summary>A client is about to subscribe. The next entry counts it, so that it needs none of its own.</summary>
-    void Expect(TopicKind kind, ReadOnlySpan<byte> name);
+    /// <summary>A client is about to subscribe. The next entry counts it, and it listens from that entry on at the latest.</summary>
+    void Expect(AnnouncedTopics topics);
 
-    /// <summary>Begins that entry now.</summary>
+    /// <summary>Ends the expectation, unless that entry has.</summary>
+    /// <param name="listens">The client has passed its read barrier. False: it does not subscribe.</param>
+    void Settle(AnnouncedTopics topics, bool listens);
+
+    /// <summary>Scripts count a member's next report from now on. Apply thread.</summary>
+    void OnReport(long registration);
+
+    /// <summary>Begins the next entry now.</summary>
     void Wake();
 
     /// <summary>Completes when the log has all that was noted, or takes no writes. It never fails.</summary>

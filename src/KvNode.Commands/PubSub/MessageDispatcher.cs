@@ -94,8 +94,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
     {
         foreach (var client in _clients)
         {
-            client.Subscriber.Push(CollectionsMarshal.AsSpan(client.Inbox));
-            client.Inbox.Clear();
+            client.SendInbox();
         }
 
         _clients.Clear();

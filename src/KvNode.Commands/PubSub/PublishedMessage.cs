@@ -38,6 +38,14 @@ internal sealed class PublishedMessage(long number) : IDisposable
         _body.Bulk(message);
     }
 
+    /// <summary>The same body, for a holder that outlasts the dispatch.</summary>
+    public PublishedMessage Copy()
+    {
+        var copy = new PublishedMessage(Number) { _body = new RespWriter(firstBytes: Body.Length) };
+        copy._body.Raw(Body);
+        return copy;
+    }
+
     public void Lose()
     {
         IsLost = true;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
 using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
@@ -35,9 +36,11 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 
     // Subscriptions whose slots have left; null until there is one.
     private volatile ConcurrentQueue<Subscription>? _left;
+    private volatile AnnouncedTopics? _announced;
+    private long _bytes;
 
     /// <summary>The memory that they take. Any thread; about.</summary>
-    public long Bytes { get; private set; }
+    public long Bytes => _bytes + (_announced?.HeldBytes ?? 0);
 
     public ISubscriber Subscriber { get; } = subscriber;
 
@@ -50,15 +53,40 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// <summary>Scripts do not count a new subscription yet. Its confirmation waits for <see cref="FlushAsync"/>.</summary>
     public bool IsAheadOfLog { get; private set; }
 
+    public bool HasAnnounced => _announced is not null;
+
     public int Count(TopicKind kind) => _byKind[(int)kind].Count;
 
-    /// <inheritdoc cref="ISubscriberLog.Expect"/>
-    public void Expect(TopicKind kind, ReadOnlySpan<byte> name)
+    public bool Has(TopicKind kind, ReadOnlySpan<byte> name) => _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name);
+
+    /// <summary>Begins <see cref="AnnouncedTopics"/> with topics that the client does not have.</summary>
+    public void Announce(byte[][] keys)
     {
-        if (!Has(kind, name))
+        _announced = new AnnouncedTopics(channels, this, keys);
+        channels.Log!.Expect(_announced);
+    }
+
+    /// <summary>The announced commands have run, or were refused.</summary>
+    public void EndAnnounced()
+    {
+        if (_announced is { } announced)
         {
-            channels.Log?.Expect(kind, name);
+            channels.Log!.Settle(announced, listens: false);
+            Array.ForEach(announced.End(), End);
+            _announced = null;
         }
+    }
+
+    /// <summary>The dispatcher's.</summary>
+    public void SendInbox()
+    {
+        var deliveries = CollectionsMarshal.AsSpan(Inbox);
+        if (_announced?.TryHold(deliveries) != true)
+        {
+            Subscriber.Push(deliveries);
+        }
+
+        Inbox.Clear();
     }
 
     /// <inheritdoc cref="ISubscriberLog.FlushAsync"/>
@@ -78,13 +106,13 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         }
 
         var bytes = name.Length + CommandLimits.SubscriptionBytes;
-        if (Bytes + bytes > CommandLimits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= CommandLimits.PatternsOfClientMax)
-            || channels.Add(this, kind, name) is not { } subscription)
+        if (_bytes + bytes > CommandLimits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= CommandLimits.PatternsOfClientMax)
+            || (ClaimAnnounced(kind, name) ?? channels.Add(this, kind, name)) is not { } subscription)
         {
             return false;
         }
 
-        Bytes += bytes;
+        _bytes += bytes;
         lock (_lock)
         {
             own.Add(subscription.Topic.Name, subscription);
@@ -106,7 +134,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 
         if (subscription is not null)
         {
-            Bytes -= name.Length + CommandLimits.SubscriptionBytes;
+            _bytes -= name.Length + CommandLimits.SubscriptionBytes;
             End(subscription);
         }
     }
@@ -124,7 +152,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     {
         while (_left?.TryDequeue(out var subscription) == true)
         {
-            if (!subscription.IsOver)
+            if (!subscription.IsOver && Has(TopicKind.ShardChannel, subscription.Topic.Name))
             {
                 Remove(TopicKind.ShardChannel, subscription.Topic.Name);
                 Notify();
@@ -147,6 +175,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// <summary>Ends all of them.</summary>
     public void Clear()
     {
+        EndAnnounced();
         foreach (var own in _byKind)
         {
             foreach (var (_, subscription) in own)
@@ -160,7 +189,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
             }
         }
 
-        Bytes = 0;
+        _bytes = 0;
         Notify();
     }
 
@@ -168,7 +197,23 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// right.</summary>
     public void Notify() => channels.Others?.Notify();
 
-    private bool Has(TopicKind kind, ReadOnlySpan<byte> name) => _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name);
+    // The reply queue keeps all messages behind the confirmation that is being written.
+    private Subscription? ClaimAnnounced(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        if (_announced is not { } announced)
+        {
+            return null;
+        }
+
+        channels.Log!.Settle(announced, listens: true);
+        var subscription = announced.Claim(kind, name, out var wasLast);
+        if (wasLast)
+        {
+            EndAnnounced();
+        }
+
+        return subscription;
+    }
 
     private void End(Subscription subscription)
     {

@@ -48,7 +48,6 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         _ = await (command.Spec.Routing.IsRepeatable ? connection.ReadAsync(Run, reply, command.Queue) : connection.RunAsync(command.IsSlow, Run, command.Queue));
         if (client.Info.Subscriptions is { IsAheadOfLog: true } subscriptions)
         {
-            SubscribesAhead.Expect(command.Pipeline.Span, services.Table, client);
             await subscriptions.FlushAsync(connection.Gone);
         }
 
@@ -62,10 +61,20 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>Sends the entry that counts a SUBSCRIBE along with its read barrier, so that both take one round trip.</summary>
     public void AnnounceSubscriptions(PendingCommand command)
     {
-        if (command.Spec.Routing.IsForSubscribers && !command.IsSlow && !reader.CanReadLocally && services.Node.Channels.Log is { } log)
+        if (!command.Spec.Routing.IsForSubscribers || services.Node.Channels.Log is not { } log || client.Subscriptions.HasAnnounced)
         {
-            SubscribesAhead.Expect(command.Spec, command.Args, client);
-            SubscribesAhead.Expect(command.Pipeline.Span, services.Table, client);
+            return;
+        }
+
+        var topics = SubscribesAhead.TopicsOf(command, services.Table, client);
+        if (topics.Length == 0)
+        {
+            return;
+        }
+
+        client.Subscriptions.Announce(topics);
+        if (!reader.CanReadLocally)
+        {
             log.Wake();
         }
     }

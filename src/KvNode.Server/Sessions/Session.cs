@@ -186,6 +186,7 @@ internal sealed class Session : IDisposable
                 turn = turn == Turn.Cold && !output.Behind && !output.Closed ? RunPass() : await ResumeAsync(turn);
             }
 
+            Info.Subscriptions?.EndAnnounced();
             carried = _received.Length;
             Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
             ReturnInput();
@@ -259,6 +260,12 @@ internal sealed class Session : IDisposable
         {
             await PauseAsync();
             return output.Closed ? Turn.Close : RunPass();
+        }
+
+        if (_pending is { Spec.Routing.IsForSubscribers: false })
+        {
+            // An announced SUBSCRIBE was refused, and this command may wait for long.
+            Info.Subscriptions?.EndAnnounced();
         }
 
         await WhenDrainedAsync();

@@ -4,30 +4,43 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
 /// <summary>Lets the SUBSCRIBEs of a pipeline share one log entry. They run one by one, so each would wait for a commit of its own.</summary>
-/// <remarks>It changes no result but a count that may be too high for a moment.</remarks>
 internal static class SubscribesAhead
 {
-    /// <summary>Announces the topics of the commands in these bytes.</summary>
-    public static void Expect(ReadOnlySpan<byte> pipeline, CommandTable table, ClientState client)
+    /// <summary>Finds the new topics of a permitted command and of those behind it, up to one that could see them too early.</summary>
+    /// <returns>See <see cref="Topic.Key"/>.</returns>
+    public static byte[][] TopicsOf(PendingCommand command, CommandTable table, ClientState client)
     {
+        var keys = new HashSet<byte[]>(KeyComparer.Instance);
+        if (!CommandCost.IsLong(command.Args))
+        {
+            AddTopics(command.Spec, command.Args, client, keys);
+        }
+
+        var pipeline = command.Pipeline.Span;
         Span<ArgRange> ranges = stackalloc ArgRange[CommandCost.FewArguments];
         for (var i = 0; i < Limits.SubscribesAheadMax && CommandReader.TryParse(pipeline, ranges, out var args, out var consumed); i++)
         {
             pipeline = pipeline[consumed..];
-            if (args.Count >= 2 && table.TryFindForClients(args, out var spec) && spec.Routing is { IsAfterWrites: true, IsForSubscribers: true }
-                && client.Login.Rights.Check(spec, args, out _) == Denial.None)
+            if (args.Count == 0 || !table.TryFindForClients(args, out var spec) || spec.Routing is not { IsForSubscribers: true, IsNeverQueued: false })
             {
-                Expect(spec, args, client);
+                break;
+            }
+
+            if (spec.Routing.IsAfterWrites && client.Login.Rights.Check(spec, args, out _) == Denial.None)
+            {
+                AddTopics(spec, args, client, keys);
             }
         }
+
+        return [.. keys];
     }
 
-    /// <summary>Announces the topics of a permitted command.</summary>
-    public static void Expect(CommandSpec spec, CommandArgs args, ClientState client)
+    private static void AddTopics(CommandSpec spec, CommandArgs args, ClientState client, HashSet<byte[]> keys)
     {
         var kind = spec.Name switch
         {
@@ -38,7 +51,10 @@ internal static class SubscribesAhead
         var bytesMax = kind == TopicKind.Pattern ? CommandLimits.PatternBytesMax : Limits.ChannelBytesMax;
         for (var at = 1; at < args.Count && args[at].Length <= bytesMax; at++)
         {
-            client.Subscriptions.Expect(kind, args[at]);
+            if (!client.Subscriptions.Has(kind, args[at]))
+            {
+                _ = keys.Add([(byte)kind, .. args[at]]);
+            }
         }
     }
 }

@@ -126,6 +126,8 @@ internal sealed class SubscriberCounts : IFeature
             SubscriberRecords.Set(cx.Db, next.Id, kind, name, subscribers);
         }
 
+        // Before the member sees its report applied, and takes the next one.
+        cx.Channels.Log?.OnReport(next.Id);
         counts.Save(cx.Db, [.. counts.OthersThan(next.Id), next]);
         cx.Reply.Integer(1);
     }

@@ -20,6 +20,10 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
     // Invariant: the log has at least these numbers, whether or not the report in flight is applied.
     private readonly Dictionary<byte[], int> _logged = new(KeyComparer.Instance);
     private readonly Dictionary<byte[], int> _expected = new(KeyComparer.Instance);
+
+    // Each announcement with its keys in _expected, and the announcements that came before the report in flight.
+    private readonly Dictionary<AnnouncedTopics, List<byte[]>> _announced = [];
+    private readonly List<AnnouncedTopics> _reported = [];
     private readonly HashSet<byte[]> _changed = new(KeyComparer.Instance);
     private readonly HashSet<byte[]> _unlisted = new(KeyComparer.Instance);
     private readonly Queue<byte[]> _round = new();
@@ -46,46 +50,64 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
     {
         lock (_lock)
         {
-            var subscribers = channels.OwnSubscribersOf(key);
-            if (subscribers >= _expected.GetValueOrDefault(key) && _expected.Remove(key))
-            {
-                _expectedPatterns -= IsPattern(key) ? 1 : 0;
-            }
-
             Compare(key);
-            return subscribers <= _logged.GetValueOrDefault(key);
+            return channels.OwnSubscribersOf(key) <= _logged.GetValueOrDefault(key);
         }
     }
 
     /// <inheritdoc cref="ISubscriberLog.Expect"/>
-    public void Expect(byte[] key)
+    public void Expect(AnnouncedTopics topics)
     {
         lock (_lock)
         {
-            if (IsPattern(key) && !_expected.ContainsKey(key))
+            var counted = new List<byte[]>();
+            _announced.Add(topics, counted);
+            foreach (var key in topics.Keys)
             {
-                if (_expectedPatterns == Limits.ExpectedPatternsMax)
+                if (!IsPattern(key) || _expected.ContainsKey(key) || _expectedPatterns < Limits.ExpectedPatternsMax)
                 {
-                    return;
+                    counted.Add(key);
+                    AddExpected(key, 1);
                 }
-
-                _expectedPatterns++;
             }
-
-            _expected[key] = channels.OwnSubscribersOf(key) + 1;
-            Compare(key);
         }
     }
 
-    /// <summary>Forgets the expected subscribers that have not come, and gives free room to unlisted channels.</summary>
+    /// <inheritdoc cref="ISubscriberLog.Settle"/>
+    public void Settle(AnnouncedTopics topics, bool listens)
+    {
+        lock (_lock)
+        {
+            if (!_announced.Remove(topics, out var counted))
+            {
+                return;
+            }
+
+            if (listens)
+            {
+                topics.Listen();
+            }
+
+            counted.ForEach(key => AddExpected(key, -1));
+            Array.ForEach(topics.Keys, Compare);
+        }
+    }
+
+    /// <summary>The report in flight is being applied. It was proposed after these clients' commands came, so it is their read barrier.</summary>
+    public void SettleReported()
+    {
+        lock (_lock)
+        {
+            _reported.ForEach(topics => Settle(topics, listens: true));
+            _reported.Clear();
+        }
+    }
+
+    /// <summary>Gives free room to unlisted channels.</summary>
     public void Sweep()
     {
         lock (_lock)
         {
-            byte[][] expected = [.. _expected.Keys];
-            _expected.Clear();
-            _expectedPatterns = 0;
-            Array.ForEach(expected, Compare);
             var room = bytesMax - _bytes;
             foreach (var key in _unlisted)
             {
@@ -120,6 +142,8 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
     {
         lock (_lock)
         {
+            _reported.Clear();
+            _reported.AddRange(_announced.Keys);
             var topics = new List<(byte[], int)>();
             var unlistedBefore = _unlistedSubscribers;
             var bytes = 0;
@@ -163,7 +187,24 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
 
     private static bool IsPattern(byte[] key) => (TopicKind)key[0] == TopicKind.Pattern;
 
-    private int WantedOf(byte[] key) => Math.Max(channels.OwnSubscribersOf(key), _expected.GetValueOrDefault(key));
+    private int WantedOf(byte[] key) => channels.OwnSubscribersOf(key) + _expected.GetValueOrDefault(key);
+
+    private void AddExpected(byte[] key, int subscribers)
+    {
+        var topicsBefore = _expected.Count;
+        _ = _expected.Remove(key, out var expected);
+        if (expected + subscribers > 0)
+        {
+            _expected.Add(key, expected + subscribers);
+        }
+
+        if (IsPattern(key))
+        {
+            _expectedPatterns += _expected.Count - topicsBefore;
+        }
+
+        Compare(key);
+    }
 
     // A channel that comes and goes between two rounds leaves nothing behind.
     private void Compare(byte[] key)

@@ -38,7 +38,17 @@ internal sealed class SubscriberReporter(IFeatureHost host, IConsensusEngine eng
         return (isRegistered && isLogged) || engine.ClusterLevel < ClusterLevel.Fourth;
     }
 
-    public void Expect(TopicKind kind, ReadOnlySpan<byte> name) => _ledger.Expect([(byte)kind, .. name]);
+    public void Expect(AnnouncedTopics topics) => _ledger.Expect(topics);
+
+    public void Settle(AnnouncedTopics topics, bool listens) => _ledger.Settle(topics, listens);
+
+    public void OnReport(long registration)
+    {
+        if (registration == RegistrationId)
+        {
+            _ledger.SettleReported();
+        }
+    }
 
     public async Task FlushAsync(CancellationToken gone)
     {
