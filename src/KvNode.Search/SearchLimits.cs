@@ -24,6 +24,12 @@ internal static class SearchLimits
     /// <summary>The work of paths by which one command finds the changed fields of JSON. Beyond it, all fields count as changed.</summary>
     public const long ComparisonWorkMax = 100_000_000;
 
+    /// <summary>The work of an index's FILTER for one document, by the meter, and the work of parsing it.</summary>
+    public const long FilterWorkMax = 50_000_000;
+
+    /// <summary>The memory of that filter. It has a value up to five times.</summary>
+    public const long FilterBytesMax = 32 * MiB;
+
     /// <summary>A step of a backfill ends after so much work, which takes about 15 ms. So do the removals of one write.</summary>
     public const long StepWorkMax = 2_000_000;
 

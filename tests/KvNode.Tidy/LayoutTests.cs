@@ -15,7 +15,7 @@ public sealed partial class LayoutTests
     {
         ["src/KvNode.Protocol"] = ["", "Resp", "Rdb", "Client"],
         ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Projections", "Feeds", "Scripting"],
-        ["src/KvNode.Search"] = ["", "Schemas", "Records", "Queries", "Aggregates", "Hybrid", "Indexes"],
+        ["src/KvNode.Search"] = ["", "Schemas", "Expressions", "Records", "Queries", "Aggregates", "Hybrid", "Indexes"],
         ["src/KvNode.Transfer"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
         [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],

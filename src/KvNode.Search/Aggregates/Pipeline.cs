@@ -1,3 +1,4 @@
+using KvNode.Search.Expressions;
 using KvNode.Search.Queries;
 using KvNode.Search.Schemas;
 
@@ -227,7 +228,8 @@ internal sealed class Pipeline(Query query, string command)
         });
     }
 
-    private Expression Compile(byte[] expression) => new ExpressionParser(query, new Scanner(expression, _index.Budget), Property).Read();
+    private Expression Compile(byte[] expression) =>
+        new ExpressionParser<Row>(new Scanner(expression, _index.Budget), _index.Budget, name => Property(name).Invoke, query.Parameter).Read().Invoke;
 
     /// <summary>A field of the schema needs no LOAD. It joins the row when a step reads it.</summary>
     private Expression Property(string name)

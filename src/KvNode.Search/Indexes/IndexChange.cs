@@ -4,6 +4,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
+using KvNode.Search.Records;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -88,6 +89,23 @@ internal sealed class IndexChange
         }
     }
 
+    private static void CheckFilter(Schema schema)
+    {
+        if (schema.Filter is null)
+        {
+            return;
+        }
+
+        try
+        {
+            _ = new DocumentFilter(schema);
+        }
+        catch (SearchException e)
+        {
+            throw new SearchException($"Invalid expression of FILTER: {e.Message}");
+        }
+    }
+
     private Schema Find(string name, string error)
     {
         Subjects.Add(_search.Find(_view, name) ?? throw new SearchException(error));
@@ -127,6 +145,7 @@ internal sealed class IndexChange
             schema = WithDefaultLanguage(schema);
         }
 
+        CheckFilter(schema);
         Subjects.Add(schema);
         return Define(schema, schema.SkipsBackfill);
     }

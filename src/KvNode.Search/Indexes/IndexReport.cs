@@ -69,6 +69,11 @@ internal static class IndexReport
     private static Map DefinitionOf(Schema schema)
     {
         Map definition = [("key_type", schema.IsJson ? "JSON" : "HASH"), ("prefixes", schema.Prefixes)];
+        if (schema.Filter is not null)
+        {
+            definition.Add(("filter", schema.Filter));
+        }
+
         if (schema.Language != Language.English)
         {
             definition.Add(("default_language", schema.Language.Name));

@@ -82,6 +82,11 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             return;
         }
 
+        if (search.Document.FilterOf(schema)?.ReadsBeyondSchema(change.Member) == true)
+        {
+            Note(change.Key, FieldSet.OfFilter);
+        }
+
         if (schema.IsJson)
         {
             Note(change.Key, search.Difference.Find(schema, change, out var work), work);
@@ -272,11 +277,14 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         var bytes = view.Meter.WrittenBytes;
         var document = search.Document;
         document.Read(view, schema, key, changed, record, isStamped: search.KeepsFields);
+
+        // A query cannot tell that an existing key has left the index. So that removal never waits, and its write pays for it.
+        var hasValue = document.Exists || document.IsRejected;
         var timeMs = document.Exists && view.TryGetInfo(key, out var info) ? info.AbsentAtMs : 0;
         using var writer = new IndexWriter(view, _items);
         if (!writer.Exists || !(document.Exists || writer.Knows(key)) || (search.Projections.IsOnlyExpiry && writer.State.IsDropping))
         {
-            return new UpdateCost(0, 0, document.Exists);
+            return new UpdateCost(document.IsRejected ? view.Meter.Work - work : 0, 0, hasValue);
         }
 
         if (writer.State.IsDropping)
@@ -284,11 +292,11 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             // A write after FT.DROPINDEX is not lost.
             writer.Forget(key);
         }
-        else if (document.Exists || _removalWork < SearchLimits.StepWorkMax)
+        else if (hasValue || _removalWork < SearchLimits.StepWorkMax)
         {
             writer.Update(schema, key, document);
             _ = _times.SetTime(view, key, timeMs);
-            _removalWork += document.Exists ? 0 : view.Meter.Work - work + writer.StatisticsWork;
+            _removalWork += hasValue ? 0 : view.Meter.Work - work + writer.StatisticsWork;
             Wake();
         }
         else
@@ -298,7 +306,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 
         // The stamp is free, so a write that fits the budget at level 3 fits it at level 4.
         var free = search.KeepsFields ? Items.StampBytes : 0;
-        return new UpdateCost(view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), document.Exists, writer.StatisticsWork);
+        return new UpdateCost(view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), hasValue, writer.StatisticsWork);
     }
 
     /// <param name="from">Null: no key is left.</param>

@@ -3,6 +3,7 @@ using System.Globalization;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Types.SortedSets.Geo;
 using KvNode.Protocol.Resp;
+using KvNode.Search.Expressions;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;

@@ -1,3 +1,4 @@
+using KvNode.Search.Expressions;
 using KvNode.Search.Queries.Scores;
 using KvNode.Search.Schemas;
 

@@ -5,7 +5,7 @@ namespace KvNode.Search.Queries;
 
 /// <summary>Bounds the time and the memory of one query. No estimate can tell its work, so it begins on its socket loop, and begins anew on another
 /// thread when it turns out long.</summary>
-internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
+internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory) : IBudget
 {
     private const int MeterStepsPerStep = 8;
     private const long QueryBytesMax = 1L << 30;

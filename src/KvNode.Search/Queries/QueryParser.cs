@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvNode.Search.Expressions;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;

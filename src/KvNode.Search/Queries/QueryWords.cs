@@ -1,3 +1,4 @@
+using KvNode.Search.Expressions;
 using KvNode.Search.Records;
 using KvNode.Search.Schemas;
 

@@ -29,6 +29,7 @@ internal static class StaleDocuments
                     document ??= new DocumentRecords();
                     Reindex(view, schema, key, document, patch);
                     budget.Spend((schema.Fields.Length * SearchLimits.LookupSteps) + document.Postings.Count);
+                    budget.Spend((document.FilterOf(schema)?.Work ?? 0) / WorkMeter.VisitPrice);
                     budget.Fit(patch.Bytes);
                 }
             }
@@ -47,7 +48,9 @@ internal static class StaleDocuments
     {
         using var paused = view.Meter.Pause();
         using var writer = new IndexWriter(patch);
-        if (writer.Knows(key))
+
+        // A FILTER may accept a hash only without the field.
+        if (writer.Knows(key) || schema.Filter is not null)
         {
             document.Read(view, schema, key, FieldSet.All);
             writer.Update(schema, key, document);

@@ -1,3 +1,4 @@
+using KvNode.Search.Expressions;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using KvNode.Search.Expressions;
 
 namespace KvNode.Search.Queries;
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Json;
@@ -16,6 +17,7 @@ internal sealed class DocumentRecords
     private const int StepsPerByte = 4;
 
     private readonly WorkMeter _paths = new();
+    private readonly ConditionalWeakTable<Schema, DocumentFilter> _filters = [];
     private readonly List<byte> _names = [];
     private readonly List<Occurrence> _occurrences = [];
     private readonly List<byte> _value = [];
@@ -28,8 +30,11 @@ internal sealed class DocumentRecords
 
     public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.Field - right.Field;
 
-    /// <summary>The key holds a value of the schema's type.</summary>
+    /// <summary>The key holds a value of the schema's type, which the index's FILTER does not reject.</summary>
     public bool Exists { get; private set; }
+
+    /// <summary>It holds one that the FILTER rejects.</summary>
+    public bool IsRejected { get; private set; }
 
     /// <summary>The reason why it has no records; null for most.</summary>
     public string? Failure { get; private set; }
@@ -51,10 +56,8 @@ internal sealed class DocumentRecords
 
     public Dictionary<Field, float[]> Vectors { get; } = [];
 
-    /// <summary>Reads <c>longitude,latitude</c>.</summary>
-    public static GeoPoint? PointOf(ReadOnlySpan<byte> text) =>
-        text.IndexOfAny(", "u8) is > 0 and var at && RespDouble.TryParse(text[..at], out var longitude) && RespDouble.TryParse(text[at..].Trim(", "u8), out var latitude)
-        && new GeoPoint(longitude, latitude) is { IsOnMap: true } point ? point : null;
+    /// <summary>Null: the index has none.</summary>
+    public DocumentFilter? FilterOf(Schema schema) => schema.Filter is null ? null : _filters.GetValue(schema, static filtered => new DocumentFilter(filtered));
 
     /// <summary>The view's meter must be paused. It counts the work all the same.</summary>
     /// <param name="changed">Only these fields are split into words and tags. The others have them in the record.</param>
@@ -64,6 +67,7 @@ internal sealed class DocumentRecords
     {
         Clear();
         IsStamped = isStamped;
+        IsRejected = false;
         _paths.Start(SearchLimits.PathWorkMax);
         var document = new Document(view, key, schema.IsJson, _paths);
         (_schema, _bytes, _keptBytes, Exists, Failure) = (schema, 0, 0, document.Exists, null);
@@ -83,7 +87,11 @@ internal sealed class DocumentRecords
 
         try
         {
-            Failure = AddFields(document) ?? PackPostings(new Packed(_changed == FieldSet.All ? default : record));
+            ApplyFilter(view, key, document);
+            if (IsIndexed)
+            {
+                Failure = AddFields(document) ?? PackPostings(new Packed(_changed == FieldSet.All ? default : record));
+            }
         }
         catch (OverBudgetException)
         {
@@ -91,7 +99,7 @@ internal sealed class DocumentRecords
         }
 
         view.Meter.Compute((_paths.Work / WorkMeter.StepPrice) + ((long)_names.Count * StepsPerByte) + _bytes - _keptBytes);
-        if (Failure is not null)
+        if (!IsIndexed)
         {
             Clear();
         }
@@ -143,6 +151,26 @@ internal sealed class DocumentRecords
         _occurrences.Capacity = Math.Min(_occurrences.Capacity, KeptBytes);
         Vectors.Clear();
         (Words, KeptWordBytes, _postings, _changed) = (0, 0, 0, FieldSet.All);
+    }
+
+    private void ApplyFilter(KeyspaceView view, ReadOnlySpan<byte> key, in Document document)
+    {
+        if (FilterOf(_schema) is not { } filter)
+        {
+            return;
+        }
+
+        try
+        {
+            Exists = filter.Accepts(key, document);
+            IsRejected = !Exists;
+        }
+        catch (SearchException e)
+        {
+            Failure = $"the filter fails: {e.Message}";
+        }
+
+        view.Meter.Compute(filter.Work / WorkMeter.StepPrice);
     }
 
     private string? AddFields(in Document document)
@@ -223,7 +251,7 @@ internal sealed class DocumentRecords
             case FieldKind.Numeric when RespDouble.TryParse(value, out var number):
                 AddScore(Items.Numeric, field, number);
                 return true;
-            case FieldKind.Geo when PointOf(value) is { } point:
+            case FieldKind.Geo when GeoText.PointOf(value) is { } point:
                 AddScore(Items.Geo, field, GeoCell.Of(point).Number);
                 return true;
             case FieldKind.Tag when field.IsIndexed:

@@ -5,6 +5,9 @@ internal readonly record struct FieldSet(ulong Bits)
 {
     public static FieldSet All => new(ulong.MaxValue);
 
+    /// <summary>Stands for the fields that only the index's FILTER reads.</summary>
+    public static FieldSet OfFilter => new(1UL << 63);
+
     public bool IsEmpty => Bits == 0;
 
     public FieldSet With(Field field) => new(Bits | (1UL << field.Number));

@@ -35,8 +35,26 @@ internal static class LowerCase
     ];
 
     private static readonly char[] Table = Expand();
+    private static readonly Dictionary<int, int> Inverse = Invert();
 
     public static int Of(int point) => point < End && Table[point] != 0 ? Table[point] : point;
+
+    public static int CapitalOf(int point) => Inverse.GetValueOrDefault(point, point);
+
+    /// <summary>Of several capitals, the first is the usual one.</summary>
+    private static Dictionary<int, int> Invert()
+    {
+        var capitals = new Dictionary<int, int> { ['ß'] = 'ß', ['ς'] = 'Σ' };
+        for (var capital = 0; capital < End; capital++)
+        {
+            if (Table[capital] != 0)
+            {
+                _ = capitals.TryAdd(Table[capital], capital);
+            }
+        }
+
+        return capitals;
+    }
 
     private static char[] Expand()
     {

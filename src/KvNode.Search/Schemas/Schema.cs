@@ -68,6 +68,9 @@ internal sealed class Schema
 
     public byte[][] Prefixes { get; private set; } = [[]];
 
+    /// <summary>An expression. Null: each key of the prefixes is a document.</summary>
+    public byte[]? Filter { get; private set; }
+
     public double Score { get; private set; } = 1;
 
     /// <summary>Null: Redis's English ones.</summary>
@@ -178,6 +181,10 @@ internal sealed class Schema
                 Language = Language.Read(args);
                 NamesLanguage = true;
                 break;
+            case "FILTER":
+                args.RequireFourthLevel(option);
+                Filter = args.Bytes();
+                break;
             case "SKIPINITIALSCAN":
                 SkipsBackfill = true;
                 break;
@@ -185,7 +192,7 @@ internal sealed class Schema
                 Noted = [.. Noted.Union([option], StringComparer.Ordinal)];
                 break;
             default:
-                throw args.Unknown("FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "NOFIELDS", "NOFREQS", "INDEXALL");
+                throw args.Unknown("LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD", "TEMPORARY", "NOFIELDS", "NOFREQS", "INDEXALL");
         }
     }
 }

@@ -32,7 +32,7 @@ public sealed class ParseSnapshotTests : IDisposable
     [Fact]
     public void IndexesAndThenAliasesStandBeforeTheKeysAndTheirRecordsTakeNoMemory()
     {
-        const string Create = "FT.CREATE idx SKIPINITIALSCAN SCHEMA t TAG";
+        const string Create = "FT.CREATE idx FILTER @n>1 LANGUAGE german SKIPINITIALSCAN SCHEMA t TAG";
         var file = OwnOf(
             new Record(Wire.Bytes("doc"), Wire.Bytes("1")) { Database = 1 }, OfSystem("aother", "idx"), OfSystem("didx", Encode(Create)),
             OfSystem("xidx", "") with { Kind = HashType.Tag, Fields = [.. Enumerable.Range(0, 200_000).Select(static number => (Wire.Bytes($"{number:d40}"), Array.Empty<byte>()))] });

@@ -44,6 +44,7 @@ public sealed class RandomSearchTests : IDisposable
             string[] rare = ["FLUSHDB", "PDEL *", $"FT.DROPINDEX {name} DD", "SWAPDB 0 1", "SWAPDB 1 0", "FT.DROPINDEX h", "FT.DROPINDEX j", models[0].Alter, models[1].Alter];
             Run(round % 12 == 0 && rare.ElementAtOrDefault((round / 12) - 1) is { } line ? [line, Fill] : []);
             Run([.. models.Select(static model => model.Create), $"FOLLOW.STEP d{name}"]);
+            Run("FT.CREATE f PREFIX 1 q: LANGUAGE german FILTER `@n > 0 || !exists(@t)` SCHEMA body TEXT", "FOLLOW.STEP df");
             Run(round % 7 == 0 ? [$"FIELDS.EXPIRE 0 {string.Join(" 0 ", SearchModel.Keys)}"] : []);
             Assert.Equal(string.Concat(_round.Select(static step => step.Reply)), _other.Log.Apply([.. _round.Select(static step => step.Write)]));
             _round.Clear();
@@ -51,6 +52,7 @@ public sealed class RandomSearchTests : IDisposable
             if (round % 6 == 0)
             {
                 Assert.All(models, model => Assert.Equal(_node.Records(model.Name), _other.Records(model.Name)));
+                Assert.Equal(_node.Records("f"), _other.Records("f"));
                 ((Action[])[_other.Log.Restart, _other.Log.Store.Checkpoint, _node.Log.Store.Checkpoint, () => _other.Log.Node.Install(_node.Log.Node)])[random.Next(4)]();
             }
         }

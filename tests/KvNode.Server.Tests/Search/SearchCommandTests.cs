@@ -116,7 +116,7 @@ public sealed class SearchCommandTests : IDisposable
         """);
 
     [Theory]
-    [InlineData("FT.CREATE x # 1 SCHEMA t TAG", "FILTER TEMPORARY NOFIELDS NOFREQS LANGUAGE_FIELD SCORE_FIELD PAYLOAD_FIELD")]
+    [InlineData("FT.CREATE x # 1 SCHEMA t TAG", "TEMPORARY NOFIELDS NOFREQS LANGUAGE_FIELD SCORE_FIELD PAYLOAD_FIELD")]
     [InlineData("FT.CREATE x LANGUAGE # SCHEMA t TAG", "tamil")]
     [InlineData("FT.CREATE x SCHEMA t #", "GEOSHAPE")]
     [InlineData("FT.CREATE x SCHEMA t TEXT # dm:en", "PHONETIC")]

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
@@ -84,6 +85,28 @@ public sealed class SearchFuzzTests
             }
 
             Assert.Equal(("[0 1]", 0), (node.Ask("FT._LIST"), node.Records().Count));
+        }
+    });
+
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void ADamagedFilterOrTextInAnotherLanguageGetsOneReply() => Fuzz.Run(nameof(ADamagedFilterOrTextInAnotherLanguageGetsOneReply), static random =>
+    {
+        using var node = Filled();
+        node.Log.Level = ClusterLevel.Fourth;
+        string[] filters = [.. Expressions.Select(static expression => expression.Replace('$', '@'))];
+        var pieces = Wire.Text("法,律,ｶ,ﾞ,。,’,l,a,3,.,-, ,',*,\",\\,%,w',$p,|,\u00AD"u8).Split(',');
+        node.Run("FT.CREATE text LANGUAGE french SCHEMA w TEXT");
+        for (var i = 0; i < 1000; i++)
+        {
+            if (Show(Call(node, ["FT.CREATE", "i", "FILTER", string.Join(' ', Damage(random, filters)), .. Words(Definitions[i % 2])])) == "OK")
+            {
+                node.Run("FT.SEARCH i red", "FT.DROPINDEX i");
+            }
+
+            var text = string.Concat(random.GetItems(pieces, random.Next(8)));
+            Assert.Equal("0", Show(Call(node, ["HSET", "h2", "w", text])));
+            _ = Call(node, ["FT.SEARCH", "text", text, "PARAMS", "2", "p", text, .. Words($"SLOP 1 HIGHLIGHT SUMMARIZE LEN 2 DIALECT {1 + (i % 2)}")]);
         }
     });
 

@@ -17,7 +17,7 @@ internal sealed class WordDistance
         var isPhrase = false;
         while (query.Ranked is [var only])
         {
-            isPhrase |= query is Phrase;
+            isPhrase |= query is Phrase or PairedPhrase;
             query = only;
         }
 

@@ -1,18 +1,21 @@
 using System.Text;
 using KvNode.Protocol.Resp;
-using KvNode.Search.Queries;
 
-namespace KvNode.Search.Aggregates;
+namespace KvNode.Search.Expressions;
 
 /// <summary>Reads the expression of APPLY or FILTER, by the shunting-yard algorithm. So brackets may nest to any depth.</summary>
-internal sealed class ExpressionParser(Query query, Scanner text, Func<string, Expression> property)
+/// <remarks>The FILTER of an index decides stored state. So the grammar, the results and the steps of this folder are PERSISTED.</remarks>
+internal sealed class ExpressionParser<TRow>(Scanner text, IBudget budget, Func<string, Func<TRow, Value>> property, Func<string, byte[]> parameter)
 {
     private const string Case = "case";
 
     private static readonly string[] BinarySigns = ["||", "&&", "==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "%", "^"];
 
-    private readonly StackMachine _code = new(query.Index.Budget);
+    private readonly StackMachine<TRow> _code = new(budget);
     private readonly Stack<Pending> _pending = new();
+
+    // The length of the code behind the last NULL.
+    private int _nullEnd;
 
     /// <summary>Redis's order, the weakest first. So <c>!a==b</c> is <c>!(a==b)</c>, and <c>-2^2</c> is 4.</summary>
     private enum Precedence
@@ -28,7 +31,12 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
         Sign,
     }
 
-    public Expression Read()
+    /// <summary>It is the FILTER of an index, and has the <see cref="PortableFunctions"/>.</summary>
+    public bool IsOfIndex { get; init; }
+
+    private bool IsBehindNull => _nullEnd == _code.Length;
+
+    public Func<TRow, Value> Read()
     {
         do
         {
@@ -59,7 +67,7 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
         _ => Precedence.Comparison,
     };
 
-    private static Expression Constant(Value value) => _ => value;
+    private static Func<TRow, Value> Constant(Value value) => _ => value;
 
     /// <summary>Reads signs, opening brackets and names of functions, and then one value.</summary>
     private void ReadOperand()
@@ -80,6 +88,12 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
                 _code.AddValue(Constant(0));
                 _pending.Push(new Pending(Precedence.Sign, text.Next(1).ToText()));
             }
+            else if (text.Take("NULL"))
+            {
+                _code.AddValue(Constant(default));
+                _nullEnd = _code.Length;
+                return;
+            }
             else if (TryReadValue() is { } value)
             {
                 _code.AddValue(value);
@@ -92,13 +106,12 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
         }
     }
 
-    private Expression? TryReadValue() => text.Here switch
+    private Func<TRow, Value>? TryReadValue() => text.Here switch
     {
         '"' or '\'' => Constant(new Value(Escapes.RemoveBeforePunctuation(text.Quoted()))),
         '.' or (>= '0' and <= '9') => Constant(ReadNumber()),
         _ when text.Take("@") => property(text.Name()),
-        _ when text.Take("$") => Constant(new Value(query.Parameter(text.Name()))),
-        _ when text.Take("NULL") => Constant(default),
+        _ when text.Take("$") => Constant(new Value(parameter(text.Name()))),
         _ when text.Take("inf") => Constant(double.PositiveInfinity),
         _ => null,
     };
@@ -151,7 +164,7 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
         // Only ^ groups from the right.
         var precedence = PrecedenceOf(sign);
         EndOperators(precedence == Precedence.Power ? Precedence.Sign : precedence);
-        var pending = new Pending(precedence, sign);
+        var pending = new Pending(precedence, sign) { FollowsNull = IsBehindNull };
         if (precedence is Precedence.Or or Precedence.And)
         {
             pending.Jump = _code.AddJump(precedence == Precedence.Or ? Opcode.JumpIfTrueOrPop : Opcode.JumpIfFalseOrPop);
@@ -193,7 +206,7 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
         }
         else if (call.Name.Length > 0)
         {
-            _code.AddCall(Functions.Named(call.Name, call.Arguments, query.Index.Budget), call.Arguments);
+            _code.AddCall(Functions.Named(call.Name, call.Arguments, budget, IsOfIndex), call.Arguments);
         }
         else if (call.Arguments > 1)
         {
@@ -232,16 +245,26 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
                     _code.AddCall(static all => !Functions.IsTrue(all[0]), arguments: 1);
                     break;
                 default:
-                    _code.AddCall(Operators.Of(pending.Name), arguments: 2);
+                    _code.AddCall(OperatorOf(pending), arguments: 2);
                     break;
             }
         }
     }
 
+    private Function OperatorOf(Pending pending) => pending.Precedence switch
+    {
+        Precedence.Power when IsOfIndex => PortableFunctions.Power,
+        Precedence.Comparison when IsOfIndex && !pending.FollowsNull && !IsBehindNull => PortableFunctions.OfPresentValues(Operators.Of(pending.Name)),
+        _ => Operators.Of(pending.Name),
+    };
+
     /// <summary>An operator that waits for its right operand, or an open bracket.</summary>
     /// <param name="Name">The sign, or the function before the bracket. Empty for a plain bracket.</param>
     private sealed record Pending(Precedence Precedence, string Name)
     {
+        /// <summary>Its left operand is the word NULL.</summary>
+        public bool FollowsNull { get; init; }
+
         public int Arguments { get; set; }
 
         /// <summary>The instruction that skips the present operand of <c>||</c>, <c>&amp;&amp;</c> or <c>case</c>.</summary>

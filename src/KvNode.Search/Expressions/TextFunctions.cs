@@ -1,9 +1,8 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using KvNode.Search.Queries;
 
-namespace KvNode.Search.Aggregates;
+namespace KvNode.Search.Expressions;
 
 /// <summary>The functions of expressions that cut, search and make texts. Offsets and lengths count bytes, as in Redis.</summary>
 internal static class TextFunctions
@@ -11,7 +10,7 @@ internal static class TextFunctions
     private const int ComparisonsPerStep = 1024;
 
     /// <summary>Bytes that are no UTF-8 stay as they are.</summary>
-    public static Value ChangeCase(ReadOnlySpan<byte> text, bool toUpper)
+    public static Value ChangeCase(ReadOnlySpan<byte> text, Func<Rune, Rune> change)
     {
         var changed = new List<byte>(text.Length);
         Span<byte> encoded = stackalloc byte[4];
@@ -19,8 +18,7 @@ internal static class TextFunctions
         {
             if (Rune.DecodeFromUtf8(text, out var letter, out var length) == OperationStatus.Done)
             {
-                letter = toUpper ? Rune.ToUpperInvariant(letter) : Rune.ToLowerInvariant(letter);
-                changed.AddRange(encoded[..letter.EncodeToUtf8(encoded)]);
+                changed.AddRange(encoded[..change(letter).EncodeToUtf8(encoded)]);
             }
             else
             {
@@ -34,7 +32,7 @@ internal static class TextFunctions
     }
 
     /// <summary>Occurrences may overlap.</summary>
-    public static int Count(ReadOnlySpan<byte> text, ReadOnlySpan<byte> part, QueryBudget budget)
+    public static int Count(ReadOnlySpan<byte> text, ReadOnlySpan<byte> part, IBudget budget)
     {
         if (part.IsEmpty)
         {
@@ -72,7 +70,7 @@ internal static class TextFunctions
         return new Value(rest[..Math.Clamp(kept, 0, rest.Length)].ToArray());
     }
 
-    public static Value Split(ReadOnlySpan<byte> text, byte[] separators, byte[] stripped, QueryBudget budget)
+    public static Value Split(ReadOnlySpan<byte> text, byte[] separators, byte[] stripped, IBudget budget)
     {
         var parts = new List<Value>();
         var bytes = 0L;

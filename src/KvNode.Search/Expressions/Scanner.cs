@@ -1,7 +1,7 @@
 using System.Text;
 using KvNode.Search.Schemas;
 
-namespace KvNode.Search.Queries;
+namespace KvNode.Search.Expressions;
 
 /// <summary>Reads the text of a query or an expression from left to right.</summary>
 internal sealed class Scanner
@@ -11,9 +11,9 @@ internal sealed class Scanner
     private const int BlanksPerStep = 16;
 
     private readonly byte[] _text;
-    private readonly QueryBudget _budget;
+    private readonly IBudget _budget;
 
-    public Scanner(byte[] text, QueryBudget budget)
+    public Scanner(byte[] text, IBudget budget)
     {
         if (text.Length > SearchLimits.QueryBytesMax)
         {

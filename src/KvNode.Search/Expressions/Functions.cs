@@ -1,8 +1,8 @@
+using System.Text;
 using KvNode.Commands.Types.SortedSets.Geo;
-using KvNode.Search.Queries;
-using KvNode.Search.Records;
+using KvNode.Search.Schemas;
 
-namespace KvNode.Search.Aggregates;
+namespace KvNode.Search.Expressions;
 
 /// <summary>The functions of expressions. Most give nothing for an absent value.</summary>
 internal static class Functions
@@ -17,18 +17,21 @@ internal static class Functions
 
     public static SearchException Unknown(string name, int arguments) => SearchException.Lacks($"the function {name} with {arguments} arguments");
 
-    public static Function Named(string name, int arguments, QueryBudget budget)
+    public static Function OfNumber(Func<double, double> function) => all => function(all[0].AsNumber ?? double.NaN);
+
+    public static Function Named(string name, int arguments, IBudget budget, bool isPortable)
     {
         if (name == "exists" && arguments == 1)
         {
             return static all => !all[0].IsNull;
         }
 
-        var function = Find(name, arguments, budget) ?? throw Unknown(name, arguments);
+        var portable = isPortable ? PortableFunctions.Find(name, arguments) : null;
+        var function = portable ?? Find(name, arguments, budget) ?? throw Unknown(name, arguments);
         return all => all[0].IsNull ? default : function(all);
     }
 
-    private static Function? Find(string name, int arguments, QueryBudget budget) => (name, arguments) switch
+    private static Function? Find(string name, int arguments, IBudget budget) => (name, arguments) switch
     {
         ("abs", 1) => OfNumber(Math.Abs),
         ("ceil", 1) => OfNumber(Math.Ceiling),
@@ -39,8 +42,8 @@ internal static class Functions
         ("log2", 1) => OfNumber(Math.Log2),
         ("to_number", 1) => static all => NumberOf(all[0]),
         ("to_str", 1) => static all => new Value(all[0].Printed),
-        ("lower", 1) => static all => TextFunctions.ChangeCase(all[0].AsText, toUpper: false),
-        ("upper", 1) => static all => TextFunctions.ChangeCase(all[0].AsText, toUpper: true),
+        ("lower", 1) => static all => TextFunctions.ChangeCase(all[0].AsText, Rune.ToLowerInvariant),
+        ("upper", 1) => static all => TextFunctions.ChangeCase(all[0].AsText, Rune.ToUpperInvariant),
         ("strlen", 1) => static all => all[0].AsText.Length,
         ("startswith", 2) => static all => all[0].AsText.StartsWith(all[1].AsText),
         ("contains", 2) => all => TextFunctions.Count(all[0].AsText, all[1].AsText, budget),
@@ -63,8 +66,6 @@ internal static class Functions
 
     private static byte[] TextOr(ReadOnlySpan<Value> all, int position, ReadOnlySpan<byte> fallback) => position < all.Length ? all[position].AsText : fallback.ToArray();
 
-    private static Function OfNumber(Func<double, double> function) => all => function(all[0].AsNumber ?? double.NaN);
-
     private static Function OfTime(Func<DateTimeOffset, Value> function) => all => TimeOf(all[0], secondsMin: 0) is { } time ? function(time) : default;
 
     /// <summary>As in Redis, only this function takes a time before 1970.</summary>
@@ -86,7 +87,7 @@ internal static class Functions
         var partsOfFirst = all[0].Number is null && all.Length < 4 ? 1 : 2;
         if (PlaceOf(all[..partsOfFirst]) is { } start && PlaceOf(all[partsOfFirst..]) is { } end)
         {
-            return Math.Round(start.DistanceTo(end), 2);
+            return Math.Round(start.DistanceTo(end) * 100) / 100;
         }
 
         return double.NaN;
@@ -94,8 +95,8 @@ internal static class Functions
 
     private static GeoPoint? PlaceOf(ReadOnlySpan<Value> parts) => parts switch
     {
-        [var both] => DocumentRecords.PointOf(both.AsText),
-        [var longitude, var latitude] => DocumentRecords.PointOf([.. longitude.AsText, (byte)',', .. latitude.AsText]),
+        [var both] => GeoText.PointOf(both.AsText),
+        [var longitude, var latitude] => GeoText.PointOf([.. longitude.AsText, (byte)',', .. latitude.AsText]),
         _ => null,
     };
 }

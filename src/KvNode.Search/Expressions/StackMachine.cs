@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
-using KvNode.Search.Queries;
 
-namespace KvNode.Search.Aggregates;
+namespace KvNode.Search.Expressions;
 
 internal delegate Value Function(ReadOnlySpan<Value> arguments);
 
@@ -16,7 +15,7 @@ internal enum Opcode
 }
 
 /// <summary>An expression in postfix order, which runs without recursion. One thread at a time.</summary>
-internal sealed class StackMachine(QueryBudget budget)
+internal sealed class StackMachine<TRow>(IBudget budget)
 {
     private const int BytesPerStep = 64;
 
@@ -27,7 +26,9 @@ internal sealed class StackMachine(QueryBudget budget)
     private readonly List<Value> _stack = [];
     private long _stackBytes;
 
-    public void AddValue(Expression read) => _code.Add(new Instruction(Opcode.Push, Read: read));
+    public int Length => _code.Count;
+
+    public void AddValue(Func<TRow, Value> read) => _code.Add(new Instruction(Opcode.Push, Read: read));
 
     public void AddCall(Function function, int arguments) => _code.Add(new Instruction(Opcode.Call, Function: function, Arguments: arguments));
 
@@ -41,8 +42,11 @@ internal sealed class StackMachine(QueryBudget budget)
     /// <summary>Lets a jump lead to the instruction that is added next.</summary>
     public void SetTarget(int jump) => _code[jump] = _code[jump] with { Target = _code.Count };
 
-    public Value Run(Row row)
+    public Value Run(TRow row)
     {
+        // The last run may have ended with an error.
+        _stack.Clear();
+        _stackBytes = 0;
         for (var next = 0; next < _code.Count;)
         {
             var instruction = _code[next++];
@@ -109,5 +113,5 @@ internal sealed class StackMachine(QueryBudget budget)
         return value;
     }
 
-    private readonly record struct Instruction(Opcode Opcode, Expression? Read = null, Function? Function = null, int Arguments = 0, int Target = 0);
+    private readonly record struct Instruction(Opcode Opcode, Func<TRow, Value>? Read = null, Function? Function = null, int Arguments = 0, int Target = 0);
 }

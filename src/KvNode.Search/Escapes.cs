@@ -1,4 +1,4 @@
-namespace KvNode.Search.Queries;
+namespace KvNode.Search;
 
 /// <summary>Removes the backslashes that escape a character. Any other backslash stands for itself.</summary>
 internal static class Escapes

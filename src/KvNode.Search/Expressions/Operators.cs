@@ -1,6 +1,4 @@
-using KvNode.Search.Queries;
-
-namespace KvNode.Search.Aggregates;
+namespace KvNode.Search.Expressions;
 
 /// <summary>The comparisons and the arithmetic of expressions.</summary>
 internal static class Operators
@@ -21,7 +19,7 @@ internal static class Operators
         _ => static both => Compute(both, Math.Pow),
     };
 
-    private static Value Compute(ReadOnlySpan<Value> both, Func<double, double, double> operation)
+    public static Value Compute(ReadOnlySpan<Value> both, Func<double, double, double> operation)
     {
         if (both[0].IsNull || both[1].IsNull)
         {

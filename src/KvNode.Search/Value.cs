@@ -1,6 +1,6 @@
 using KvNode.Protocol.Resp;
 
-namespace KvNode.Search.Queries;
+namespace KvNode.Search;
 
 /// <summary>A value of a result: nothing, a number, a text or a list. The value of a numeric field keeps its text too.</summary>
 internal readonly record struct Value(byte[]? Text = null, double? Number = null, Value[]? List = null)
