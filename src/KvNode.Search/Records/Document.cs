@@ -30,8 +30,15 @@ internal readonly ref struct Document
 
     public static bool IsOf(Schema schema, ValueKind kind) => schema.IsJson ? kind == JsonType.Tag : kind is HashType.Tag or ItemTimes.Tag;
 
-    public List<JsonRange> Find(Field field) =>
-        JsonPathWalk.Find(Json, field.Path!, out var matches) is null ? matches : throw new OverBudgetException(isMemory: true);
+    public List<JsonRange> Find(Field field)
+    {
+        if (JsonPathWalk.Find(Json, field.Path!, out var matches) is not null)
+        {
+            throw new OverBudgetException(isMemory: true);
+        }
+
+        return matches;
+    }
 
     /// <summary>The matches, with the elements of each array in its place, and without nulls.</summary>
     public List<JsonRange> Flatten(List<JsonRange> matches)
@@ -59,9 +66,16 @@ internal readonly ref struct Document
 
     private void Add(List<JsonRange> values, JsonRange value)
     {
-        if (Json.At(value).Kind != JsonKind.Null)
+        if (Json.At(value).Kind == JsonKind.Null)
         {
-            values.Add(values.Count < CommandLimits.JsonMatchesMax ? value : throw new OverBudgetException(isMemory: true));
+            return;
         }
+
+        if (values.Count >= CommandLimits.JsonMatchesMax)
+        {
+            throw new OverBudgetException(isMemory: true);
+        }
+
+        values.Add(value);
     }
 }

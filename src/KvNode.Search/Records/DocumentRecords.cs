@@ -28,7 +28,7 @@ internal sealed class DocumentRecords
     private long _keptBytes;
     private int _postings;
 
-    public DocumentRecords() => _order = (left, right) => NameOf(left).SequenceCompareTo(NameOf(right)) is not 0 and var order ? order : left.Field - right.Field;
+    public DocumentRecords() => _order = Compare;
 
     /// <summary>The key holds a value of the schema's type, which the index's FILTER does not reject.</summary>
     public bool Exists { get; private set; }
@@ -70,7 +70,11 @@ internal sealed class DocumentRecords
         IsRejected = false;
         _paths.Start(SearchLimits.PathWorkMax);
         var document = new Document(view, key, schema.IsJson, _paths);
-        (_schema, _bytes, _keptBytes, Exists, Failure) = (schema, 0, 0, document.Exists, null);
+        _schema = schema;
+        _bytes = 0;
+        _keptBytes = 0;
+        Exists = document.Exists;
+        Failure = null;
         if (!Exists)
         {
             return;
@@ -150,7 +154,10 @@ internal sealed class DocumentRecords
         _occurrences.Clear();
         _occurrences.Capacity = Math.Min(_occurrences.Capacity, KeptBytes);
         Vectors.Clear();
-        (Words, KeptWordBytes, _postings, _changed) = (0, 0, 0, FieldSet.All);
+        Words = 0;
+        KeptWordBytes = 0;
+        _postings = 0;
+        _changed = FieldSet.All;
     }
 
     private void ApplyFilter(KeyspaceView view, ReadOnlySpan<byte> key, in Document document)
@@ -177,53 +184,105 @@ internal sealed class DocumentRecords
     {
         foreach (var field in _schema.Fields)
         {
-            var value = default(ReadOnlySpan<byte>);
-            var matches = _schema.IsJson ? document.Find(field) : null;
-            if (matches is null ? !document.Hash.TryGet(field.Source, out value) : matches.Count == 0)
+            if (_schema.IsJson ? !TryAddJson(field, document) : !TryAddOfHash(field, document))
             {
-                EndPosting(field, BeginPosting(Items.Missing, field), isWanted: field.IndexesMissing);
-            }
-            else if (!(matches is null ? TryAdd(field, value, isFirst: true) : TryAddJson(field, document, matches)))
-            {
-                return _bytes > SearchLimits.DocumentBytesMax ? $"the indexed values have more than {SearchLimits.DocumentBytesMax} bytes"
-                    : $"the field {SearchException.Show(field.Name)} is no " + field.Kind switch
-                    {
-                        FieldKind.Vector => $"vector of {field.Vector!.Dimensions} finite numbers of the type {field.Vector.Type}",
-                        FieldKind.Numeric => "number",
-                        FieldKind.Geo => "longitude,latitude",
-                        _ => "string",
-                    };
+                return FailureOf(field);
             }
         }
 
         return null;
     }
 
-    private bool TryAddJson(Field field, in Document document, List<JsonRange> matches)
+    private string FailureOf(Field field)
     {
-        if (field.Vector is { } kept && Keeps(field))
+        if (_bytes > SearchLimits.DocumentBytesMax)
         {
-            return document.Json.At(matches[0]).Kind == JsonKind.Null || TryCount(kept.Dimensions * sizeof(float));
+            return $"the indexed values have more than {SearchLimits.DocumentBytesMax} bytes";
+        }
+
+        var wanted = field.Kind switch
+        {
+            FieldKind.Vector => $"vector of {field.Vector!.Dimensions} finite numbers of the type {field.Vector.Type}",
+            FieldKind.Numeric => "number",
+            FieldKind.Geo => "longitude,latitude",
+            _ => "string",
+        };
+        return $"the field {SearchException.Show(field.Name)} is no {wanted}";
+    }
+
+    private void AddMissing(Field field) => EndPosting(field, BeginPosting(Items.Missing, field), isWanted: field.IndexesMissing);
+
+    private bool TryAddOfHash(Field field, in Document document)
+    {
+        if (document.Hash.TryGet(field.Source, out var value))
+        {
+            return TryAdd(field, value, isFirst: true);
+        }
+
+        AddMissing(field);
+        return true;
+    }
+
+    private bool TryAddJson(Field field, in Document document)
+    {
+        var matches = document.Find(field);
+        if (matches.Count == 0)
+        {
+            AddMissing(field);
+            return true;
+        }
+
+        if (field.Vector is { } form && document.Json.At(matches[0]).Kind != JsonKind.Null)
+        {
+            return Keeps(field) ? TryCount(form.Dimensions * sizeof(float)) : TryAddJsonVector(field, document, document.Flatten(matches));
         }
 
         var values = document.Flatten(matches);
-        var vector = field.Vector is { } form && document.Json.At(matches[0]).Kind != JsonKind.Null ? Vectors[field] = new float[form.Dimensions] : null;
-        var isRight = vector is null || (vector.Length == values.Count && TryCount(vector.Length * sizeof(float)));
-        for (var i = 0; isRight && i < values.Count; i++)
+        for (var i = 0; i < values.Count; i++)
         {
-            isRight = (document.Json.At(values[i]).Kind, field.Kind) switch
+            var fits = document.Json.At(values[i]).Kind switch
             {
-                (JsonKind.Number, FieldKind.Vector) => float.IsFinite(vector![i] = (float)JsonNumbers.ToDouble(document.TextOf(values[i]))),
-                (JsonKind.Number, FieldKind.Numeric) or (JsonKind.Boolean, FieldKind.Tag) or (JsonKind.String, FieldKind.Tag or FieldKind.Text or FieldKind.Geo) =>
-                    TryAdd(field, document.TextOf(values[i]), isFirst: i == 0),
+                JsonKind.Number => field.Kind == FieldKind.Numeric,
+                JsonKind.Boolean => field.Kind == FieldKind.Tag,
+                JsonKind.String => field.Kind is FieldKind.Tag or FieldKind.Text or FieldKind.Geo,
                 _ => false,
             };
+            if (!fits || !TryAdd(field, document.TextOf(values[i]), isFirst: i == 0))
+            {
+                return false;
+            }
         }
 
-        return isRight;
+        return true;
     }
 
-    private bool TryCount(int bytes) => (_bytes += Math.Max(bytes, 1)) <= SearchLimits.DocumentBytesMax;
+    private bool TryAddJsonVector(Field field, in Document document, List<JsonRange> values)
+    {
+        if (values.Count != field.Vector!.Dimensions || !TryCount(values.Count * sizeof(float)))
+        {
+            return false;
+        }
+
+        var vector = new float[values.Count];
+        for (var i = 0; i < vector.Length; i++)
+        {
+            var isNumber = document.Json.At(values[i]).Kind == JsonKind.Number;
+            vector[i] = isNumber ? (float)JsonNumbers.ToDouble(document.TextOf(values[i])) : float.NaN;
+            if (!float.IsFinite(vector[i]))
+            {
+                return false;
+            }
+        }
+
+        Vectors[field] = vector;
+        return true;
+    }
+
+    private bool TryCount(int bytes)
+    {
+        _bytes += Math.Max(bytes, 1);
+        return _bytes <= SearchLimits.DocumentBytesMax;
+    }
 
     private bool TryAdd(Field field, ReadOnlySpan<byte> value, bool isFirst)
     {
@@ -277,7 +336,8 @@ internal sealed class DocumentRecords
     {
         for (int start = 0, length; start <= text.Length; start += length + 1)
         {
-            length = field.Separator is { } separator && text[start..].IndexOf(separator) is >= 0 and var found ? found : text.Length - start;
+            var found = field.Separator is { } separator ? text[start..].IndexOf(separator) : -1;
+            length = found >= 0 ? found : text.Length - start;
             var at = BeginPosting(Items.Tag, field);
             var tag = Tokenizer.Trim(text.Slice(start, length));
             Tokenizer.Normalize(tag, _names, unescapes: false, field.KeepsCase);
@@ -337,7 +397,8 @@ internal sealed class DocumentRecords
             KeepTags(ref before, until: name);
             _value.Clear();
             _value.AddNumber(Words);
-            for (var (count, isSame) = (0, true); isSame; rest = rest[1..])
+            var count = 0;
+            for (var isSame = true; isSame; rest = rest[1..])
             {
                 count += rest[0].Count;
                 isSame = rest.Length > 1 && NameOf(rest[1]).SequenceEqual(name);
@@ -414,6 +475,12 @@ internal sealed class DocumentRecords
         {
             _ = postings.String();
         }
+    }
+
+    private int Compare(Occurrence left, Occurrence right)
+    {
+        var order = NameOf(left).SequenceCompareTo(NameOf(right));
+        return order != 0 ? order : left.Field - right.Field;
     }
 
     private Span<byte> NameOf(Occurrence occurrence) => _names.AsSpan().Slice(occurrence.At, occurrence.Length);

@@ -29,13 +29,18 @@ internal sealed class IndexPatch(IndexItems stored)
     public IEnumerator<(byte[] Name, byte[]? Value)> Scan(byte[] start, byte[] end, bool isDescending)
     {
         var names = _names ??= [.. _changed.Keys.Order(KeyComparer.Instance)];
-        var (first, last) = (PositionOf(start), PositionOf(end) - 1);
+        var first = PositionOf(start);
+        var last = PositionOf(end) - 1;
         for (var i = 0; i <= last - first; i++)
         {
             var name = names[isDescending ? last - i : first + i];
             yield return (name, _changed[name]);
         }
 
-        int PositionOf(byte[] name) => Array.BinarySearch(names, name, KeyComparer.Instance) is var at && at < 0 ? ~at : at;
+        int PositionOf(byte[] name)
+        {
+            var at = Array.BinarySearch(names, name, KeyComparer.Instance);
+            return at < 0 ? ~at : at;
+        }
     }
 }
