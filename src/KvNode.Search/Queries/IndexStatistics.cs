@@ -43,10 +43,11 @@ internal sealed class IndexStatistics(IndexView index)
             var count = Packed.NumberOrZero(counts.Value);
             if (counts.Name.Length == _name.Count)
             {
-                documents = count;
+                documents -= count;
             }
             else
             {
+                documents += count;
                 index.Budget.Hold(CountedTerm.OverheadBytes + counts.Name.Length);
                 forms.Add(new CountedTerm(counts.Name[_name.Count..].ToArray(), count));
             }

@@ -17,8 +17,8 @@ namespace KvNode.Search.Records;
 /// 'u'                                -> see StatisticsState. This and the next four are the statistics
 /// 'l' block 6                        -> see Norms
 /// 'c' a posting's name up to its 00  -> the documents that have this tag, or this word that is its own stem
-/// 'f' stem, 00                       -> the documents that have another word with this stem in a stemmed field
-/// 'f' stem, 00, 'w' word, 00         -> the documents that have such a word
+/// 'f' stem, 00, 'w' word, 00         -> the documents that have this word, which is a form of the stem
+/// 'f' stem, 00                       -> the sum of these, less the documents that have a form in a stemmed field; absent for 0
 /// 't' field 2, tag, 00, number 6     -> nothing
 /// 'n' field 2, score 8, 00, number 6 -> nothing
 /// 'g' field 2, cell 8, 00, number 6  -> nothing

@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Search;
 using KvNode.Search.Indexes;
 using KvNode.Search.Queries;
+using KvNode.Storage.Tests;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;
 
@@ -42,6 +43,18 @@ public sealed class RankingCostTests : IDisposable
             Assert.InRange(work, 1, before.Work);
             Assert.InRange(bytes, 1, before.Bytes);
         }
+    }
+
+    [Fact]
+    public void AWriteReadsTheColdPagesOfItsCountsTogether()
+    {
+        _node.Run("FT.CREATE i SCHEMA w TEXT", $"HSET a w {Text(20_000)}");
+        _node.Log.Store.Checkpoint();
+        var disk = new ColdDisk(_node.Log.Store);
+        _node.Run($"HSET b w {Many(100, static i => $"{200 * i}shoes", ",")}");
+        Assert.InRange(disk.Reads, 90, 200);
+        Assert.InRange(disk.RoundTrips, 1, 25);
+        Assert.Equal(2, _node.Count("200shoes"));
     }
 
     [Theory]

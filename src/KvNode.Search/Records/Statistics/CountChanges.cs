@@ -5,6 +5,7 @@ using KvNode.Storage;
 namespace KvNode.Search.Records.Statistics;
 
 /// <summary>The counts of tags, words and stems that a change of one document raises or lowers. One thread at a time.</summary>
+/// <remarks>A stem's count is the sum of its forms' counts, less a stored surplus. Most documents have one form of a stem, and leave the surplus alone.</remarks>
 internal sealed class CountChanges
 {
     // The memory of a larger document is given back.
@@ -13,12 +14,12 @@ internal sealed class CountChanges
 
     private readonly List<byte> _names = [];
     private readonly List<(int End, int Change)> _changes = [];
-    private readonly Dictionary<byte[], (long Before, long After)> _stemFrequencies = new(KeyComparer.Instance);
+    private readonly Dictionary<byte[], (long FrequencyBefore, long Frequency, int AddedForms)> _stems = new(KeyComparer.Instance);
 
     public int Count => _changes.Count;
 
     /// <summary>Appends the name of the record that has a term's count.</summary>
-    /// <param name="posting">The name of the term's postings, without a number. Empty: the term is the stem.</param>
+    /// <param name="posting">The name of the term's postings, without a number. Empty: the record is the stem's surplus.</param>
     /// <param name="stem">Null for a tag, and for a word that is its own stem.</param>
     public static void AddName(List<byte> target, ReadOnlySpan<byte> posting, byte[]? stem)
     {
@@ -42,7 +43,6 @@ internal sealed class CountChanges
         return _names.AsSpan()[start.._changes[index].End];
     }
 
-    /// <summary>1 or -1.</summary>
     public int ChangeAt(int index) => _changes[index].Change;
 
     /// <returns>The norms of the new postings.</returns>
@@ -65,10 +65,11 @@ internal sealed class CountChanges
             }
         }
 
-        foreach (var (stem, frequency) in _stemFrequencies)
+        foreach (var (stem, sums) in _stems)
         {
-            Add(posting: default, stem, Math.Sign(frequency.After) - Math.Sign(frequency.Before));
-            frequencyMax = Math.Max(frequencyMax, frequency.After);
+            var addedDocuments = Math.Sign(sums.Frequency) - Math.Sign(sums.FrequencyBefore);
+            Add(posting: default, stem, sums.AddedForms - addedDocuments);
+            frequencyMax = Math.Max(frequencyMax, sums.Frequency);
         }
 
         return new Norms(uint.CreateSaturating(length), uint.CreateSaturating(frequencyMax));
@@ -78,10 +79,10 @@ internal sealed class CountChanges
     {
         _names.Clear();
         _changes.Clear();
-        _stemFrequencies.Clear();
+        _stems.Clear();
         _names.Capacity = Math.Min(_names.Capacity, KeptBytes);
         _changes.Capacity = Math.Min(_changes.Capacity, KeptTerms);
-        _stemFrequencies.TrimExcess(KeptTerms);
+        _stems.TrimExcess(KeptTerms);
     }
 
     /// <returns>The word's new frequency.</returns>
@@ -92,9 +93,10 @@ internal sealed class CountChanges
         Add(word.Name, stem, word.Change);
         if (stem is not null)
         {
-            ref var frequency = ref CollectionsMarshal.GetValueRefOrAddDefault(_stemFrequencies, stem, out _);
-            frequency.Before += WordPosting.Read(schema, word.OldValue).StemFrequency;
-            frequency.After += after.StemFrequency;
+            ref var sums = ref CollectionsMarshal.GetValueRefOrAddDefault(_stems, stem, out _);
+            sums.FrequencyBefore += WordPosting.Read(schema, word.OldValue).StemFrequency;
+            sums.Frequency += after.StemFrequency;
+            sums.AddedForms += word.Change;
         }
 
         return after.Frequency;

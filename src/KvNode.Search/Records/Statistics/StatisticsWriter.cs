@@ -94,7 +94,7 @@ internal sealed class StatisticsWriter
             }
             else
             {
-                Invariant.Check(before == 1, "a term of a counted document has a count");
+                Invariant.Check(after == 0, "a term of a counted document has a count");
                 writer.Delete(name);
             }
         }
