@@ -15,7 +15,7 @@ internal sealed class TextClause : HybridClause
             throw new SearchException("SEARCH argument is required");
         }
 
-        Query = new Query(index, args.Bytes()) { Dialect = 2 };
+        Query = new Query(index, args.Bytes()) { Dialect = 2, AsksForScores = true, IgnoresTags = true };
         while (!args.Take("VSIM"))
         {
             if (!args.HasMore)
@@ -42,20 +42,10 @@ internal sealed class TextClause : HybridClause
 
     public void Run(int window)
     {
-        var budget = Query.Index.Budget;
-        var numbers = Query.Run(needsScores: true).Numbers;
-        if (!Query.IsRanked)
-        {
-            numbers = numbers.Take(window);
-        }
-
-        var best = new TopK<Hit>(window, Hit.Compare, budget, static _ => Hit.Bytes);
-        foreach (var number in numbers)
-        {
-            budget.Spend(1);
-            best.Offer(new Hit(number, Query.ScoreOf(number)));
-        }
-
-        Hits = best.Sorted();
+        var matches = Query.Run(needsScores: true);
+        Query.Index.Budget.Hold(Hit.Bytes * Math.Min(window, matches.Count));
+        var best = Query.IsRanked ? Query.Best(window) : [.. matches.Numbers.Take(window)];
+        Query.PrepareScores(best);
+        Hits = best.ConvertAll(number => new Hit(number, Query.ScoreOf(number)));
     }
 }

@@ -45,6 +45,13 @@ internal sealed class Query(IndexView index, byte[] text)
     /// <summary>The client reads the scores, or has named a scorer. Set it before <see cref="Parse"/>.</summary>
     public bool AsksForScores { get; set; }
 
+    /// <inheritdoc cref="Scorer.IgnoresTags"/>
+    public bool IgnoresTags
+    {
+        get => _scorer.IgnoresTags;
+        init => _scorer = _scorer with { IgnoresTags = value };
+    }
+
     /// <inheritdoc cref="Ranking.Orders"/>
     public bool IsRanked { get; private set; }
 

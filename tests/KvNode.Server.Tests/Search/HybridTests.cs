@@ -89,7 +89,7 @@ public sealed class HybridTests : IDisposable
     [InlineData("SEARCH many VSIM @v $q", 30, 10)]
     [InlineData("SEARCH many VSIM @v $q NOSORT", 30, 30)]
     [InlineData("SEARCH many VSIM @v $q KNN 2 K 21 LIMIT 0 99", 40, 40)]
-    [InlineData("SEARCH * VSIM @v $q KNN 2 K 1 GROUPBY 1 @__key", 20, 10)]
+    [InlineData("SEARCH * VSIM @v $q KNN 2 K 1 GROUPBY 1 @__key", 21, 10)]
     public void TheDefaultsAreTenNeighborsAWindowOfTwentyAndTenRows(string query, int total, int rows)
     {
         _node.Repeat(30, "'HSET', 'text' .. i, 'w', 'many'");

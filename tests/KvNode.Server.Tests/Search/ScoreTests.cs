@@ -103,6 +103,14 @@ public sealed class ScoreTests : IDisposable
         Expect("kinder", "");
     }
 
+    [Fact]
+    public void ATagAddsNothingInAHybridQuery()
+    {
+        Run("FT.CREATE i SCHEMA w TEXT g TAG v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2", "HSET a w red g x v A", "HSET b w blue g y v A");
+        var reply = _nodes[1].Call(Words("FT.HYBRID i SEARCH `~red @g:{x}` VSIM @v $q COMBINE LINEAR 4 ALPHA 1 BETA 0 PARAMS 2 q A"));
+        Assert.Equal("[[__key a __score 0.69314718056] [__key b __score 0]]", Show(reply[3]));
+    }
+
     private void Run(params string[] lines) => Array.ForEach(_nodes, node => node.Run(lines));
 
     private void Expect(string query, string expected, int digits = 5) => Assert.All(_nodes, node =>

@@ -100,7 +100,7 @@ public sealed class StatisticsTests : IDisposable
         Fill(new Random(1));
         Change(new Random(2));
         var records = CopyNode.Encode(_fresh.Records().SelectMany(static record => (string[])[record.Name, record.Value]));
-        Assert.Equal("F96C25F2CBB5A70D3790466E2B556813", Convert.ToHexString(SHA256.HashData(records), 0, 16));
+        Assert.Equal("F43F312B7BC2321AA8E06A4ED4E46C3E", Convert.ToHexString(SHA256.HashData(records), 0, 16));
     }
 
     internal static bool IsOfStatistics((string Name, string Value) record) => record.Name[0] is 'c' or 'f' or 'l' or 'u';

@@ -43,6 +43,11 @@ internal sealed class Ranking(IndexView index, Clause query, Scorer scorer, Matc
     public static bool Orders(IndexView index, Clause query, Scorer scorer, bool isRequested)
     {
         var traits = TraitsOf(query);
+        if (scorer.IgnoresTags)
+        {
+            traits &= ~Traits.Tag;
+        }
+
         if (scorer.Kind == ScorerKind.DocScore || (scorer.IsStandard && !Has(Traits.Word | Traits.Tag | Traits.Star)))
         {
             return false;
@@ -83,7 +88,7 @@ internal sealed class Ranking(IndexView index, Clause query, Scorer scorer, Matc
     {
         if (scorer.Kind == ScorerKind.Bm25StdNorm && _highest is null)
         {
-            _highest = new Ranking(index, query, Scorer.Default, matches, isNearest).FindBest(1)[0].Score;
+            _highest = new Ranking(index, query, scorer, matches, isNearest).FindBest(1)[0].Score;
         }
 
         var at = _numbers.BinarySearch(number);

@@ -20,7 +20,7 @@ internal sealed class ScoreSums(IndexView index, Scorer scorer, List<long> numbe
     /// <param name="areMatches">All candidates are known to match the clause.</param>
     private void Add(Clause clause, List<long> candidates, bool areMatches, double outerWeight, double[] sums)
     {
-        if (candidates.Count == 0)
+        if (candidates.Count == 0 || (scorer.IgnoresTags && clause is PostingRange { Kind: Items.Tag }))
         {
             return;
         }

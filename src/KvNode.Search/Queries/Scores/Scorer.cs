@@ -23,6 +23,9 @@ internal readonly record struct Scorer(ScorerKind Kind, long TanhFactor)
 
     public static Scorer Default => new(ScorerKind.Bm25Std, TanhFactor: 4);
 
+    /// <summary>Tags only filter, as in Redis's FT.HYBRID.</summary>
+    public bool IgnoresTags { get; init; }
+
     /// <summary>It is Okapi BM25, in which a range of numbers scores nothing.</summary>
     public bool IsStandard => Kind is ScorerKind.Bm25Std or ScorerKind.Bm25StdNorm or ScorerKind.Bm25StdTanh;
 
