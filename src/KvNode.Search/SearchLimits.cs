@@ -64,8 +64,8 @@ internal static class SearchLimits
     /// <summary>The files of cursors leave so much of the disk free, and as much again as they take.</summary>
     public const long CursorFreeDiskBytesMin = 16 * MiB;
 
-    /// <summary>A query that waits for a backfill waits so long for a dropped index to be created again. Each worker of mem0 does both at its start.</summary>
-    public const int RecreationMilliseconds = 2000;
+    /// <summary>So long after an index was dropped, its queries wait for it to be created again.</summary>
+    public const int RecreationMilliseconds = 1000;
 
     public const int CursorsMax = 1024;
     public const int CursorRows = 1000;

@@ -193,6 +193,7 @@ internal sealed class IndexChange
             return (ref cx) =>
             {
                 IndexCatalog.Remove(cx.Db, schema.Name);
+                _search.RecentDrops.Add(schema.Name);
                 _search.Load(cx.Db);
             };
         }

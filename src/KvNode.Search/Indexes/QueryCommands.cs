@@ -67,7 +67,7 @@ internal static class QueryCommands
             cx.Reply.Truncate(replyAt);
             if (index is not null && e.Message == SearchException.BeingBuilt)
             {
-                PostponeIfPossible(cx, index);
+                PostponeIfPossible(cx, index.State.ReadyFields, index.Budget.TimeoutMs);
             }
 
             e.WriteTo(cx.Reply);
@@ -81,7 +81,17 @@ internal static class QueryCommands
         if (search.Find(cx.Db, name) is not { } schema)
         {
             // Clients compare both texts. Only FT.INFO has a single argument.
-            throw new SearchException(cx.Args.Count == 2 ? "Unknown index name" : $"{SearchException.Show(name)}: no such index");
+            if (cx.Args.Count == 2)
+            {
+                throw new SearchException("Unknown index name");
+            }
+
+            if (search.RecentDrops.Contains(name))
+            {
+                PostponeIfPossible(cx, readyFields: -1, timeoutMs: long.MaxValue);
+            }
+
+            throw new SearchException($"{SearchException.Show(name)}: no such index");
         }
 
         search.CheckRights(UserOf(cx.Reply), cx.Args, schema, writes: false);
@@ -89,18 +99,32 @@ internal static class QueryCommands
     }
 
     /// <summary>Returns only if the query cannot wait for the backfill: it is in a transaction, or its time is over.</summary>
-    private static void PostponeIfPossible(in ReadContext cx, IndexView index)
+    /// <param name="readyFields">So many are too few. -1: there is no index.</param>
+    private static void PostponeIfPossible(in ReadContext cx, int readyFields, long timeoutMs)
     {
         if (cx.Db.IsPrompt)
         {
             throw new LongWalkException("a query waits for a backfill");
         }
 
-        if (cx.WaitedMs is { } waitedMs && waitedMs < index.Budget.TimeoutMs)
+        if (cx.WaitedMs is { } waitedMs && waitedMs < timeoutMs)
         {
-            var watch = new BackfillWatch(cx.State.Feature<SearchFeature>(), cx.Args[1].ToText(), index.State.ReadyFields);
-            throw new ReadNotReadyException(SearchException.BeingBuilt, watch.IsOver, index.Budget.TimeoutMs - waitedMs);
+            var search = cx.State.Feature<SearchFeature>();
+            var name = cx.Args[1].ToText();
+            throw new ReadNotReadyException(SearchException.BeingBuilt, view => IsWaitOver(search, view, name, readyFields), timeoutMs - waitedMs);
         }
+    }
+
+    /// <param name="name">It may have come to mean another index.</param>
+    private static bool IsWaitOver(SearchFeature search, KeyspaceView view, string name, int readyFields)
+    {
+        if (search.Find(view, name) is not { } schema)
+        {
+            return !search.RecentDrops.Contains(name);
+        }
+
+        var ready = new IndexItems(view, schema.Name).State!.Value.ReadyFields;
+        return ready > readyFields || ready == schema.Fields.Length;
     }
 
     private static void List(ref ReadContext cx)

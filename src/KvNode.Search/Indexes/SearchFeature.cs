@@ -44,6 +44,8 @@ internal sealed class SearchFeature : IFeature
 
     public Cursors Cursors { get; } = new();
 
+    public RecentDrops RecentDrops { get; } = new();
+
     public Indexer this[string name] => _indexers[name];
 
     public void Attach(ClusterState state) => _state = state;
@@ -75,7 +77,11 @@ internal sealed class SearchFeature : IFeature
 
     public void Start(IFeatureHost host, TimeProvider time) => _host = host;
 
-    public void Poll(IFeatureHost host) => Cursors.DropIdle();
+    public void Poll(IFeatureHost host)
+    {
+        Cursors.DropIdle();
+        RecentDrops.RemoveOld();
+    }
 
     public void WriteMetrics(MetricsText text, IFeatureHost host) => IndexReport.WriteMetrics(text, host);
 

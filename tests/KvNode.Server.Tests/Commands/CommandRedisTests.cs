@@ -55,7 +55,7 @@ public class CommandRedisTests
         "json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.clear", "json.get", "json.mget", "json.numincrby", "json.nummultby", "json.toggle",
         "json.strappend", "json.arrappend", "json.arrinsert", "json.arrpop", "json.arrtrim", "json.type", "json.strlen", "json.objkeys", "json.objlen", "json.arrlen",
         "json.arrindex", "json.debug", "json.debug|memory", "json.debug|help",
-        "ft.create", "ft.alter", "ft.dropindex", "ft.drop", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.search", "ft.aggregate", "ft.tagvals", "ft.info", "ft._list", "ft.cursor",
+        "ft.create", "ft.alter", "ft.dropindex", "ft.drop", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.search", "ft.aggregate", "ft.hybrid", "ft.tagvals", "ft.info", "ft._list", "ft.cursor",
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "cluster|takeover", "cluster|detach",
         "feed", "feed|create", "feed|drop", "feed|help", "feed|list",

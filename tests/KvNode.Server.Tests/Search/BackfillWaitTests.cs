@@ -85,20 +85,30 @@ public sealed class BackfillWaitTests : IDisposable
     }
 
     [Fact]
-    public async Task AQueryOutlastsANewCreationOfItsIndexButNotItsEnd()
+    public async Task QueriesWaitWhileTheirIndexIsCreatedAnew()
+    {
+        Start();
+        _node.Services.Executor.State.Feature<SearchFeature>().RecentDrops.KeptMs = int.MaxValue;
+        var earlier = Wait(Query);
+        Log(Change("FT.DROPINDEX i"));
+        var between = Wait(Query);
+        Assert.Equal("-Unknown index name -j: no such index OK QUEUED [-i: no such index]", await AskAsync("FT.INFO i", "FT.SEARCH j *", "MULTI", Query, "EXEC"));
+        Log(Change(Create));
+        Log(Step);
+        Assert.Equal(["[1 p:z]", "[1 p:z]"], await Task.WhenAll(earlier, between));
+    }
+
+    [Theory]
+    [InlineData("FT.DROPINDEX i", SearchLimits.RecreationMilliseconds)]
+    [InlineData("FLUSHALL", 0)]
+    public async Task AWaitEndsWithItsIndex(string command, int waitMsMin)
     {
         Start();
         var query = Wait(Query);
-        Log(Change("FT.DROPINDEX i"), Change(Create));
-        Log(Step);
-        Assert.Equal("[1 p:z]", await query);
-
-        Log(Change("FT.DROPINDEX i"), Change(Create));
-        query = Wait(Query);
         var beganMs = Environment.TickCount64;
-        Log(Change("FT.DROPINDEX i"));
+        Assert.Equal("OK", await AskAsync(command));
         Assert.Equal("-i: no such index", await query);
-        Assert.InRange(Environment.TickCount64 - beganMs, SearchLimits.RecreationMilliseconds, long.MaxValue);
+        Assert.InRange(Environment.TickCount64 - beganMs, waitMsMin, long.MaxValue);
     }
 
     [Theory]

@@ -37,7 +37,7 @@ public sealed class HybridTests : IDisposable
     [InlineData("FILTER 5 @t:{$tag} POLICY BATCHES BATCH_SIZE 9", "3: b c d")]
     [InlineData("FILTER `blue @t:{y} | green`", "3: c d b")]
     [InlineData("FILTER @t:{y} FILTER @n<3", "2: c d")]
-    [InlineData("YIELD_SCORE_AS s FILTER @s<0.3 LIMIT 0 1", "2: c")]
+    [InlineData("YIELD_SCORE_AS s FILTER @s>0.15 LIMIT 0 1", "3: c")]
     [InlineData("KNN 2 K 9 COMBINE RRF 2 WINDOW 1", "2: a c")]
     [InlineData("RANGE 2 RADIUS 99 COMBINE RRF 2 WINDOW 2", "3: b a c")]
     [InlineData("COMBINE LINEAR 4 ALPHA 0 BETA -1", "4: d c b a")]
