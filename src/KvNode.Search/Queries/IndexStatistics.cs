@@ -117,8 +117,8 @@ internal sealed class IndexStatistics(IndexView index)
 
     private double WeighWords()
     {
-        var schema = index.Schema;
-        int[] weights = [.. schema.Fields.Where(static field => field is { Kind: FieldKind.Text, IsIndexed: true }).Select(field => schema.Weights[field.Number].OfWord).Distinct()];
+        var fields = index.Schema.Fields.Where(static field => field is { Kind: FieldKind.Text, IsIndexed: true });
+        int[] weights = [.. fields.Select(static field => TextWeight.Of(field).OfWord).Distinct()];
         if (weights.Length <= 1)
         {
             return (double)index.State.Words * weights.Sum();
