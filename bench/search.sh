@@ -3,7 +3,7 @@
 #
 #   json      processor time for JSON.SET and JSON.GET of 3 KB, beside SET and GET
 #   index     processor time for a write with and without an index, and for a query; a backfill
-#   vectors   KNN among 100,000 vectors, which is exact, and among VECTORS, with its recall
+#   vectors   KNN among 100,000 vectors and among VECTORS, with its recall
 #   large     queries on DOCUMENTS, in memory and with memory for a fifth of the store
 #   (none)    all parts
 #

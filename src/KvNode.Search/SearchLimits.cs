@@ -56,7 +56,10 @@ internal static class SearchLimits
     public const int TimeoutMilliseconds = 60_000;
 
     /// <summary>Up to so many candidates, a search in an HNSW field is exact.</summary>
-    public const int ExactVectorsMax = 100_000;
+    public const int ExactVectorsMax = 10_000;
+
+    /// <summary>The same while the field has no blocks of codes.</summary>
+    public const int ExactUncodedVectorsMax = 100_000;
 
     /// <summary>A cursor's rows go into its file in blocks of this size. The last one stays in memory.</summary>
     public const int CursorBlockBytes = 64 * 1024;

@@ -89,12 +89,7 @@ internal static class IndexReport
         {
             { Kind: FieldKind.Text } => [("WEIGHT", field.Weight)],
             { Kind: FieldKind.Tag } => [("SEPARATOR", $"{(char?)field.Separator}")],
-            { Vector: { } form } =>
-            [
-                ("algorithm", form.IsHnsw ? "HNSW" : "FLAT"), ("data_type", form.Type),
-                ("dim", (long)form.Dimensions), ("distance_metric", form.Metric.ToString().ToUpperInvariant()),
-                .. form.IsHnsw ? Pairs(("M", (long)form.Noted.GetValueOrDefault("M", 16)), ("ef_construction", (long)form.Noted.GetValueOrDefault("EF_CONSTRUCTION", 200))) : [],
-            ],
+            { Vector: { } form } => [.. form.Describe()],
             _ => [],
         };
         Map pairs = [("identifier", field.Source), ("attribute", field.Name), ("type", field.Kind.ToString().ToUpperInvariant()), .. own];

@@ -5,6 +5,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Search.Records;
 using KvNode.Search.Records.Statistics;
+using KvNode.Search.Records.Vectors;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -35,6 +36,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     private long _changedRevision;
     private (long Revision, long StepAtMs) _lastLook = (-1, 0);
     private bool _needsUpgrade;
+    private long _codeAtMs;
 
     public Schema Schema => schema;
 
@@ -192,6 +194,12 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             var isWalking = _times.NextOfWalk(view) is not null || items.NextOfSweep is not null;
             _needsUpgrade = StatisticsWriter.HasGap(schema, items);
             _lastLook = (view.Revision, isWalking ? 0 : _times.FirstTimeMs(view));
+            _codeAtMs = VectorCoder.NextStepMs(view, schema);
+        }
+
+        if (search.MayUpgrade && _codeAtMs <= Math.Max(nowMs, view.ClockMs))
+        {
+            return true;
         }
 
         return _lastLook.StepAtMs <= Math.Max(nowMs, view.ClockMs) || (_needsUpgrade && search.MayUpgrade);
@@ -218,6 +226,11 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         else if (search.KeepsFields && StatisticsWriter.HasGap(schema, new IndexItems(view, schema.Name)))
         {
             new StatisticsWriter().FillGap(view, schema, _items);
+        }
+
+        if (search.KeepsFields)
+        {
+            VectorCoder.Step(view, schema);
         }
 
         _removalWork = 0;

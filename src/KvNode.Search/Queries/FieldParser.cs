@@ -12,7 +12,7 @@ namespace KvNode.Search.Queries;
 internal sealed class FieldParser(Query query, Scanner text)
 {
     // They tune structures of Redis that KvNode does not have.
-    private static readonly string[] Hints = ["EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE"];
+    private static readonly string[] Hints = ["EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE", "SEARCH_WINDOW_SIZE", "USE_SEARCH_HISTORY", "SEARCH_BUFFER_CAPACITY"];
 
     private static readonly string[] Comparisons = ["==", "!=", ">=", "<=", ">", "<"];
     private static readonly SearchValues<byte> ValueEnds = SearchValues.Create(" \t\r\n,;|()]}"u8);

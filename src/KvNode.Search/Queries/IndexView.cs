@@ -241,7 +241,8 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Tokenizer.Of(value.Text, unescapes: false)) : value;
     }
 
-    private ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => _patch is null ? _items.Get(name) : _patch.Get(name);
+    /// <summary>For a caller that reads only a part of the record, and pays for that itself.</summary>
+    public ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => _patch is null ? _items.Get(name) : _patch.Get(name);
 
     private Value ValueOfAll(in Document document, Field field, List<JsonRange> matches)
     {

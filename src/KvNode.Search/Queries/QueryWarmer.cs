@@ -9,6 +9,24 @@ internal sealed class QueryWarmer(KeyspaceView view, IndexView index)
 {
     private readonly List<byte> _name = [];
 
+    public bool HasColdPages => view is StoreReadView { HasColdPages: true };
+
+    /// <summary>A read of this record would wait for the disk.</summary>
+    public bool IsCold(byte[] name)
+    {
+        if (!HasColdPages || view.Cold is not null)
+        {
+            return false;
+        }
+
+        using var system = new SystemDatabase(view);
+        var pages = new ColdPages();
+        view.Cold = pages;
+        WarmRecords([name]);
+        view.Cold = null;
+        return pages.Count > 0;
+    }
+
     /// <summary>For the records whose names are this and a number.</summary>
     public IEnumerable<long> Records(byte[] start, IEnumerable<long> numbers) =>
         Warm(numbers, number => _name.Numbered(start, number).ToArray(), isKey: false);
@@ -20,30 +38,45 @@ internal sealed class QueryWarmer(KeyspaceView view, IndexView index)
 
     public IEnumerable<long> Documents(IEnumerable<long> numbers) => Warm(Rows(numbers), number => index.KeyOf(number).ToArray(), isKey: true);
 
-    private IEnumerable<long> Warm(IEnumerable<long> numbers, Func<long, byte[]> nameOf, bool isKey) => view is not StoreReadView { Cold: null, HasColdPages: true }
-        ? numbers
-        : numbers.Chunk(ColdPages.ReadsMax).SelectMany(some =>
+    private IEnumerable<long> Warm(IEnumerable<long> numbers, Func<long, byte[]> nameOf, bool isKey)
+    {
+        if (!HasColdPages || view.Cold is not null)
+        {
+            return numbers;
+        }
+
+        return numbers.Chunk(ColdPages.ReadsMax).SelectMany(some =>
         {
             Fetch(Array.ConvertAll(some, nameOf.Invoke), isKey);
             return some;
         });
+    }
 
     private void Fetch(byte[][] names, bool isKey)
     {
         using var selected = new SelectedDatabase(view, isKey ? 0 : KeyspaceView.SystemDatabase);
-        var pages = view.Cold = new ColdPages();
+        var pages = new ColdPages();
+        view.Cold = pages;
         for (var round = 0; pages.BeginRound(round); round++)
         {
             if (isKey)
             {
                 Array.ForEach(names, key => view.Warm(key, out _));
+                continue;
             }
-            else if (view.Warm(IndexCatalog.KeyOf(IndexCatalog.ItemsLetter, index.Schema.Name), out _) is not 0 and var id)
-            {
-                Array.ForEach(names, name => view.WarmMember(id, name));
-            }
+
+            WarmRecords(names);
         }
 
         view.Cold = null;
+    }
+
+    private void WarmRecords(byte[][] names)
+    {
+        var id = view.Warm(IndexCatalog.KeyOf(IndexCatalog.ItemsLetter, index.Schema.Name), out _);
+        if (id != 0)
+        {
+            Array.ForEach(names, name => view.WarmMember(id, name));
+        }
     }
 }

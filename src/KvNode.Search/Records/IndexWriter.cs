@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Search.Records.Statistics;
+using KvNode.Search.Records.Vectors;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -205,13 +206,76 @@ internal ref struct IndexWriter
     {
         foreach (var field in schema.Fields)
         {
-            if (field.Vector is { } form && !document.Keeps(field) && document.Vectors.GetValueOrDefault(field) is var vector
-                && Set(_name.Numbered(Items.Of(Items.Vector, field), number), MemoryMarshal.AsBytes<float>(vector), isNew) && form.IsHnsw)
+            if (field.Vector is not null && !document.Keeps(field))
             {
-                var block = _name.Numbered(Items.Of(Items.Signs, field), number / SignCodes.BlockCodes);
-                _ = Set(block, SignCodes.Replace(Get(block), number, vector is null ? null : SignCodes.Of(vector), SignCodes.BytesOf(form.Dimensions)));
+                UpdateVector(field, number, document.Vectors.GetValueOrDefault(field), isNew);
             }
         }
+    }
+
+    /// <param name="vector">Null: the document has none.</param>
+    private void UpdateVector(Field field, long number, float[]? vector, bool isNew)
+    {
+        var name = _name.Numbered(Items.Of(Items.Vector, field), number);
+        var old = isNew ? default : Get(name);
+        var value = MemoryMarshal.AsBytes<float>(vector);
+        if (old.SequenceEqual(value))
+        {
+            return;
+        }
+
+        if (value.IsEmpty)
+        {
+            Delete(name);
+        }
+        else
+        {
+            Put(name, value, isNew: old.IsEmpty);
+        }
+
+        var codes = NoteVectorFreely(field, number, had: !old.IsEmpty, has: !value.IsEmpty);
+        if (field.Vector!.IsHnsw && !codes.IsReady)
+        {
+            var block = _name.Numbered(Items.Of(Items.Signs, field), number / SignCodes.BlockCodes);
+            _ = Set(block, SignCodes.Replace(Get(block), number, vector is null ? null : SignCodes.Of(vector), SignCodes.BytesOf(field.Vector.Dimensions)));
+        }
+    }
+
+    /// <summary>No budget pays for it, so a write that fits at level 3 fits at level 4.</summary>
+    private CodeState NoteVectorFreely(Field field, long number, bool had, bool has)
+    {
+        if (_patch is not null)
+        {
+            return NoteVector(field, number, had, has);
+        }
+
+        using var exempt = _items.Meter.Exempt();
+        return NoteVector(field, number, had, has);
+    }
+
+    /// <summary>Leaves the code of a changed vector to the <see cref="VectorCoder"/>.</summary>
+    private CodeState NoteVector(Field field, long number, bool had, bool has)
+    {
+        var name = Items.Of(Items.CodeState, field);
+        var codes = CodeState.Read(Get(name));
+        if (!codes.Exists)
+        {
+            return codes;
+        }
+
+        var change = has ? 1 : -1;
+        if (had != has)
+        {
+            codes.Count(number, change);
+        }
+
+        if (number <= codes.CodedNumber && Set(_name.Numbered(Items.Of(Items.Mark, field), number), has ? "1"u8 : default))
+        {
+            codes.MarkedVectors += change;
+        }
+
+        Put(name, codes.Record, isNew: false);
+        return codes;
     }
 
     public readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name)

@@ -14,6 +14,10 @@ namespace KvNode.Search.Records;
 /// 'd' number 6                       -> key, and for each short value to sort by: field, value. From cluster level 4 on, the stamp is the first of these
 /// 'v' field 2, number 6              -> the floats, little-endian
 /// 'b' field 2, block 6               -> see SignCodes
+/// 'r' field 2                        -> see CodeState. This and the next three are of cluster level 4
+/// 'q' field 2, number 6              -> '1', a mark: the vector was written after its block
+/// 'o' field 2, see CodeBlock.NameOf  -> a CodeBlock of bytes
+/// 'h' field 2, see CodeBlock.NameOf  -> a CodeBlock of signs
 /// 'u'                                -> see StatisticsState. This and the next four are the statistics
 /// 'l' block 6                        -> see Norms
 /// 'c' a posting's name up to its 00  -> the documents that have this tag, or this word that is its own stem
@@ -31,6 +35,10 @@ internal static class Items
     public const byte Row = (byte)'d';
     public const byte Vector = (byte)'v';
     public const byte Signs = (byte)'b';
+    public const byte CodeState = (byte)'r';
+    public const byte Mark = (byte)'q';
+    public const byte ByteBlock = (byte)'o';
+    public const byte SignBlock = (byte)'h';
     public const byte Tag = (byte)'t';
     public const byte Numeric = (byte)'n';
     public const byte Geo = (byte)'g';

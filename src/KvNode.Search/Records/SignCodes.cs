@@ -1,13 +1,14 @@
 using System.Numerics;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics;
+using KvNode.Search.Records.Vectors;
 
 namespace KvNode.Search.Records;
 
-/// <summary>A short form of a vector: its length, and the signs of its coordinates after a fixed rotation. The share of signs in which two codes
+/// <summary>The code of an HNSW vector until its field has blocks: its length, and the signs of its coordinates after a fixed rotation. The share of signs in which two codes
 /// differ is about the vectors' angle divided by π. The rotation makes that true for any data, also if all coordinates are positive.</summary>
 /// <remarks>PERSISTED, little-endian. A code is <c>length as a float 4 | signs</c>. A block is <c>mask 4 | codes</c>, for those of 32 neighboring
-/// numbers whose bits are set. Only additions and subtractions in a fixed order lead to a sign, so all processors agree.</remarks>
+/// numbers whose bits are set. Only additions and subtractions in a fixed order lead to a sign, so all CPUs agree.</remarks>
 internal static class SignCodes
 {
     public const int BlockCodes = 32;
@@ -21,7 +22,9 @@ internal static class SignCodes
 
     public static byte[] Of(ReadOnlySpan<float> vector)
     {
-        var (code, bits, squares) = (new byte[BytesOf(vector.Length)], BitsOf(vector.Length), 0.0);
+        var code = new byte[BytesOf(vector.Length)];
+        var bits = BitsOf(vector.Length);
+        var squares = 0.0;
         foreach (double coordinate in vector)
         {
             squares += coordinate * coordinate;
@@ -45,7 +48,8 @@ internal static class SignCodes
     public static byte[] Replace(ReadOnlySpan<byte> block, long number, ReadOnlySpan<byte> code, int codeBytes)
     {
         block = block.IsEmpty ? [0, 0, 0, 0] : block;
-        var (mask, bit) = (MemoryMarshal.Read<uint>(block), 1u << (int)(number % BlockCodes));
+        var mask = MemoryMarshal.Read<uint>(block);
+        var bit = 1u << (int)(number % BlockCodes);
         var at = sizeof(uint) + (BitOperations.PopCount(mask & (bit - 1)) * codeBytes);
         byte[] changed = [.. block[..at], .. code, .. block[(at + ((mask & bit) == 0 ? 0 : codeBytes))..]];
         MemoryMarshal.Write(changed, code.IsEmpty ? mask & ~bit : mask | bit);
@@ -63,7 +67,10 @@ internal static class SignCodes
             {
                 var flips = (uint)random.Next();
                 var flipped = four ^ (Vector128.Create(flips, flips << 1, flips << 2, flips << 3).AsSingle() & Vector128.Create(-0f));
-                var (a, b, c, d) = (flipped[0] + flipped[1], flipped[0] - flipped[1], flipped[2] + flipped[3], flipped[2] - flipped[3]);
+                var a = flipped[0] + flipped[1];
+                var b = flipped[0] - flipped[1];
+                var c = flipped[2] + flipped[3];
+                var d = flipped[2] - flipped[3];
                 four = Vector128.Create(a + c, b + d, a - c, b - d);
             }
 
@@ -71,7 +78,7 @@ internal static class SignCodes
             {
                 for (var i = 0; i < fours.Length; i = (i + stride + 1) & ~stride)
                 {
-                    (fours[i], fours[i + stride]) = (fours[i] + fours[i + stride], fours[i] - fours[i + stride]);
+                    Rotation.Butterfly(ref fours[i], ref fours[i + stride]);
                 }
             }
         }

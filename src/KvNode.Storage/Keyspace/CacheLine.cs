@@ -1,9 +1,10 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics.X86;
 
 namespace KvNode.Storage;
 
-internal static unsafe class CacheLine
+public static unsafe class CacheLine
 {
     private const int Bytes = 64;
 
@@ -15,6 +16,18 @@ internal static unsafe class CacheLine
         Prefetch(address + Bytes);
         Prefetch(address + (2 * Bytes));
         Prefetch(address + (3 * Bytes));
+    }
+
+    /// <summary>Begins to fetch a line for each 64 bytes.</summary>
+    /// <param name="ahead">They lie so far behind these, where any address will do.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static void Prefetch(ReadOnlySpan<byte> bytes, int ahead = 0)
+    {
+        var address = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(bytes)) + ahead;
+        for (var at = 0; at < bytes.Length; at += Bytes)
+        {
+            Prefetch(address + at);
+        }
     }
 
     /// <summary>Begins to fetch a cache line. Any address will do; without the instruction nothing happens.</summary>

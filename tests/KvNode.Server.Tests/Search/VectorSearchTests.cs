@@ -33,7 +33,8 @@ public sealed class VectorSearchTests : IDisposable
         const int Dimensions = 12;
         var random = new Random(1);
         float[][] centers = [.. Enumerable.Range(0, 100).Select(_ => Near(new float[Dimensions], 2))];
-        float[][] vectors = [.. Enumerable.Range(0, SearchLimits.ExactVectorsMax + 2).Select(i => i % 5 == 4 ? Near(centers[^1], 0.001f) : Near(centers[i % centers.Length], 1))];
+        float[][] vectors = [.. Enumerable.Range(0, SearchLimits.ExactUncodedVectorsMax + 2)
+            .Select(i => i % 5 == 4 ? Near(centers[^1], 0.001f) : Near(centers[i % centers.Length], 1))];
         _node.Run($"FT.CREATE i SCHEMA {Many(3, static i => $"v AS {Metrics[i]} VECTOR HNSW 6 TYPE FLOAT32 DIM {Dimensions} DISTANCE_METRIC {Metrics[i]}")}");
         foreach (var some in vectors.Index().Chunk(1000))
         {

@@ -13,7 +13,10 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     /// GETBIT would otherwise read all of it each time.</summary>
     public const int ShortBytesMax = 4096;
 
-    private const int SlotsMax = 4096;
+    private const int SlotsMax = 32_768;
+
+    // A record may be in any slot of its set. With one slot, two records that a scan reads in turn would be verified each time.
+    private const int SetSlots = 8;
 
     // Hashes of long records that were verified; 0 = none. A later record takes the place of an earlier one.
     private readonly ulong[] _verified = new ulong[SlotsMax];
@@ -30,10 +33,13 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     private bool IsLongSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         var hash = HashOf(key, record);
-        ref var slot = ref _verified[hash % SlotsMax];
-        if (Volatile.Read(ref slot) == hash)
+        var set = _verified.AsSpan((int)(hash % (SlotsMax / SetSlots)) * SetSlots, SetSlots);
+        foreach (ref var slot in set)
         {
-            return true;
+            if (Volatile.Read(ref slot) == hash)
+            {
+                return true;
+            }
         }
 
         if (!RecordChecksum.Matches(key, record))
@@ -41,7 +47,13 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
             return false;
         }
 
-        Volatile.Write(ref slot, hash);
+        // The oldest one goes. A race can only lose a hash.
+        for (var i = SetSlots - 1; i > 0; i--)
+        {
+            Volatile.Write(ref set[i], Volatile.Read(ref set[i - 1]));
+        }
+
+        Volatile.Write(ref set[0], hash);
         return true;
     }
 
