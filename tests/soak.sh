@@ -42,6 +42,9 @@
 #   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
+#   SearchModelTests  queries equal a model while leaders die, and through the upgrade from 1.2.0
+#   SearchApplicationTests
+#                     RedisVL's hybrid queries and cache on 100,000 documents in three languages; takes its own time
 #   ArqTests          arq: 10,000 jobs, with workers at three nodes; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   BalancerTests     the same and all other libraries, behind a TCP balancer; takes its own time
@@ -60,7 +63,7 @@
 #   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
-#   Upgrades          EarlierProgramTests and Containers.KubernetesTests
+#   Upgrades          EarlierProgramTests, SearchModelTests and Containers.KubernetesTests
 #   Soaks             all others
 # All of them without it. Crashes, upgrades, LongLogTests, FailoverTests and the two of bounds run the program of ./build.sh release,
 # the others that of ./build.sh.
@@ -69,11 +72,11 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-upgrades="EarlierProgramTests Containers.KubernetesTests"
+upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
-    FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
+    SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
@@ -144,7 +147,12 @@ for class in $classes; do
             export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        ArqTests | BalancerTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
+        SearchModelTests)
+            project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
+            KVNODE_RELEASE_1_2_0=$(tests/releases/build.sh 1.2.0)
+            export KVNODE_RELEASE_1_2_0
+            ;;
+        ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
         EqualWorkTests | PacingTests | SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | CompressionTests | Archive.S3ServiceTests)
             project=KvNode.Server.Tests ;;

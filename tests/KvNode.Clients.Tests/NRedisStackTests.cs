@@ -31,6 +31,7 @@ public sealed class NRedisStackTests
 
         Edit(json);
         Find(search);
+        FindByTextAndVector(search);
         Aggregate(search);
         Administer(search);
         Assert.True(json.Get("bike:1").IsNull);
@@ -63,6 +64,19 @@ public sealed class NRedisStackTests
 
         var nearest = new Query("*=>[KNN 2 @size $size AS distance]").AddParam("size", MemoryMarshal.AsBytes<float>([0, 0]).ToArray()).SetSortBy("distance");
         Assert.Equal([("bike:1", 1), ("bike:2", 4)], search.Search("bikes", nearest).Documents.Select(static bike => (bike.Id, (int)bike["distance"])));
+    }
+
+    private static void FindByTextAndVector(SearchCommands search)
+    {
+        var query = new HybridSearchQuery()
+            .Search("cargo")
+            .VectorSearch("@size", VectorData.Raw(MemoryMarshal.AsBytes<float>([0, 0]).ToArray()))
+            .Combine(HybridSearchQuery.Combiner.ReciprocalRankFusion(window: 10, constant: 1))
+            .ReturnFields(HybridSearchQuery.Fields.Key, HybridSearchQuery.Fields.Score, "@price")
+            .Limit(0, 2);
+        var found = search.HybridSearch("bikes", query);
+        Assert.Equal(3, found.TotalResults);
+        Assert.Equal([("bike:3", 0.75, 1500), ("bike:1", 0.5, 900)], found.Results.Select(static bike => (bike.Id, bike.Score, (int)bike["price"])));
     }
 
     private static void Aggregate(SearchCommands search)

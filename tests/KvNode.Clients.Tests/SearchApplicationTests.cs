@@ -27,6 +27,10 @@ public sealed class SearchApplicationTests : IDisposable
         (Tool.OfVariable("REDIS_OM_PYTHON", "Python with Redis OM"), "redis_om_models.py"));
 
     [Fact]
+    public Task RedisVlsHybridQueriesAndCacheWorkInThreeLanguages() =>
+        RunThroughFailoverAsync((Tool.OfVariable("REDISVL_PYTHON", "Python with RedisVL"), "redis_vl_languages.py"));
+
+    [Fact]
     public void LangGraphsCheckpointerPassesItsValidationSuite()
     {
         Libraries.RequireInstalled();
@@ -40,7 +44,8 @@ public sealed class SearchApplicationTests : IDisposable
     private async Task RunThroughFailoverAsync(params (string Interpreter, string Script)[] applications)
     {
         using var cluster = new ClusterOfThree(_directory.Path, "--leader-wait", "60000");
-        _programs.AddRange(applications.Select(application => Libraries.Run(0, application.Interpreter, application.Script, $"{cluster.Ports[1]}")));
+        var documents = Soak.IsOn ? "100000" : "1500";
+        _programs.AddRange(applications.Select(application => Libraries.Run(0, application.Interpreter, application.Script, $"{cluster.Ports[1]}", documents)));
         await Libraries.WaitUntilReadyAsync(_programs);
         cluster.KillLeader();
         Assert.All(_programs, RequireSuccess);

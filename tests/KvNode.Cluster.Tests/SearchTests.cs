@@ -10,6 +10,7 @@ public sealed class SearchTests
     private const int Documents = 10_000;
     private const int Tags = 200;
 
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
     private static readonly RespArgument[] Create = ["FT.CREATE", "i", "PREFIX", 1, "p:", "SCHEMA", "t", "TAG", "n", "NUMERIC"];
 
     [Fact]
@@ -56,6 +57,45 @@ public sealed class SearchTests
     });
 
     [Fact]
+    public async Task AQueryWaitsForTheBackfillUntilItsClientOrItsNodeEnds()
+    {
+        int[] httpPorts = [Ports.Free(), Ports.Free(), Ports.Free()];
+        using var cluster = Start(3, new ClusterOptions { Arguments = [ClusterOptions.LeaderWaitFlag, "60000"], ArgumentsOf = i => ["--http", $"127.0.0.1:{httpPorts[i]}"] });
+        var leader = BeginLongBackfill(cluster);
+        var followers = cluster.Nodes.Where(node => node != leader).ToArray();
+        using var leaving = SendQuery(leader, then: ["DEL", "p:z"]);
+        using var stopped = SendQuery(followers[0], then: ["DEL", "p:z"]);
+        using var patient = SendQuery(followers[1], then: ["HSET", "p:later", "t", "b"]);
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Patience };
+        var url = new Uri($"http://127.0.0.1:{httpPorts[followers[1].Index]}/FT.SEARCH/i/@n==1/NOCONTENT/TIMEOUT/0");
+        var overHttp = http.GetStringAsync(url, TestContext.Current.CancellationToken);
+        RequireWaiting(followers[1], 2);
+
+        leaving.Socket.Close();
+        followers[0].RestartWith();
+        Assert.Empty(stopped.ReadToEnd());
+        RequireWaiting(leader, 0);
+
+        leader.Kill9();
+        cluster.Links.HealAll();
+        Assert.Equal("[:1, \"p:z\"]", patient.Read().ToString());
+        Assert.Equal("""{"FT.SEARCH":[1,"p:z"]}""", await overHttp);
+
+        RespClient SendQuery(ClusterNode node, RespArgument[] then)
+        {
+            var client = Connect(node, Patience);
+            client.Send("FT.SEARCH", "i", "*", "NOCONTENT", "TIMEOUT", 0);
+            client.Send(then);
+            client.Flush();
+            RequireWaiting(node, 1);
+            return client;
+        }
+
+        void RequireWaiting(ClusterNode node, int queries) => cluster.WaitUntil(
+            () => Ask(node, "INFO", "clients").Text.Contains($"slow_reads_waiting:{queries}\r", StringComparison.Ordinal), $"{node} does not have {queries} waiting queries");
+    }
+
+    [Fact]
     public void AShardHasNoIndex()
     {
         using var sharded = new ShardedCluster();
@@ -64,6 +104,29 @@ public sealed class SearchTests
         Assert.All([ShardedCluster.Meet(a, b), ShardedCluster.Meet(b, a)], static reply => Assert.Contains("it has a search index", reply.Text, StringComparison.Ordinal));
         Assert.Equal(("OK", "OK"), (Ask(a, "FT.DROPINDEX", "i").Text, ShardedCluster.Meet(b, a).Text));
         Assert.All([a, b], static node => Assert.StartsWith("ERR FT.CREATE is not allowed in a shard", Ask(node, Create).Text, StringComparison.Ordinal));
+    }
+
+    /// <summary>Its 300 steps take a minute or more, unless the links are healed. The only document comes last.</summary>
+    /// <returns>The leader.</returns>
+    private static ClusterNode BeginLongBackfill(Harness.Cluster cluster)
+    {
+        using var client = new RetryingClient(cluster);
+        _ = client.Require("HSET", "p:z", "n", 1);
+        foreach (var numbers in Enumerable.Range(0, 300_000).Chunk(10_000))
+        {
+            _ = client.Require(["MSET", .. numbers.SelectMany(static number => (RespArgument[])[$"p:{number}", ""])]);
+        }
+
+        _ = cluster.WaitUntilLevel();
+        foreach (var from in cluster.Indices)
+        {
+            Array.ForEach(cluster.Others(from), to => cluster.Links[from, to].DelayMilliseconds = 100);
+        }
+
+        // Unlike FT.CREATE, SWAPDB answers before the backfill ends.
+        _ = client.Require([.. Create[..2], "SKIPINITIALSCAN", .. Create[2..]]);
+        _ = client.Pipeline([["MULTI"], ["SWAPDB", 0, 1], ["SWAPDB", 0, 1], ["EXEC"]]);
+        return cluster.WaitForLeader();
     }
 
     /// <summary>The leader dies as soon as the first of the command's ten or more steps shows.</summary>

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -66,7 +65,7 @@ public sealed class ThresholdTests
         Assert.Equal("+OK", node.Text("SET", "last", 1));
         cluster.WaitUntil(() => copy.Text("EXISTS", "last") == ":1", "the replica stays behind");
         Assert.Equal(expected[1..], ThresholdLoad.StateOf(copy)[1..].Where(static line => !line.StartsWith("last ", StringComparison.Ordinal)));
-        RequireEqualAndSound(cluster);
+        cluster.RequireEqualAndSound();
     });
 
     private static ClusterNode Join(Harness.Cluster cluster, string writeBuffer)
@@ -142,24 +141,4 @@ public sealed class ThresholdTests
     private static bool IsRefusal(RespValue reply) => reply.IsError && reply.Text.Contains("work-budget", StringComparison.Ordinal);
 
     private static string Cut(string text) => text.Length <= 200 ? text : $"{text[..100]}…({text.Length})";
-
-    /// <summary>A backup has all that a node holds, with the revisions of its keys.</summary>
-    private static void RequireEqualAndSound(Harness.Cluster cluster)
-    {
-        cluster.WaitUntil(() => cluster.WaitUntilLevel() > 0 && cluster.Nodes.Select(BackupOf).Distinct(StringComparer.Ordinal).Count() == 1, "the backups differ");
-        foreach (var node in cluster.Nodes)
-        {
-            Assert.Equal(ExitCodes.Success, node.Terminate());
-            var check = Tool.Run(Repository.NodeBinary, ["check", node.Data]);
-            Assert.True(check.ExitCode == ExitCodes.Success, check.Text + check.Errors);
-        }
-    }
-
-    private static string BackupOf(ClusterNode node)
-    {
-        using var client = Harness.Cluster.Connect(node, TimeSpan.FromSeconds(60));
-        Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
-        var newest = Directory.GetDirectories(Path.Combine(node.Data, "snapshots")).MaxBy(static path => long.Parse(path.Split('-')[^1]))!;
-        return Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(Path.Combine(newest, "state.bin"))));
-    }
 }

@@ -22,6 +22,21 @@ async function documents(client, key) {
   assert.strictEqual(await json.del(key), 1);
 }
 
+async function hybrid(client, index) {
+  const vector = (x) => Buffer.from(new Float32Array([x]).buffer);
+  await client.ft.create(index, { text: 'TEXT', v: { type: 'VECTOR', ALGORITHM: 'FLAT', TYPE: 'FLOAT32', DIM: 1, DISTANCE_METRIC: 'L2' } }, { PREFIX: index });
+  await Promise.all(['cat', 'dog', 'fish'].map((text, i) => client.hSet(`${index}:${i}`, { text, v: vector(i) })));
+  const { totalResults, results } = await client.ft.hybrid(index, {
+    SEARCH: { query: 'dogs' },
+    VSIM: { field: '@v', vector: '$q', method: { type: 'KNN', K: 2 } },
+    COMBINE: { method: { type: 'RRF', CONSTANT: 0 }, YIELD_SCORE_AS: 'score' },
+    LOAD: '@text',
+    PARAMS: { q: vector(0) },
+  });
+  assert.deepStrictEqual([totalResults, results], [2, [{ score: '1.5', text: 'dog' }, { score: '1', text: 'cat' }]]);
+  await client.ft.dropIndex(index, { DD: true });
+}
+
 async function everyday(RESP) {
   const client = await connect(node, RESP);
   const subscriber = await client.duplicate().on('error', () => {}).connect();
@@ -31,6 +46,7 @@ async function everyday(RESP) {
   await client.hSet(`${key}:h`, { name: 'ada' });
   assert.strictEqual((await client.hGetAll(`${key}:h`)).name, 'ada');
   await documents(client, `${key}:json`);
+  await hybrid(client, `${key}:pets`);
 
   const heard = [];
   const take = (message, channel) => heard.push(`${channel} ${message}`);

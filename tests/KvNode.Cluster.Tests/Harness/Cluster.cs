@@ -278,6 +278,26 @@ internal sealed class Cluster : IDisposable
         }
     }
 
+    /// <summary>Compares the backups, which have all that a node holds. Then it stops each node, and checks its files.</summary>
+    public void RequireEqualAndSound()
+    {
+        WaitUntil(() => WaitUntilLevel() > 0 && Nodes.Select(BackupOf).Distinct(StringComparer.Ordinal).Count() == 1, "the backups differ");
+        foreach (var node in Nodes)
+        {
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+            var check = Tool.Run(Repository.NodeBinary, ["check", node.Data]);
+            Assert.True(check.ExitCode == ExitCodes.Success, check.Text + check.Errors);
+        }
+    }
+
+    private static string BackupOf(ClusterNode node)
+    {
+        using var client = Connect(node, TimeSpan.FromSeconds(60));
+        Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
+        var newest = Directory.GetDirectories(Path.Combine(node.Data, "snapshots")).MaxBy(static path => long.Parse(path.Split('-')[^1]))!;
+        return Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(Path.Combine(newest, "state.bin"))));
+    }
+
     /// <summary>Waits until each node by itself has the same entries in a stream.</summary>
     public void RequireEqualStreams(string key)
     {
