@@ -1,18 +1,20 @@
-# The table of counts.sh, from lines "server,load,requests,instructions,system calls,bytes".
+# The table of counts.sh, from lines "server,load,requests,instructions,system calls,bytes,context switches".
 # With a tolerance, it compares each server with its "old-" twin, and exits with 1 if one costs more.
 BEGIN {
     split("kvnode cluster valkey", servers, " ")
     split("one node,the leader of three,Valkey", titles, ",")
-    split("%.0f %.3f %.0f", formats, " ")
+    split("%.0f %.3f %.0f %.3f", formats, " ")
     # A count near zero has no stable percentage, so it may also grow by this much. The smallest object of .NET has 24 bytes.
     split("0 0.01 12", slack, " ")
+    # A thread sleeps only if its next event has not come yet, which the scheduler decides. So a round may have two more switches.
+    slack[4] = 2 / clients
 }
 
-# Noise adds work, so the least count of a load is kept. A line without instructions has only bytes.
+# Noise adds work, so the least count of a load is kept. An empty field was not counted.
 {
     if (!seen[$2]++) loads[++load_count] = $2
-    for (m = $4 ? 1 : 3; m <= 3; m++)
-        if (!runs[$1, $2, m]++ || $(m + 3) / $3 < cost[$1, $2, m]) cost[$1, $2, m] = $(m + 3) / $3
+    for (m = 1; m <= 4; m++)
+        if ($(m + 3) != "" && (!runs[$1, $2, m]++ || $(m + 3) / $3 < cost[$1, $2, m])) cost[$1, $2, m] = $(m + 3) / $3
 }
 
 function compared(old, new, m,   text) {
@@ -25,7 +27,7 @@ function compared(old, new, m,   text) {
 
 function row(load, server, title,   m) {
     printf "| %s | %s |", load, title
-    for (m = 1; m <= 3; m++) {
+    for (m = 1; m <= 4; m++) {
         if (tolerance == "") printf " " formats[m] " |", cost[server, load, m]
         else printf " %s |", compared(cost["old-" server, load, m], cost[server, load, m], m)
     }
@@ -33,7 +35,7 @@ function row(load, server, title,   m) {
 }
 
 END {
-    print "| load | server | instructions | system calls | allocated bytes |\n| --- | --- | --- | --- | --- |"
+    print "| load | server | instructions | system calls | allocated bytes | context switches |\n| --- | --- | --- | --- | --- | --- |"
     for (l = 1; l <= load_count; l++)
         for (s = 1; s <= 3; s++)
             if ((servers[s], loads[l], 1) in cost) row(loads[l], servers[s], titles[s])

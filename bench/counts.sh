@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Instructions, system calls and allocated bytes for one request, at a fixed batch size: bench/counts.sh [load...]
+# Instructions, system calls, allocated bytes and context switches for one request, at a fixed batch size: bench/counts.sh [load...]
 #
 # A load is a row of workloads.sh and its pipeline, such as get-1 or zrange_large-16. bench/README.md has the method.
 #
@@ -78,7 +78,7 @@ exec_in_lockstep() { # command...
 
 exec_counted() { # command...
     export LOCKSTEP_COUNTED=1
-    [ "$COUNTER" = callgrind ] || exec_in_lockstep "$@"
+    [ "$tool" = callgrind ] || exec_in_lockstep "$@"
     exec_in_lockstep valgrind --tool=callgrind --quiet --instr-atstart=no --collect-systime=yes \
         --vgdb-prefix="$work/vgdb" --callgrind-out-file="$work/profile" "$@"
 }
@@ -115,9 +115,12 @@ heap() { # server
         sed -n '/^total.allocated$/{n;p}; s/^collections by generation://p' | xargs | grep -xE '[0-9]+( [0-9]+){3}' || give_up "$1 did not report its heap"
 }
 
+# Prints how often the leader's threads have gone to sleep.
+sleeps() { awk '/^voluntary_ctxt_switches:/ {sum += $2} END {print sum}' "/proc/${pid[$leader]}"/task/*/status; }
+
 # Adds a line to the results, unless a garbage collection has hidden the allocated bytes. Sets is_counted.
 count_load() { # server name requests pipeline keys command...
-    local batch=$((CLIENTS * $4)) last=PING rounds instructions=0 calls=0 gate_calls malloc_bytes before after
+    local batch=$((CLIENTS * $4)) last=PING rounds instructions='' calls='' switches gate_calls gate_sleeps malloc_bytes before after
     rounds=$(((REQUESTS + batch - 1) / batch))
     ! is_kvnode "$1" || last=RAFTSHRINKLOG
     coproc client { exec "$work/rounds" "${port[$leader]}" "${pid[*]}" "$CLIENTS" "$4" "$rounds" "$5" "$last" "${@:6}"; }
@@ -125,8 +128,11 @@ count_load() { # server name requests pipeline keys command...
     read -r -u "${client[0]:-}" || give_up "$2 -P $4 failed at $1"
     read -ra before < <(heap "$1")
     [ -z "$counter" ] || "begin_$counter"
+    switches=$(sleeps)
     echo >&"${client[1]}"
-    read -r -u "${client[0]:-}" gate_calls malloc_bytes || give_up "$2 -P $4 failed at $1"
+    read -r -u "${client[0]:-}" gate_calls gate_sleeps malloc_bytes || give_up "$2 -P $4 failed at $1"
+    switches=$(($(sleeps) - switches - gate_sleeps))
+    [ "$tool" != callgrind ] || switches=''
     [ -z "$counter" ] || "end_$counter" "$1-${2,,}-$4"
     read -ra after < <(heap "$1")
     echo >&"${client[1]}"
@@ -135,7 +141,7 @@ count_load() { # server name requests pipeline keys command...
 
     [ -z "$counter" ] || ((instructions > 0 && calls > gate_calls)) || give_up "$COUNTER counted nothing"
     [ "${before[*]:1}" = "${after[*]:1}" ] || { say "  $2 -P $4 met a garbage collection"; return; }
-    echo "$1,${2//_/ } -P $4,$((rounds * batch)),$instructions,$((calls - gate_calls)),$((after[0] - before[0] + malloc_bytes))" >>"$results"
+    echo "$1,${2//_/ } -P $4,$((rounds * batch)),$instructions,${calls:+$((calls - gate_calls))},$((after[0] - before[0] + malloc_bytes)),$switches" >>"$results"
     is_counted=true
 }
 
@@ -144,13 +150,15 @@ count_loads() { # server [counter]
     for load in $loads; do
         read -ra row < <(row_of "$load")
         is_counted=false
+        add_subscribers "$1" "${row[0]}"
         for _ in 1 2 3; do $is_counted || count_load "$1" "${row[@]}"; done
         $is_counted || give_up "each try of $load met a garbage collection: lower REQUESTS"
+        remove_subscribers "$1"
     done
 }
 
-count_server() { # server
-    local node first followers
+count_server() { # server [counter]
+    local tool=${2:-} node first followers
     read -r first followers < <(nodes "$1")
     for node in $(nodes "$1"); do launcher[$node]=exec_in_lockstep; done
     launcher[$first]=exec_counted
@@ -168,10 +176,19 @@ count_server() { # server
     # Pools grow by a megabyte now and then. So each load runs three times, and the least of its bytes counts.
     count_loads "$1"
     count_loads "$1"
-    [ "$COUNTER" != callgrind ] || tell_callgrind instrumentation on
-    count_loads "$1" "$COUNTER"
+    [ "$tool" != callgrind ] || tell_callgrind instrumentation on
+    [ -z "$tool" ] || count_loads "$1" "$tool"
     kill_all
     rm -rf "${data:?}"/*
+}
+
+# Valgrind runs one thread at a time, and the others sleep meanwhile. So the context switches need a start without it.
+count_servers() {
+    local server
+    for server in $SERVERS; do
+        count_server "$server" "$COUNTER"
+        [ "$COUNTER" != callgrind ] || count_server "$server"
+    done
 }
 
 # A clean shutdown would wait for the stopped clock.
@@ -180,7 +197,7 @@ kill_all() {
     for name in "${!pid[@]}"; do stop "$name" KILL 2>/dev/null || true; done
 }
 
-table() { awk -F, -v tolerance="${BASELINE:+$TOLERANCE}" -f bench/counts.awk "$results"; }
+table() { awk -F, -v clients="$CLIENTS" -v tolerance="${BASELINE:+$TOLERANCE}" -f bench/counts.awk "$results"; }
 
 data=$(mktemp -d -p "$DATA")
 trap 'kill_all; rm -rf "$data"; cleanup' EXIT
@@ -188,12 +205,12 @@ check_words "node leader" "$ROWS"
 check_words "$(load_names)" "$loads"
 choose_servers
 choose_counter
-set_up rounds
+set_up rounds subscribers
 gcc -shared -fPIC -O2 -o "$work/lockstep.so" bench/native/lockstep.c -ldl
-for server in $SERVERS; do count_server "$server"; done
+count_servers
 if ! table >/dev/null; then
     say "a count is above the baseline: measuring both programs again, to rule out an outlier"
-    for server in $SERVERS; do count_server "$server"; done
+    count_servers
 fi
 say "took $SECONDS s"
 

@@ -20,11 +20,13 @@ OPERATIONS=${OPERATIONS:-$known}
 
 workload() { # name requests pipeline keys command...
     local server
+    for server in $SERVERS; do add_subscribers "$server" "$1"; done
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
             measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
         done
     done
+    for server in $SERVERS; do remove_subscribers "$server"; done
     say "  $1 -P $3 done"
 }
 
@@ -47,7 +49,7 @@ table() {
 check_words "kvnode baseline cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up holdcache
+set_up holdcache subscribers
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"

@@ -29,6 +29,7 @@ ZADD_large   100000 16 $KEYS ZADD large __rand_int__ __rand_int__
 ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
 SCAN         200000 16 1 SCAN 0
 PUBLISH      400000 16 1 PUBLISH channel $value
+PUBLISH_to_100 40000 16 1 PUBLISH channel $value
 "
 
 load_names() { awk 'NF {print tolower($1) "-" $3}' <<<"$rows" | xargs; }
@@ -46,6 +47,21 @@ collections() {
 aim_at() { # server
     leader=$1
     ! is_cluster "$1" || find_roles "$1"
+}
+
+# A row whose name ends in _to_N has N subscribers at the leader.
+add_subscribers() { # server name
+    [[ $2 = *_to_* ]] || return 0
+    aim_at "$1"
+    : >"$work/subscribers-$1.log"
+    launch "subscribers-$1" "$work/subscribers" "${port[$leader]}" "${2##*_}" channel
+    await "the subscriptions" grep -q ready "$work/subscribers-$1.log"
+}
+
+remove_subscribers() { # server
+    [ -n "${pid[subscribers-$1]:-}" ] || return 0
+    kill -0 "${pid[subscribers-$1]}" 2>/dev/null || give_up "$1 has cut off a subscriber"
+    stop "subscribers-$1" TERM
 }
 
 # redis-benchmark counts errors as answers; a server that gave one has not done the work.

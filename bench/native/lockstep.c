@@ -98,7 +98,7 @@ int epoll_wait(int poller, struct epoll_event *events, int count, int timeout_ms
     if (poll(&(struct pollfd){.fd = poller, .events = POLLIN}, 1, timeout_ms ? -1 : 0) < 0) return -1;
     while (counted->is_sending) {
         counted->gate_calls++;
-        REAL(syscall)(SYS_futex, &counted->is_sending, FUTEX_WAIT, 1, NULL);
+        counted->gate_sleeps += REAL(syscall)(SYS_futex, &counted->is_sending, FUTEX_WAIT, 1, NULL) == 0;
     }
     return REAL(epoll_wait)(poller, events, count, 0);
 }

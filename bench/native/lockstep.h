@@ -15,6 +15,7 @@ struct lockstep {
     _Atomic int64_t monotonic_ns, boottime_ns, realtime_ns; // the servers' stopped clocks; 0 while they still run
     _Atomic int is_sending;                    // a futex: the counted server sees no request until the round is whole
     _Atomic int64_t gate_calls;                // system calls that the counted server would not make without the gate
+    _Atomic int64_t gate_sleeps;               // context switches, likewise
     _Atomic int64_t malloc_bytes;              // of the counted server
     uint64_t loads;                            // so far: the seed of the next one, which so writes other values
 };

@@ -5,7 +5,7 @@
 // In a round, each client sends one pipeline. The next round begins when all replies are there, and all threads of the processes sleep.
 // A number below KEYS replaces each __rand_int__. LAST is an inline command that follows the last round.
 //
-// It warms up, prints "ready", and waits for a line of input. After the load it prints "GATE_CALLS MALLOC_BYTES", and waits for another line.
+// It warms up, prints "ready", and waits for a line of input. After the load it prints "GATE_CALLS GATE_SLEEPS MALLOC_BYTES", and waits for another line.
 #include "load.h"
 #include "lockstep.h"
 #include <glob.h>
@@ -151,10 +151,11 @@ int main(int argc, char **argv) {
 
     wait_for_sleep();
     shared->gate_calls = 0;
+    shared->gate_sleeps = 0;
     shared->malloc_bytes = 0;
     while (rounds--) run_round();
     run_inline(last);
-    printf("%ld %ld\n", shared->gate_calls, shared->malloc_bytes);
+    printf("%ld %ld %ld\n", shared->gate_calls, shared->gate_sleeps, shared->malloc_bytes);
     wait_for_caller();
     return 0;
 }
