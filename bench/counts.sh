@@ -205,7 +205,7 @@ check_words "node leader" "$ROWS"
 check_words "$(load_names)" "$loads"
 choose_servers
 choose_counter
-set_up rounds subscribers
+set_up rounds audience
 gcc -shared -fPIC -O2 -o "$work/lockstep.so" bench/native/lockstep.c -ldl
 count_servers
 if ! table >/dev/null; then

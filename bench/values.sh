@@ -49,7 +49,7 @@ table() {
 check_words "kvnode baseline cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up holdcache subscribers
+set_up holdcache audience
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"

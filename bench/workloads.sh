@@ -54,7 +54,7 @@ add_subscribers() { # server name
     [[ $2 = *_to_* ]] || return 0
     aim_at "$1"
     : >"$work/subscribers-$1.log"
-    launch "subscribers-$1" "$work/subscribers" "${port[$leader]}" "${2##*_}" channel
+    launch "subscribers-$1" "$work/audience" "${port[$leader]}" "${2##*_}" channel
     await "the subscriptions" grep -q ready "$work/subscribers-$1.log"
 }
 

@@ -1,27 +1,53 @@
-// Subscribers of one channel that drop their messages.
-//
-//   subscribers PORT COUNT CHANNEL
-//
-// Prints "ready" when all have subscribed. It exits with code 1 if the server closes a connection.
-#include "load.h"
+// Subscribers of one channel: subscribers PORT COUNT CHANNEL MESSAGES VALUE_BYTES
+// It says "ready" when all have subscribed, and ends when each has got all messages.
+#include <arpa/inet.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static char buffer[1 << 20];
 
 int main(int argc, char **argv) {
-    if (argc != 4 || atoi(argv[2]) < 1) fail("PORT COUNT CHANNEL");
-    int count = atoi(argv[2]), poller = epoll_create1(0);
-    struct connection *all = connect_all(atoi(argv[1]), count, poller);
-    for (struct connection *c = all; c < all + count; c++) {
-        c->out_bytes = sprintf(c->out, "SUBSCRIBE %s\r\n", argv[3]);
-        send_out(c, 0);
+    if (argc != 6) return 64;
+    int count = atoi(argv[2]), open = count;
+    long messages = atol(argv[4]), value = atol(argv[5]);
+    const char *channel = argv[3];
+    struct sockaddr_in server = {.sin_family = AF_INET, .sin_port = htons(atoi(argv[1])), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct pollfd *sockets = calloc(count, sizeof *sockets);
+    long *left = calloc(count, sizeof *left);
+
+    // *3 $7 message $N channel $V value, each with its line ends.
+    long bytes = 4 + 4 + 9 + snprintf(0, 0, "$%zu\r\n%s\r\n$%ld\r\n", strlen(channel), channel, value) + value + 2;
+    for (int i = 0; i < count; i++) {
+        sockets[i].fd = socket(AF_INET, SOCK_STREAM, 0);
+        sockets[i].events = POLLIN;
+        if (connect(sockets[i].fd, (struct sockaddr *)&server, sizeof server) != 0) return 69;
+        dprintf(sockets[i].fd, "SUBSCRIBE %s\r\n", channel);
+        long reply = snprintf(buffer, sizeof buffer, "*3\r\n$9\r\nsubscribe\r\n$%zu\r\n%s\r\n:1\r\n", strlen(channel), channel);
+        for (long got = 0; got < reply;) {
+            long more = read(sockets[i].fd, buffer, reply - got);
+            if (more <= 0) return 69;
+            got += more;
+        }
+        left[i] = messages * bytes;
     }
-    for (struct connection *c = all; c < all + count; c++)
-        if (recv(c->socket, c->in, BUFFER_BYTES, 0) <= 0 || *c->in != '*') fail("the server refused a subscriber");
+
     puts("ready");
     fflush(stdout);
-
-    // MSG_TRUNC spares the copy, so the subscribers take little of the CPUs that they share with the server.
-    for (struct epoll_event events[EVENTS_MAX];;)
-        for (int i = epoll_wait(poller, events, EVENTS_MAX, -1); i-- > 0;) {
-            struct connection *c = events[i].data.ptr;
-            if (recv(c->socket, c->in, BUFFER_BYTES, MSG_TRUNC) <= 0) fail("the server closed a connection");
+    while (open > 0) {
+        if (poll(sockets, count, -1) < 0) return 70;
+        for (int i = 0; i < count; i++) {
+            if (!sockets[i].revents) continue;
+            long more = read(sockets[i].fd, buffer, sizeof buffer);
+            if (more <= 0) return 69;
+            left[i] -= more;
+            if (left[i] <= 0) {
+                sockets[i].fd = -1;
+                open--;
+            }
         }
+    }
+    return 0;
 }
