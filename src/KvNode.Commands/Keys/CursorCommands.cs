@@ -44,11 +44,19 @@ internal static class CursorCommands
         }
 
         using var keys = cx.Db.Scan(walk.Range);
-        while (keys.Step() && walk.TryVisit(keys.Key))
+        var mayHide = HiddenKeys.MayBeIn(cx.Db);
+        while (keys.Step())
         {
-            if (keys.IsLive && !cx.Db.Hides(keys.Key) && walk.Matches(keys.Key) && walk.IsWanted(keys.Info.Kind))
+            var key = keys.Key;
+            if (!walk.TryVisit(key))
             {
-                walk.Add(keys.Key);
+                break;
+            }
+
+            var isVisible = keys.IsLive && !(mayHide && cx.Db.Hides(key));
+            if (isVisible && walk.Matches(key) && (walk.WantsAllTypes || walk.IsWanted(keys.Info.Kind)))
+            {
+                walk.Add(key);
             }
         }
 

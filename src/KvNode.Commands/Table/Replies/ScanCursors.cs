@@ -57,7 +57,7 @@ internal sealed class ScanCursors(ulong? first = null)
                 return false;
             }
 
-            (next, progress) = (position.Next, position.Progress);
+            (next, progress) = (position.CopyNext(), position.Progress);
             return true;
         }
     }
@@ -70,7 +70,7 @@ internal sealed class ScanCursors(ulong? first = null)
         {
             for (var at = _latest.Newest; at is not null && newest.Count < most; at = at.Previous)
             {
-                newest.Add((at.Value.Cursor, at.Value.Next, at.Value.Progress));
+                newest.Add((at.Value.Cursor, at.Value.CopyNext(), at.Value.Progress));
             }
         }
 
@@ -119,16 +119,16 @@ internal sealed class ScanCursors(ulong? first = null)
             return false;
         }
 
-        Adopt(cursor, answer[nextAt..].ToArray(), withProgress ? ScanProgress.Read(answer[question.Length..]) : default);
+        Adopt(cursor, answer[nextAt..], withProgress ? ScanProgress.Read(answer[question.Length..]) : default);
         return true;
     }
 
     /// <summary>Takes a cursor that somebody else gave out.</summary>
-    public void Adopt(ulong cursor, byte[] next, ScanProgress progress)
+    public void Adopt(ulong cursor, ReadOnlySpan<byte> next, ScanProgress progress)
     {
         lock (_gate)
         {
-            _latest.Add(new Position(cursor, Before: 0, next, progress));
+            _latest.Add(cursor, before: 0, next, progress);
         }
     }
 
@@ -139,7 +139,7 @@ internal sealed class ScanCursors(ulong? first = null)
     /// <param name="cursor">The one that the walk came with.</param>
     /// <param name="next">The first key or field that the walk has not seen.</param>
     /// <param name="progress">Null, as in a script below cluster level 4: the walk has only its last two cursors.</param>
-    public ulong Remember(ulong cursor, byte[] next, ScanProgress? progress = null)
+    public ulong Remember(ulong cursor, ReadOnlySpan<byte> next, ScanProgress? progress = null)
     {
         lock (_gate)
         {
@@ -149,7 +149,7 @@ internal sealed class ScanCursors(ulong? first = null)
                 // A client that loses the reply asks with the same cursor again. Few go back to the one before it.
                 if (_latest.Remove(used.Before) is { } passed && progress is not null && passed.Next.Length <= CommandLimits.PassedCursorBytesMax)
                 {
-                    _passed.Add(passed);
+                    _passed.Add(passed.Cursor, passed.Before, passed.Next, passed.Progress);
                 }
             }
             else if (cursor != 0 && _passed.Find(cursor) is null)
@@ -159,7 +159,7 @@ internal sealed class ScanCursors(ulong? first = null)
 
             _counter = Math.Max(1, (_counter + 1) & CounterMask);
             var given = ((((ulong)interruptions << NodeBits) | (Node & NodeMask)) << CounterBits) | _counter;
-            _latest.Add(new Position(given, cursor, next, progress ?? default));
+            _latest.Add(given, cursor, next, progress ?? default);
             return given;
         }
     }
@@ -168,38 +168,72 @@ internal sealed class ScanCursors(ulong? first = null)
     private static int InterruptionsOf(ulong cursor) =>
         cursor >> (CounterBits + NodeBits) is <= InterruptionsMax and var interruptions ? (int)interruptions : 0;
 
-    /// <param name="Before">The cursor that the walk came with when it got this one.</param>
-    private readonly record struct Position(ulong Cursor, ulong Before, byte[] Next, ScanProgress Progress);
+    /// <summary>The place at which a walk goes on. It is valid only under the lock.</summary>
+    /// <remarks>A forgotten one serves the next cursor, with its buffer. New objects that live for thousands of calls would keep the garbage collector busy.</remarks>
+    private sealed class Position
+    {
+        // A longer name has an array of its own, which never changes.
+        private const int ReusedBytesMax = 256;
+
+        private byte[] _bytes = [];
+        private int _length;
+
+        public ulong Cursor { get; set; }
+
+        /// <summary>The cursor that the walk came with when it got this one.</summary>
+        public ulong Before { get; set; }
+
+        public ScanProgress Progress { get; set; }
+
+        public ReadOnlySpan<byte> Next
+        {
+            get => _bytes.AsSpan(0, _length);
+            set
+            {
+                if (_bytes.Length < value.Length || _bytes.Length > ReusedBytesMax)
+                {
+                    _bytes = new byte[value.Length];
+                }
+
+                value.CopyTo(_bytes);
+                _length = value.Length;
+            }
+        }
+
+        public byte[] CopyNext() => _length > ReusedBytesMax ? _bytes : Next.ToArray();
+    }
 
     /// <summary>Positions by their cursors. Beyond its bounds it forgets the oldest, but never the newest.</summary>
     private sealed class Positions(int countMax, int bytesMax)
     {
         private readonly Dictionary<ulong, LinkedListNode<Position>> _byCursor = [];
         private readonly LinkedList<Position> _oldestFirst = [];
-
-        // The next position takes its place: so many new objects, each of which lives for long, would keep the garbage collector busy.
         private LinkedListNode<Position>? _forgotten;
         private long _bytes;
 
         public LinkedListNode<Position>? Newest => _oldestFirst.Last;
 
-        public Position? Find(ulong cursor) => _byCursor.GetValueOrDefault(cursor)?.Value;
+        public Position? Find(ulong cursor) => _byCursor.TryGetValue(cursor, out var node) ? node.Value : null;
 
-        public void Add(Position position)
+        public void Add(ulong cursor, ulong before, ReadOnlySpan<byte> next, ScanProgress progress)
         {
-            _ = Remove(position.Cursor);
-            var added = _forgotten ?? new LinkedListNode<Position>(position);
+            _ = Remove(cursor);
+            var added = _forgotten ?? new LinkedListNode<Position>(new Position());
             _forgotten = null;
-            added.Value = position;
+            added.Value.Cursor = cursor;
+            added.Value.Before = before;
+            added.Value.Next = next;
+            added.Value.Progress = progress;
             _oldestFirst.AddLast(added);
-            _byCursor[position.Cursor] = added;
-            _bytes += position.Next.Length;
+            _byCursor[cursor] = added;
+            _bytes += next.Length;
             while (_byCursor.Count > countMax || (_bytes > bytesMax && _byCursor.Count > 1))
             {
                 _ = Remove(_oldestFirst.First!.Value.Cursor);
             }
         }
 
+        /// <returns>Valid until the next <see cref="Add"/>.</returns>
         public Position? Remove(ulong cursor)
         {
             if (!_byCursor.Remove(cursor, out var node))

@@ -55,6 +55,8 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
     /// <summary>The client has given that option.</summary>
     public bool IsNamesOnly { get; private set; }
 
+    public bool WantsAllTypes => _type is null;
+
     /// <summary>The caller must call <see cref="SetSize"/> before the walk.</summary>
     public bool NeedsSize => _progress.NeedsSize;
 
@@ -158,7 +160,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
         return _matcher is null || _matcher.Matches(name);
     }
 
-    public bool IsWanted(ValueKind kind) => _type is null || Ascii.EqualsIgnoreCase(_type, DataType.Of(kind).Name);
+    public bool IsWanted(ValueKind kind) => WantsAllTypes || Ascii.EqualsIgnoreCase(_type, DataType.Of(kind).Name);
 
     public void Add(ReadOnlySpan<byte> element)
     {
@@ -186,15 +188,15 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
     public void Dispose() => _found.Dispose();
 
     /// <summary>The start of the next call. Of a name that is longer than a key, a beginning that comes after the last name is enough.</summary>
-    private byte[] PositionOf(ReadOnlySpan<byte> name)
+    private ReadOnlySpan<byte> PositionOf(ReadOnlySpan<byte> name)
     {
         if (name.Length <= StoreLimits.KeyBytesMax)
         {
-            return name.ToArray();
+            return name;
         }
 
         var shared = _lastLength > StoreLimits.KeyBytesMax ? name.CommonPrefixLength(_lastLong) : _lastLength;
-        return name[..(shared + 1)].ToArray();
+        return name[..(shared + 1)];
     }
 
     /// <summary>Returns the error, or nothing.</summary>

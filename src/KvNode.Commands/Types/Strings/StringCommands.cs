@@ -102,10 +102,28 @@ internal static class StringCommands
     private static void MultiGet(ref ReadContext cx)
     {
         cx.Reply.ArrayHeader(cx.Args.Count - 1);
+        var fetchesAhead = cx.Args.Count > 2 && cx.Db.IsBeyondCaches;
         for (var i = 1; i < cx.Args.Count; i++)
         {
+            if (fetchesAhead && i % KeyspaceView.ExpectedKeysMax == 1)
+            {
+                FetchKeys(cx.Db, cx.Args, first: i);
+            }
+
             cx.CountLookup(Write(cx.Db, cx.Args[i], cx.Reply));
         }
+    }
+
+    /// <summary>Lets the CPU's cache misses of the next keys overlap.</summary>
+    private static void FetchKeys(KeyspaceView db, CommandArgs args, int first)
+    {
+        var end = Math.Min(first + KeyspaceView.ExpectedKeysMax, args.Count);
+        for (var i = first; i < end; i++)
+        {
+            db.Expect(args[i]);
+        }
+
+        db.FetchExpected();
     }
 
     private static IEnumerator<Pause>? BeginMultiGet(ref ReadContext cx)
