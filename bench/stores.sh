@@ -192,7 +192,7 @@ forget_joiners() { # server
     rm -rf "$data"/joiner-* "$dir.joined"
 }
 
-# Locks the stores of one server, or all, in the page cache. Some virtual machines evict idle files, which doubles the cost of a read.
+# Locks the stores of one server, or all, in the page cache. Some virtual machines evict idle files, and a read would then measure the disk.
 hold_stores() { # [server]
     local node stores=()
     if [ $# = 0 ]; then

@@ -49,14 +49,13 @@ table() {
 check_words "kvnode baseline cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up holdcache audience
+set_up audience
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"
     load_large_set
     flush "$server"
 done
-hold_stores
 
 : >"$results"
 set -f # the star of XADD is no pattern

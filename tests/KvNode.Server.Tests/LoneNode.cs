@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
+using System.Net.Sockets;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -9,6 +10,7 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -213,6 +215,9 @@ internal sealed class LoneNode : IDisposable
 
     public LoneClient Connect() => new(this, _services);
 
+    /// <summary>The client belongs to a socket loop, so its reads can wait for that loop's rounds. Its socket carries nothing.</summary>
+    public LoneClient ConnectOnLoop() => new(this, _services, new Socket(SocketType.Stream, ProtocolType.Tcp));
+
     public LoneClient Connect(SessionSettings options) => new(this, _services with { Options = options });
 
     public LoneClient Connect(SessionServices services) => new(this, services);
@@ -237,16 +242,22 @@ internal sealed class LoneNode : IDisposable
         private readonly Pipe _replies = new(new PipeOptions(pauseWriterThreshold: 1 << 20));
         private readonly Session _session;
         private readonly Task _running;
+        private readonly Socket? _socket;
         private int _asked;
 
-        public LoneClient(LoneNode node, SessionServices services)
+        public LoneClient(LoneNode node, SessionServices services, Socket? socket = null)
         {
+            _socket = socket;
             var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0 };
-            _session = new Session(
-                services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None));
+            _session = new Session(services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None)
+            {
+                Socket = socket is null ? null : new PolledSocket(socket, SocketLoop.At(0)),
+            });
             _running = node.Turns.Run(_session.RunAsync);
             node._services.Executor.State.Users.Changed += _session.Client.NoteChange;
         }
+
+        public Session Session => _session;
 
         /// <summary>A command waits at the gate.</summary>
         public bool IsHeld => _session.Held.Reason != HoldReason.None;
@@ -301,6 +312,7 @@ internal sealed class LoneNode : IDisposable
             }
 
             _session.Dispose();
+            _socket?.Dispose();
         }
 
         private void CutOff(string reason) => _commands.Writer.Complete();

@@ -72,6 +72,15 @@ public sealed class ColdStoreTests : IDisposable
     }
 
     [Fact]
+    public void BusyCachedPagesShareTheirQuestionsToTheKernel()
+    {
+        var disk = new ColdDisk(_store);
+        disk.CacheAllButFirst(_store.Status.FileBytes);
+        Assert.Equal(Keys, Walk(isDescending: false, Keys));
+        Assert.InRange(disk.Questions, 1, Leaves / 4);
+    }
+
+    [Fact]
     public void AShortWalkReadsLittleAhead()
     {
         var disk = new ColdDisk(_store);

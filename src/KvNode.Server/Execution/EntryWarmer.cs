@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -9,8 +10,16 @@ namespace KvNode.Server.Execution;
 /// <remarks>The node that took a write from its client has warmed it already. The other nodes and a replay have not.</remarks>
 internal sealed class EntryWarmer(Store store, CommandTable table)
 {
+    // After so many commands in a row that lacked no page, only a sample is looked up.
+    private const int CachedCommandsMin = 1024;
+    private const int CommandsOfSample = 8;
+
     private readonly ColdPages _cold = new();
     private ArgRange[] _ranges = new ArgRange[16];
+    private long _cachedCommands;
+
+    /// <summary>The commands that <see cref="Warm"/> has looked up. Only tests of cost read it.</summary>
+    public long Checks { get; private set; }
 
     /// <summary>Whether applying the payload may have to wait for the disk. This call does not wait.</summary>
     public bool MayWait(ReadOnlySpan<byte> payload)
@@ -30,6 +39,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
     }
 
     /// <summary>Reads the pages of all payloads, many at a time, and waits for them.</summary>
+    /// <remarks>The caller waits for a page that the sample misses when it applies the command. It would wait for it here too, only together with others.</remarks>
     public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
     {
         using var view = store.OpenView();
@@ -38,14 +48,27 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
         {
             foreach (var payload in payloads)
             {
-                view.Database = 0;
-                var rest = EntryHeader.CommandsOf(payload.Span);
-                while (CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed))
-                {
-                    rest = rest[consumed..];
-                    _ = KeyWarmer.WarmNext(table, args, view);
-                }
+                FindPages(EntryHeader.CommandsOf(payload.Span), view);
             }
         }
     }
+
+    private void FindPages(ReadOnlySpan<byte> commands, KeyspaceView view)
+    {
+        view.Database = 0;
+        while (CommandReader.TryParse(commands, ref _ranges, out var args, out var consumed))
+        {
+            commands = commands[consumed..];
+            if (_cachedCommands < CachedCommandsMin || IsInSample(args))
+            {
+                Checks++;
+                _ = KeyWarmer.WarmNext(table, args, view);
+                _cachedCommands = _cold.Count > 0 ? 0 : _cachedCommands + 1;
+            }
+        }
+    }
+
+    // A fixed step could miss one command of a repeated pipeline each time. A long command may lack many pages by itself.
+    private static bool IsInSample(CommandArgs args) =>
+        Random.Shared.Next(CommandsOfSample) == 0 || args.Count > CommandCost.FewArguments || Ascii.EqualsIgnoreCase(args[0], "SELECT"u8);
 }

@@ -20,15 +20,25 @@ internal enum Warmth
 }
 
 /// <summary>Holds a client's command back until its pages are in memory. So only this client waits for them.</summary>
-/// <remarks>The command goes its usual way afterwards, so the gate changes neither a result nor the order. A session uses it only while the store
-/// has cold pages.</remarks>
+/// <remarks>The command goes its usual way afterwards, so the gate changes neither a result nor the order. A read on a view that does not
+/// wait needs no check ahead: it comes here only after it has met a cold page.</remarks>
 internal sealed class ColdGate(SessionServices services)
 {
+    // The exception of a read that meets a cold page costs as much as so many checks.
+    private const int ChecksAfterMiss = 32;
+
     [ThreadStatic]
     private static RespWriter? t_dropped;
 
     private readonly PageRequest _request = new(services.Fetchers);
     private int _rounds;
+    private long _expectsMissesUntil;
+
+    /// <summary>The calls of <see cref="Poll"/>.</summary>
+    public long Checks { get; private set; }
+
+    /// <summary>One of the client's last commands lacked a page, so it is cheaper to check the next ones ahead.</summary>
+    public bool ExpectsMisses => Checks < _expectsMissesUntil;
 
     /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the caller holds the command.</summary>
     /// <param name="behind">The bytes that the client has sent after it. The pages of these commands are read at the same time.</param>
@@ -37,6 +47,12 @@ internal sealed class ColdGate(SessionServices services)
     {
         var pages = view.Cold = _request.Pages;
         var warmth = Find(spec, args, view);
+        Checks++;
+        if (pages.Count > 0)
+        {
+            NoteMiss();
+        }
+
         if (pages.Count > 0 && ++_rounds < ColdPages.RoundsMax)
         {
             WarmPipeline(behind, view);
@@ -51,6 +67,23 @@ internal sealed class ColdGate(SessionServices services)
 
         view.Cold = null;
         return warmth;
+    }
+
+    /// <summary>A read has met a cold page.</summary>
+    public void NoteMiss() => _expectsMissesUntil = Checks + ChecksAfterMiss;
+
+    /// <summary>Takes the pages that a read has lacked, and adds those of its other keys and of the commands behind it. The caller holds the read.</summary>
+    public void Request(ColdPages lacked, ReadCommand command, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
+    {
+        lacked.MoveTo(_request.Pages);
+        view.Cold = _request.Pages;
+        if (KeyWarmer.NamesKeys(command))
+        {
+            _ = KeyWarmer.Warm(command, args, view);
+        }
+
+        WarmPipeline(behind, view);
+        view.Cold = null;
     }
 
     /// <summary>Completes when the pages have come, on a thread that has others to serve.</summary>

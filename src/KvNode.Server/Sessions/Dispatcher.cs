@@ -142,6 +142,7 @@ internal ref struct Dispatcher
         var turn = reason switch
         {
             HoldReason.Round => PassReads.EndRound(ref _pass, _session.Held.Admitted!, args, _haveUsersChanged),
+            HoldReason.Fetch => PassReads.EndFetch(ref _pass, _session.Held.Admitted!, args, _haveUsersChanged),
             HoldReason.Startup => DispatchAfterStartup(args),
             HoldReason.ColdPages => DispatchIfWarm(args),
             _ => DispatchSupervised(args),
@@ -189,10 +190,7 @@ internal ref struct Dispatcher
 
     private Turn DispatchIfWarm(CommandArgs args)
     {
-        var warmth = _client.IsLoggedIn && _services.Table.TryFindForClients(args, out var spec) && MayNeedPages(spec, args)
-            && (_client.Login.IsUnrestricted || _client.Login.Rights.Check(spec, args, out _) == Denial.None)
-            ? _session.ColdGate.Poll(spec, args, _pass.Received.FirstSpan, _pass.Estimates())
-            : Warmth.Warm;
+        var warmth = FindWarmth(args);
         if (warmth == Warmth.Cold)
         {
             _session.Held.Hold(args, HoldReason.ColdPages);
@@ -205,9 +203,32 @@ internal ref struct Dispatcher
         return turn;
     }
 
+    private Warmth FindWarmth(CommandArgs args)
+    {
+        if (!_client.IsLoggedIn || !_services.Table.TryFindForClients(args, out var spec) || !spec.ArityFits(args.Count))
+        {
+            return Warmth.Warm;
+        }
+
+        // Such a read finds out by itself. One that may block runs outside of the pass.
+        if (spec is ReadCommand && !_session.ColdGate.ExpectsMisses && PassReads.CanUseView(ref _pass) && spec.Wait?.TryReadTime(args, out _) != true)
+        {
+            return Warmth.Unknown;
+        }
+
+        if (!MayNeedPages(spec, args) || !(_client.Login.IsUnrestricted || _client.Login.Rights.Check(spec, args, out _) == Denial.None))
+        {
+            return Warmth.Warm;
+        }
+
+        var view = _pass.Estimates();
+        _pass.FetchAhead(args, view);
+        return _session.ColdGate.Poll(spec, args, _pass.Received.FirstSpan, view);
+    }
+
     // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.
     private readonly bool MayNeedPages(CommandSpec spec, CommandArgs args) =>
-        (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
+        (spec.HasKeys || spec is ReadCommand) && !CommandCost.IsLong(args)
         && (KeyWarmer.LooksUpKeys(spec, args, _services.Store.ReadsReplacedKeys) || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
 
     private Turn DispatchSupervised(CommandArgs args)

@@ -26,6 +26,9 @@ internal enum HoldReason
 
     /// <summary>It is an admitted read, and waits for its loop's read barrier: see <see cref="ReadRounds"/>.</summary>
     Round,
+
+    /// <summary>It is an admitted read that has met a cold page, and waits for it.</summary>
+    Fetch,
 }
 
 /// <summary>A command that has been read and has not run. The next pass begins with it: as if it had just come, unless it is admitted.</summary>
@@ -37,8 +40,18 @@ internal sealed class HeldCommand
 
     public HoldReason Reason { get; private set; }
 
-    /// <summary>The row of a command that is held with <see cref="HoldReason.Round"/>.</summary>
+    /// <summary>The row of a command that is held with <see cref="HoldReason.Round"/> or <see cref="HoldReason.Fetch"/>.</summary>
     public ReadCommand? Admitted { get; private set; }
+
+    /// <summary>How often the read of <see cref="HoldReason.Fetch"/> has waited for pages, this time included.</summary>
+    public int Fetches { get; private set; }
+
+    public void HoldForFetch(ReadCommand command, CommandArgs args, int fetches)
+    {
+        Hold(args, HoldReason.Fetch);
+        Admitted = command;
+        Fetches = fetches;
+    }
 
     public void HoldForRound(ReadCommand command, CommandArgs args)
     {

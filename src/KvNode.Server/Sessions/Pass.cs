@@ -19,9 +19,8 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>The replies that are made here.</summary>
     public readonly RespWriter Reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
 
-    // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
     [ThreadStatic]
-    private static ColdPages? t_unwanted;
+    private static ColdPages? t_lacked;
 
     private readonly ReplyQueue _replies = session.Connection.Replies;
     private StoreReadView? _view;
@@ -38,6 +37,9 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     // The keys of the commands up to this number have been fetched.
     private int _fetchedUntil;
 
+    /// <summary>A read or an estimate on this thread notes here the cold pages that end it.</summary>
+    public static ColdPages LackedPages => t_lacked ??= new ColdPages();
+
     /// <summary>The commands that have been parsed.</summary>
     public int Commands { get; set; }
 
@@ -48,8 +50,11 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// for it: a pass asks once whether there is any of this.</summary>
     public bool IsSupervised { get; set; }
 
-    /// <summary>The present command may need pages that are not in memory.</summary>
+    /// <summary>The present command may need pages that are not in memory, so it must not ride in a batch.</summary>
     public bool MayBeCold { get; set; }
+
+    /// <summary>How often the present read has met a cold page, and has waited for it.</summary>
+    public int Fetches { get; set; }
 
     /// <summary>The command that has ended the pass with <see cref="Turn.Deferred"/>.</summary>
     public PendingCommand? Pending { get; set; }
@@ -182,7 +187,8 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     {
         var view = Session.Reader.OpenView();
         view.DeletedItemsMax = Limits.PromptItemsMax;
-        (view.Cold = t_unwanted ??= new ColdPages()).Clear();
+        view.Cold = LackedPages;
+        view.Cold.Clear();
         return view;
     }
 }

@@ -11,21 +11,54 @@ namespace KvNode.Server.Sessions;
 /// <summary>Runs a read of a pass: on the pass's view, after the read barrier of its loop, or in a batch behind its client's writes.</summary>
 internal static class PassReads
 {
-    public static Turn Read(ref Pass pass, ReadCommand command, CommandArgs args) =>
-        command.Cost.Work is { } work && IsLong(ref pass, work, args) ? pass.Defer(command, args, isSlow: true)
-        : command.CursorAt > 0 && pass.Services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _) ? pass.Defer(command, args)
-        : pass.Direct ? ReadNow(ref pass, command, args)
-        : EnqueueRead(ref pass, command, args);
-
-    private static bool IsLong(ref Pass pass, CommandWork work, CommandArgs args)
+    public static Turn Read(ref Pass pass, ReadCommand command, CommandArgs args)
     {
         try
         {
-            return work(args, pass.Estimates()) > CommandLimits.PromptCostMax;
+            if (command.Cost.Work is { } work && IsLong(work, args, pass.Estimates()))
+            {
+                return pass.Defer(command, args, isSlow: true);
+            }
+        }
+        catch (ColdPageException)
+        {
+            return AwaitPages(ref pass, command, args);
         }
         catch (LongWalkException)
         {
-            return true;
+            return pass.Defer(command, args, isSlow: true);
+        }
+
+        if (command.CursorAt > 0 && pass.Services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _))
+        {
+            return pass.Defer(command, args);
+        }
+
+        return pass.Direct ? ReadNow(ref pass, command, args) : EnqueueRead(ref pass, command, args);
+    }
+
+    /// <summary>The next read can run on the pass's view, now or after a round. That view does not wait for the disk, as a batch would.</summary>
+    public static bool CanUseView(ref Pass pass)
+    {
+        if (!pass.Direct || pass.Client.Queued.IsOpen)
+        {
+            return false;
+        }
+
+        var reader = pass.Session.Reader;
+        return pass.HasView || reader.CanReadLocally || (!pass.IsSupervised && reader.WaitsForRounds(mayRide: reader.MixesWrites));
+    }
+
+    private static bool IsLong(CommandWork work, CommandArgs args, StoreReadView view)
+    {
+        view.Cold = Pass.LackedPages;
+        try
+        {
+            return work(args, view) > CommandLimits.PromptCostMax;
+        }
+        finally
+        {
+            view.Cold = null;
         }
     }
 
@@ -58,7 +91,17 @@ internal static class PassReads
             }
 
             pass.Reply.Truncate(mark);
-            return EnqueueRead(ref pass, command, args, isOld: true);
+
+            // A plain lookup has just found all its pages. A walk may go further when the expired keys are gone.
+            pass.MayBeCold = !(command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast)) && view.HasColdPages;
+            var turn = EnqueueRead(ref pass, command, args, isOld: true);
+            pass.MayBeCold = false;
+            return turn;
+        }
+        catch (ColdPageException)
+        {
+            pass.Reply.Truncate(mark);
+            return AwaitPages(ref pass, command, args);
         }
         catch (Exception e) when (e is ReplyTooLargeException or LongWalkException or ReadInterruptedException)
         {
@@ -86,6 +129,41 @@ internal static class PassReads
         return ReadNow(ref pass, command, args);
     }
 
+    /// <summary>Goes on with the read that was held for its pages.</summary>
+    /// <inheritdoc cref="EndRound"/>
+    public static Turn EndFetch(ref Pass pass, ReadCommand command, CommandArgs args, bool haveUsersChanged)
+    {
+        if (haveUsersChanged && !pass.Services.Executor.Rights.Admits(pass.Session.Connection.Login, command, args, pass.Reply))
+        {
+            return Turn.Next;
+        }
+
+        pass.MayBeCold = true;
+        pass.Fetches = pass.Session.Held.Fetches;
+        var turn = Read(ref pass, command, args);
+        pass.MayBeCold = false;
+        pass.Fetches = 0;
+        return turn;
+    }
+
+    /// <summary>The read has met a cold page. It runs again when that has come, or on a thread that may wait if it is likely to meet many more.</summary>
+    private static Turn AwaitPages(ref Pass pass, ReadCommand command, CommandArgs args)
+    {
+        var gate = pass.Session.ColdGate;
+        var lacked = Pass.LackedPages;
+        gate.NoteMiss();
+        var isLong = lacked.Count == 0 || pass.Fetches == ColdPages.RoundsMax || command.Routing.NeverRidesInBatch;
+        if (isLong || pass.IsSupervised || !pass.Direct)
+        {
+            lacked.Clear();
+            return pass.Defer(command, args, isSlow: true);
+        }
+
+        gate.Request(lacked, command, args, pass.Received.FirstSpan, pass.Estimates());
+        pass.Session.Held.HoldForFetch(command, args, pass.Fetches + 1);
+        return Turn.Cold;
+    }
+
     /// <summary>The read must wait until a leader has confirmed what is newest.</summary>
     private static Turn AwaitLeader(ref Pass pass, ReadCommand command, CommandArgs args)
     {
@@ -104,7 +182,7 @@ internal static class PassReads
             return Turn.Next;
         }
 
-        if (pass.IsSupervised || pass.MayBeCold || !session.Reader.WaitsForRounds(mayRide: !command.Routing.NeverRidesInBatch))
+        if (pass.IsSupervised || !session.Reader.WaitsForRounds(mayRide: !pass.MayBeCold && !command.Routing.NeverRidesInBatch))
         {
             return EnqueueRead(ref pass, command, args);
         }

@@ -27,7 +27,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     public ProposalOutcome? Round { get; set; }
 
     /// <summary>The client's last pipeline had reads and writes. A round would only delay such writes, and the reads behind them ride in their batch anyway.</summary>
-    public bool MixesWrites { private get; set; }
+    public bool MixesWrites { get; set; }
 
     /// <summary>A read that needs a barrier waits for <see cref="WhenRoundEndsAsync"/>. False: it rides in a batch, which costs a single loop
     /// less: that loop applies the batch itself, and touches each session only once more.</summary>

@@ -71,6 +71,9 @@ internal sealed class Session : IDisposable
     /// <summary>A command has waited in vain at the <see cref="StartupGate"/>. No later one runs, because that may have been SELECT or MULTI.</summary>
     public bool IsTurnedAway { get; private set; }
 
+    /// <summary>The commands that have run outside of a pass. Only tests of cost read it.</summary>
+    public long Deferred { get; private set; }
+
     public ClientInfo Info => Connection.Info;
 
     /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
@@ -309,6 +312,7 @@ internal sealed class Session : IDisposable
                 ReturnInput();
             }
 
+            Deferred++;
             _pending.Pipeline = _received.First;
             await _deferred.RunAsync(_pending);
             _pending = null;

@@ -29,6 +29,7 @@ public sealed class ColdClientTests
     private static readonly string[] Writes =
     [
         "APPEND k700 x", "SET k800 v NX", "DEL k900", "HSET hash f900 v", "HDEL hash f1500", "SADD set f1000", "LPOP list", "RPOP list", "ZPOPMIN sorted",
+        "ZADD sorted GT CH 1700 f300 5 new", "ZINCRBY sorted 500 f1000",
         "XADD stream 5000 f v", "EVAL return(redis.call('STRLEN',KEYS[1])+redis.call('DEL',KEYS[1])) 1 k1000", "MULTI|APPEND k1100 x|HSET small f1 v|EXEC",
     ];
 
@@ -54,18 +55,22 @@ public sealed class ColdClientTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task ASlowPageOfOneClientDoesNotDelayAnother(bool readsLocally)
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task ASlowPageOfOneClientDoesNotDelayAnother(bool readsLocally, bool isFirstMiss)
     {
         using var twin = NewNode(readsLocally);
         using var warm = twin.Connect();
         using var node = NewNode(readsLocally);
-        using var slow = node.Connect();
+        using var lasting = node.Connect();
         using var other = node.Connect();
         var disk = new ColdDisk(node.Store);
         foreach (var commands in Reads.Concat(Writes))
         {
+            using var fresh = node.ConnectOnLoop();
+            var slow = isFirstMiss ? fresh : lasting;
             node.Store.Checkpoint();
             disk.Evict();
             _ = other.Ask(Encode("GET zhot|INCR zcount"));
@@ -91,7 +96,8 @@ public sealed class ColdClientTests
             }
         }
 
-        static string WithoutCursor(string reply) => reply.Length > 200 ? reply[100..] : string.Concat(reply.Order());
+        // A client keeps only the last 4 KB of a reply.
+        static string WithoutCursor(string reply) => reply.Length > 200 ? reply[Math.Max(100, reply.Length - 3900)..] : string.Concat(reply.Order());
     }
 
     [Fact]
@@ -210,13 +216,51 @@ public sealed class ColdClientTests
         Assert.InRange(disk.MostInFlight, 30, 50);
         machine.Apply([new CommittedEntry(new EntryId(1, node.Store.AppliedIndex + 1), EntryKind.Normal, payload, null, new EntryStamp(1, 1))], []);
         Assert.Equal(0, disk.Faults);
+    }
 
-        static byte[] Payload(string commands)
-        {
-            var header = new byte[EntryHeader.Bytes];
-            new EntryHeader(Encode(commands).Length, IsLong: false).Write(header);
-            return [.. header, .. Encode(commands).SelectMany(static command => command)];
-        }
+    [Fact]
+    public void EntriesOnCachedKeysAreSampledUntilOneLacksAPage()
+    {
+        using var node = NewNode(readsLocally: false);
+        var disk = new ColdDisk(node.Store);
+        var warmer = new EntryWarmer(node.Store, CommandTable.Default);
+        var cached = Payload(string.Join('|', Enumerable.Repeat("ZADD sorted 5 f900", 2000)));
+        warmer.Warm([cached]);
+        var checks = warmer.Checks;
+        warmer.Warm([cached]);
+        Assert.InRange(warmer.Checks - checks, 100, 400);
+
+        // Two descents: neither the ends of the set nor the score need one.
+        Assert.InRange(disk.Reads, 4, 6);
+
+        warmer.Warm([Payload(string.Join('|', Enumerable.Range(0, 200).Select(static i => $"APPEND k{i * 10} x")))]);
+        using var view = node.Store.OpenView();
+        Assert.All(Enumerable.Range(0, 200), i => Assert.True(view.Exists(Wire.Bytes($"k{i * 10}"))));
+        Assert.Equal(0, disk.Faults);
+    }
+
+    [Fact]
+    public async Task AReadThatLosesItsRightWhileItsPageComesIsRefused()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var slow = node.Connect();
+        using var admin = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        _ = admin.Ask(Encode("ACL SETUSER default +get"));
+        disk.Hold();
+        var reply = slow.Begin(Encode("GET k700"));
+        var waits = WaitsForDisk(disk, reply);
+        var changed = admin.Ask(Encode("ACL SETUSER default -get"));
+        disk.Answer(staysHeld: false);
+        Assert.Equal((true, "+OK\r\n"), (waits, changed));
+        Assert.StartsWith("-NOPERM", await reply, StringComparison.Ordinal);
+    }
+
+    private static byte[] Payload(string commands)
+    {
+        var header = new byte[EntryHeader.Bytes];
+        new EntryHeader(Encode(commands).Length, IsLong: false).Write(header);
+        return [.. header, .. Encode(commands).SelectMany(static command => command)];
     }
 
     private static bool WaitsForDisk(ColdDisk disk, Task reply)

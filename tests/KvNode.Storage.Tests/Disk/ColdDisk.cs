@@ -33,6 +33,9 @@ internal sealed class ColdDisk : IColdDisk
     /// <summary>Times that somebody waited for the disk, if each wait lets all reads in flight arrive.</summary>
     public int RoundTrips { get; private set; }
 
+    /// <summary>Calls that stand for mincore(2).</summary>
+    public int Questions { get; private set; }
+
     public int MostInFlight { get; private set; }
 
     /// <summary>Threads that wait for <see cref="Answer"/>.</summary>
@@ -51,6 +54,15 @@ internal sealed class ColdDisk : IColdDisk
 
         _map.Forget();
         ShowColdPage();
+    }
+
+    /// <summary>Only the page of <see cref="ShowColdPage"/> stays cold.</summary>
+    public void CacheAllButFirst(long fileBytes)
+    {
+        lock (_gate)
+        {
+            _cached.UnionWith(PagesOf(PageBytes, fileBytes));
+        }
     }
 
     /// <summary>The store counts as cold for the next seconds.</summary>
@@ -81,6 +93,7 @@ internal sealed class ColdDisk : IColdDisk
     {
         lock (_gate)
         {
+            Questions++;
             for (var i = 0; i < pages.Length; i++)
             {
                 pages[i] = _cached.Contains((offset / PageBytes) + i) ? (byte)1 : (byte)0;

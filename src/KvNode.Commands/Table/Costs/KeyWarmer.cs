@@ -7,7 +7,7 @@ namespace KvNode.Commands.Table.Costs;
 internal static class KeyWarmer
 {
     /// <summary>Notes in the view's <see cref="KeyspaceView.Cold"/> the next page that each key lacks. Of a collection, each other argument is
-    /// taken for a field or a member: a wrong guess finds a page that the collection has anyway.</summary>
+    /// taken for a field or a member, unless the row has a <see cref="CostRules.MemberStep"/>. A wrong guess finds a page that the collection has anyway.</summary>
     /// <returns>True when a key is a collection with items on disk. The command may then need further pages.</returns>
     public static bool Warm(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
@@ -15,7 +15,7 @@ internal static class KeyWarmer
         foreach (var at in new KeyPositions(spec, args))
         {
             var chunked = default(StringValue);
-            if (args[at].Length > StoreLimits.KeyBytesMax || view.Warm(args[at], out chunked) is not (not 0 and var id))
+            if (args[at].Length > StoreLimits.KeyBytesMax || view.Warm(args[at], out chunked, withEnds: spec.Cost.MemberStep == 0) is not (not 0 and var id))
             {
                 if (chunked.IsInChunks)
                 {
@@ -28,7 +28,7 @@ internal static class KeyWarmer
             // Commands with several keys name no members, or as many as keys.
             var isAlone = !isCollection && (spec.Keys.First == spec.Keys.Last || args.Count <= CommandCost.FewArguments);
             isCollection = true;
-            for (var i = at + 1; isAlone && i < args.Count; i++)
+            for (var i = args.Count - 1; isAlone && i > at; i -= Math.Max(1, spec.Cost.MemberStep))
             {
                 view.WarmMember(id, args[i]);
             }

@@ -72,6 +72,7 @@ internal static class HashCommands
             Complexity = isLong ? "O(N) where N is the number of fields." : "O(1)",
             Since = since,
             KeyAccess = access,
+            Cost = new() { MemberStep = 1 },
         };
 
     private static ReadCommand ReadAll(string name, string summary, LongReply fields) =>

@@ -72,6 +72,7 @@ internal static class SetCommands
             Complexity = arity < 0 ? "O(N) where N is the number of members." : "O(1)",
             Since = since,
             KeyAccess = access,
+            Cost = new() { MemberStep = 1 },
         };
 
     private static void Add(ref WriteContext cx)

@@ -36,6 +36,7 @@ internal static class SortedSetCommands
             Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
             Since = "1.2.0",
             KeyAccess = KeyAccess.ReadWrite | access,
+            Cost = new() { MemberStep = access.HasFlag(KeyAccess.Update) ? 2 : 0 },
             Routing = new() { Pushes = access.HasFlag(KeyAccess.Update) ? new(SortedSetType.Tag, static args => (args.Count - 2) / 2) : null },
             Event = keyEvent,
         };
@@ -48,6 +49,7 @@ internal static class SortedSetCommands
             Complexity = arity < 0 ? "O(N) where N is the number of members named." : "O(1)",
             Since = since,
             KeyAccess = KeyAccess.ReadOnly | access,
+            Cost = new() { MemberStep = 1 },
         };
 
     private static ReadCommand Ranking(string name, string summary, ReadHandler run) =>

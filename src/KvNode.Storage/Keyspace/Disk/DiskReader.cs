@@ -126,19 +126,32 @@ internal sealed class DiskReader(
             return FindFurther(table, key, out stored);
         }
 
-        if (Leaves is not { } leaves || !leaves.TryGet(table, key, hash, out stored))
+        if (FindUnverified(table, key, hash, out stored) is var lookup and not Lookup.Found)
         {
-            if (Find(table, key, out stored) is var lookup and not Lookup.Found)
-            {
-                return lookup;
-            }
-
-            Leaves?.Add(table, key, hash, stored);
+            return lookup;
         }
 
         _verifier.Verify(this, table, key, stored);
         stored = stored[..^RecordChecksum.Bytes];
         return Lookup.Found;
+    }
+
+    /// <summary>As <see cref="Find"/>, by way of the <see cref="Leaves"/>. Not for a further table.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public Lookup FindUnverified(int table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> record)
+    {
+        if (Leaves is { } leaves && leaves.TryGet(table, key, hash, out record))
+        {
+            return Lookup.Found;
+        }
+
+        var lookup = Find(table, key, out record);
+        if (lookup == Lookup.Found)
+        {
+            Leaves?.Add(table, key, hash, record);
+        }
+
+        return lookup;
     }
 
     /// <summary>Verifies a value or an item of this picture.</summary>

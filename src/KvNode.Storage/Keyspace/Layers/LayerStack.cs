@@ -86,6 +86,9 @@ internal sealed class LayerStack
     /// <summary>Records that all walks have met, deleted ones included. It differs between nodes, so only tests of cost read it.</summary>
     public long Steps { get; set; }
 
+    /// <summary>The last collection whose ends were found cached since <see cref="Open"/>; 0: none.</summary>
+    public ulong WarmCollection { get; set; }
+
     /// <summary>Takes over pinned layers and a rented reader.</summary>
     public void Open(Layers layers, Pin pin, DiskReader reader, in PublishedState state, bool isWriter)
     {
@@ -98,6 +101,7 @@ internal sealed class LayerStack
         _hasRanges = layers.Active.Ranges.Length > 0 || layers.Sealed?.Ranges.Length > 0;
         _hasItemRanges = layers.Active.ItemRanges.Length > 0 || layers.Sealed?.ItemRanges.Length > 0;
         IsPublished = !isWriter;
+        WarmCollection = 0;
         DeletedItemsMax = int.MaxValue;
     }
 
@@ -129,6 +133,17 @@ internal sealed class LayerStack
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value)
             && !(_hasRanges && IsInDeletedRange(RangesBetween(0, Sequence), table, key, hash, Sequence, stored));
+    }
+
+    /// <summary>Notes the next page that a lookup of an item lacks. It verifies no record, which may be long.</summary>
+    public void WarmItem(ReadOnlySpan<byte> name)
+    {
+        var hash = KeyHash.Of(Tables.Items, name);
+        Disk.Leaves?.PrefetchSlots(hash);
+        if (Top.TryGet(Sequence, Tables.Items, name, hash, out _) == BufferLookup.Missing)
+        {
+            _ = Disk.FindUnverified(Tables.Items, name, hash, out _);
+        }
     }
 
     /// <summary>The buffer that decides about a key; null: the disk does.</summary>

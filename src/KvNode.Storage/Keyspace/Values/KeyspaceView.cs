@@ -1,3 +1,5 @@
+using KvNode.Storage.Lmdb;
+
 namespace KvNode.Storage;
 
 /// <summary>Walks a range of the keys of one database, as they were when the walk was opened. One thread at a time; dispose
@@ -238,7 +240,8 @@ public abstract class KeyspaceView
     /// pops, ranges and all reads of a small one begin. It throws nothing for a cold page.</summary>
     /// <returns>The id of a collection that may have items on disk, for <see cref="WarmMember"/>; else 0.</returns>
     /// <param name="chunked">The key's string if it may have chunks on disk, for <see cref="StringValue.Warm"/>; else empty.</param>
-    public ulong Warm(ReadOnlySpan<byte> key, out StringValue chunked)
+    /// <param name="withEnds">False: the command reads only members that it names.</param>
+    public ulong Warm(ReadOnlySpan<byte> key, out StringValue chunked, bool withEnds = true)
     {
         chunked = default;
         if (!Layers.TryWarmKey(Table, key, out var stored) || ValueHead.CollectionId(stored) is not (not 0 and var id) || !Layers.MayBeOnDisk(id))
@@ -252,19 +255,19 @@ public abstract class KeyspaceView
             return 0;
         }
 
-        // The start of each kind of item, and the end of the last.
-        foreach (var kind in Layouts[ValueHead.Kind(stored)].ItemKinds)
+        // Times, an order, sizes and watchers need other items, whatever the command is.
+        var needsEnds = withEnds || ReadsReplacedKeys || ValueHead.HasItemTimes(stored) || ValueHead.HasOrder(stored);
+        if (needsEnds && id != Layers.WarmCollection)
         {
-            _ = Layers.Disk.Find(Tables.Items, NameItem(id, (byte)kind, default), out _);
+            WarmEnds(id, Layouts[ValueHead.Kind(stored)]);
         }
 
-        _ = Layers.Disk.Find(Tables.Items, NameItem(id, (byte)sbyte.MaxValue, default), out _);
         return id;
     }
 
     /// <summary>The same for a field or a member. Of a long one only the beginning is warmed.</summary>
     public void WarmMember(ulong id, ReadOnlySpan<byte> member) =>
-        _ = Layers.Disk.Find(Tables.Items, NameItem(id, Collection.Member, member[..Math.Min(member.Length, StoreLimits.KeyBytesMax)]), out _);
+        Layers.WarmItem(NameItem(id, Collection.Member, member[..Math.Min(member.Length, StoreLimits.KeyBytesMax)]));
 
     /// <summary>Finds keys of all databases that still store members which have expired. The next such time counts for <see cref="EarliestExpiryMs"/>.</summary>
     /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>
@@ -375,6 +378,19 @@ public abstract class KeyspaceView
     private protected int TableOf(int database) => DatabaseTables[database] is not Tables.Empty and var table ? table : TableOfUnused(database);
 
     private protected virtual int TableOfUnused(int database) => Tables.Empty;
+
+    /// <summary>Warms the start of each kind of item, and the end of the last.</summary>
+    private void WarmEnds(ulong id, ValueLayout layout)
+    {
+        var isCold = false;
+        foreach (var kind in layout.ItemKinds)
+        {
+            isCold |= Layers.Disk.Find(Tables.Items, NameItem(id, (byte)kind, default), out _) == Lookup.Cold;
+        }
+
+        isCold |= Layers.Disk.Find(Tables.Items, NameItem(id, (byte)sbyte.MaxValue, default), out _) == Lookup.Cold;
+        Layers.WarmCollection = isCold ? 0 : id;
+    }
 
     private bool HasKeys(int database)
     {

@@ -71,6 +71,17 @@ public sealed class ColdPages
         _file = null;
     }
 
+    /// <summary>Adds all parts to another list, and clears this one.</summary>
+    public void MoveTo(ColdPages target)
+    {
+        foreach (var (offset, bytes) in _parts)
+        {
+            target.Add(_file!, offset, bytes);
+        }
+
+        Clear();
+    }
+
     /// <summary>The condition of a loop that looks keys up until they lack no page. It reads what the round before has noted, and waits for it.</summary>
     /// <param name="round">Counted from 0.</param>
     public bool BeginRound(int round)

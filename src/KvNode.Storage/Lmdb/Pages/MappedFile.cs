@@ -21,6 +21,9 @@ internal sealed unsafe class MappedFile : IDisposable
     private const int GroupPages = 32;
     private const int SlotBits = 18;
 
+    // A group is busy once so many of its pages were found cached since the last Forget.
+    private const int BusyGroupPages = 3;
+
     // The store counts as cold for so long after a read has met a cold page.
     private const int ColdMilliseconds = 10_000;
 
@@ -169,6 +172,12 @@ internal sealed unsafe class MappedFile : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ulong TagOf(ulong page) => _epoch | ((ulong)(ushort)((page / GroupPages) >> SlotBits) << 32);
 
+    private int CountKnownInGroup(ulong page)
+    {
+        var slot = SlotOf(page);
+        return (slot & ~(ulong)uint.MaxValue) == TagOf(page) ? BitOperations.PopCount((uint)slot) : 0;
+    }
+
     /// <summary>ZFS reads into a cache of its own, and only a page fault fills the page cache. After the read that fault does not wait for
     /// the disk, so the pages count as cached.</summary>
     private void ReadIntoOwnCache(long offset, int bytes)
@@ -201,8 +210,8 @@ internal sealed unsafe class MappedFile : IDisposable
     /// <param name="isAlone">Nobody is about to ask for the next pages.</param>
     private bool Ask(ulong page, bool isAlone)
     {
-        // While the kernel evicts, a page that nobody reads may be gone the next moment.
-        var isSingle = isAlone && HasColdPages;
+        // While the kernel evicts, a page that nobody reads may be gone the next moment. So only a busy group is asked for as a whole.
+        var isSingle = isAlone && HasColdPages && CountKnownInGroup(page) < BusyGroupPages;
         var first = isSingle ? page : page - (page % GroupPages);
         Span<byte> cached = stackalloc byte[GroupPages];
         cached = cached[..(isSingle ? 1 : GroupPages)];
