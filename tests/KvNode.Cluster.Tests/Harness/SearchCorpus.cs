@@ -151,14 +151,14 @@ internal sealed class SearchCorpus(Random random, string language, string[][] fa
     {
         var next = NextDocument(random.Next(keys));
         var old = _documents.GetValueOrDefault(next.Key, next);
-        switch (random.Next(4))
+        switch (random.Next(16))
         {
             case 0:
                 _ = _documents.Remove(next.Key);
                 return ["DEL", next.Key];
-            case 1:
+            case < 6:
                 return Put(old with { Words = next.Words });
-            case 2:
+            case < 11:
                 return Put(old with { Price = next.Price });
             default:
                 return Put(old with { Vector = next.Vector });
