@@ -15,7 +15,10 @@ internal static class Stemmers
 {
     // Some rules make a word longer.
     private const int SpareLetters = 8;
-    private const int GreekStemLettersMin = 2;
+    private const int StemLettersMin = 2;
+
+    private static readonly string[] ArabicPrefixes = "ال وال بال كال فال لل و".Split(' ');
+    private static readonly string[] ArabicEndings = "ها ان ات ون ين يه ه ي".Split(' ');
 
     // Of nouns, adjectives and verbs, the longest first. A vowel of the stem that only some forms have goes with them.
     private static readonly string[] GreekEndings = ("ομαστε ονται οντασ ιουσ ουμε ουνε ομαι εσαι εται εστε αμε ατε ανε ετε εισ ουν ουσ εωσ εων "
@@ -83,7 +86,28 @@ internal static class Stemmers
         return Snowball<PortugueseStemmer>(letters, length);
     }
 
-    public static ReadOnlySpan<char> Arabic(char[] letters, int length) => letters.AsSpan(0, new ArabicStemmer().Stem(letters, new ArabicNormalizer().Normalize(letters, length)));
+    /// <summary>Larkey's light10 rules. The library's class for them links code that a native program cannot have.</summary>
+    public static ReadOnlySpan<char> Arabic(char[] letters, int length)
+    {
+        ReadOnlySpan<char> word = letters.AsSpan(0, new ArabicNormalizer().Normalize(letters, length));
+        foreach (var prefix in ArabicPrefixes)
+        {
+            // Many words of three letters begin with the letter for "and".
+            var lettersMin = Math.Max(prefix.Length, 2) + StemLettersMin;
+            if (word.Length >= lettersMin && word.StartsWith(prefix, StringComparison.Ordinal))
+            {
+                word = word[prefix.Length..];
+                break;
+            }
+        }
+
+        foreach (var ending in ArabicEndings)
+        {
+            _ = TryRemoveEnding(ref word, ending);
+        }
+
+        return word;
+    }
 
     public static ReadOnlySpan<char> Hindi(char[] letters, int length) => letters.AsSpan(0, new HindiStemmer().Stem(letters, new HindiNormalizer().Normalize(letters, length)));
 
@@ -95,15 +119,25 @@ internal static class Stemmers
         ReadOnlySpan<char> word = letters.AsSpan(0, length);
         foreach (var ending in GreekEndings)
         {
-            if (length - ending.Length >= GreekStemLettersMin && word.EndsWith(ending, StringComparison.Ordinal))
+            if (TryRemoveEnding(ref word, ending))
             {
-                word = word[..^ending.Length];
                 break;
             }
         }
 
         // As in κύμα and κύματα.
         return word is [_, .., 'μ', 'α', 'τ'] ? word[..^2] : word;
+    }
+
+    private static bool TryRemoveEnding(ref ReadOnlySpan<char> word, string ending)
+    {
+        if (word.Length - ending.Length < StemLettersMin || !word.EndsWith(ending, StringComparison.Ordinal))
+        {
+            return false;
+        }
+
+        word = word[..^ending.Length];
+        return true;
     }
 
     /// <summary>Four case endings have a condition. The library tests it on a shared stemmer without a word, where it never holds.</summary>
