@@ -12,18 +12,28 @@ SERVERS=${SERVERS:-kvnode cluster redis valkey}
 baseline_files=baseline
 
 rows+="$further_rows
+ZRANGE_random 200000 16 $KEYS ZRANGE large
 SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
 GET_-c_1      15000  1 $KEYS -c 1 GET key:__rand_int__
 "
-known="set get hset hgetall zadd zrange lpush evalsha mget xadd scan publish"
+known="set get hset hgetall zadd zrange zrevrank lpush evalsha mget xadd scan publish"
 OPERATIONS=${OPERATIONS:-$known}
+
+random_pages() { # server requests pipeline members command key
+    aim_at "$1"
+    "$work/pages" "${port[$leader]}" "$2" 50 "${@:3}"
+}
 
 workload() { # name requests pipeline keys command...
     local server
     for server in $SERVERS; do add_subscribers "$server" "$1"; done
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
-            measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
+            if [[ $1 = *_random ]]; then
+                measure "$server" "${1//_/ } -P $3" random_pages "$server" $(($2 / scale)) "${@:3}"
+            else
+                measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
+            fi
         done
     done
     for server in $SERVERS; do remove_subscribers "$server"; done
@@ -49,7 +59,7 @@ table() {
 check_words "kvnode baseline cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up audience
+set_up audience pages
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"

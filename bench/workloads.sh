@@ -27,6 +27,7 @@ MGET_10      100000 16 $KEYS MGET $(printf 'key:__rand_int__ %.0s' {1..10})
 XADD         200000 16 1 XADD stream * field $value
 ZADD_large   100000 16 $KEYS ZADD large __rand_int__ __rand_int__
 ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
+ZREVRANK_large 200000 16 $KEYS ZREVRANK large __rand_int__
 SCAN         200000 16 1 SCAN 0
 PUBLISH      400000 16 1 PUBLISH channel $value
 PUBLISH_to_100 40000 16 1 PUBLISH channel $value
