@@ -203,7 +203,7 @@ public sealed class DrawTests : IDisposable
     public void ALargeCollectionStaysCountedAmongManySmallOnes()
     {
         var ranked = new RankedCollections();
-        var counter = new ItemCounter();
+        var counter = new ItemCounter(ItemRanks.StretchItems);
         counter.Add("name"u8);
         var large = ranked.Watch(1, Collection.Member, writer: 0);
         large.Take(counter, 0);

@@ -173,7 +173,7 @@ public sealed class SortedSetTests : IDisposable
         }
 
         Array.ForEach([.. old], static view => view.Dispose());
-        Assert.InRange(steps, 100 * Added, 150 * 3 * ItemRanks.StretchItems);
+        Assert.InRange(steps, 50 * Added, 150 * 3 * ItemRanks.StretchItems);
 
         static void AddSome(WriteView view, int first)
         {
@@ -192,28 +192,6 @@ public sealed class SortedSetTests : IDisposable
             Assert.Equal(set.Count - (Members / 2) + 1, set.RankOf((Members / 2) + 1, Member((Members / 2) + 1)));
             return view.Layers.Steps - before;
         }
-    }
-
-    [Fact]
-    public void AQueueDoesNotKeepItsEmptyStretches()
-    {
-        const int Waiting = 1000;
-        var (ranks, counter) = (new ItemRanks(Collection.Member, since: 0), new ItemCounter());
-        counter.Add(Name(0));
-        ranks.Take(counter, 0);
-        for (var i = 1; i < 300 * ItemRanks.StretchItems; i++)
-        {
-            ranks.Note((ulong)i, Name(i), 1);
-            if (i >= Waiting)
-            {
-                ranks.Note((ulong)i, Name(i - Waiting), -1);
-            }
-        }
-
-        Assert.True(ranks.IsLost);
-        Assert.InRange(ranks.Stretches, 100, 200);
-
-        static byte[] Name(int number) => [.. new byte[sizeof(ulong)], Collection.Member, .. Member(number)];
     }
 
     /// <summary>Without that, the thousandth member costs a thousand steps, and the others wait.</summary>

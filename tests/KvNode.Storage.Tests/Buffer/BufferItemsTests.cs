@@ -3,38 +3,150 @@ using Xunit;
 
 namespace KvNode.Storage.Tests;
 
-public sealed class BufferItemsTests
+public sealed class BufferItemsTests : IDisposable
 {
-    /// <summary>The guesses meet items of the other collection, swept items, and numbers that do not grow.</summary>
-    [Fact]
-    public void LongListsStayInOrderWhateverAnInsertGuesses()
+    private readonly WriteBuffer _buffer = new();
+    private ulong _sequence;
+
+    public void Dispose() => _buffer.Pins.Retire();
+
+    /// <summary>Names have few different bytes, so many are the beginning of another one, and many heads are equal.</summary>
+    [Theory]
+    [InlineData(8)]
+    [InlineData(40)]
+    [InlineData(1500)]
+    [InlineData(60_000)]
+    public void ListsAreInTheOrderOfAPlainSet(int writes)
     {
-        var random = new Random(Seeds.Next(nameof(LongListsStayInOrderWhateverAnInsertGuesses)));
-        var (buffer, model, sequence) = (new WriteBuffer(), new SortedSet<byte[]>(KeyComparer.Instance), 0UL);
-        for (var i = 1; i <= 60_000; i++)
+        var random = new Random(Seeds.Next(nameof(ListsAreInTheOrderOfAPlainSet) + writes));
+        SortedSet<byte[]>[] models = [new(KeyComparer.Instance), new(KeyComparer.Instance)];
+        for (var i = 0; i < writes; i++)
         {
-            var (word, number) = (random.Next(random.Next(2) == 0 ? 20 : 20_000), random.Next(8) == 0 ? random.Next(i) : i);
-            var name = Collection.NameItem(
-                new byte[32], (ulong)random.Next(1, 3), Collection.Member, [(byte)(word >> 8), (byte)word, 0, (byte)(number >> 8), (byte)number]).ToArray();
-            buffer.Items.Put(++sequence, name, default, isNew: model.Add(name));
-            if (random.Next(2) == 0 && model.Remove(name))
+            var name = RandomName(random, i % 2);
+            _buffer.Items.Put(++_sequence, name, default, isNew: models[i % 2].Add(name));
+            if (random.Next(3) == 0 && models[i % 2].Remove(name))
             {
-                buffer.Items.Delete(++sequence, name);
-                buffer.Items.Sweep(sequence);
+                _buffer.Items.Delete(++_sequence, name);
+                _buffer.Items.Sweep(_sequence);
             }
         }
 
-        var found = new List<string>();
-        foreach (var items in (BufferCursor[])[buffer.Items.OpenCursor(sequence, 1)!, buffer.Items.OpenCursor(sequence, 2)!])
+        for (var id = 0; id < models.Length; id++)
         {
-            for (var isThere = items.SeekAtOrAfter([]); isThere; isThere = items.MoveNext())
+            Compare(id, [.. models[id]], random);
+        }
+    }
+
+    [Fact]
+    public void FillsGoIntoAListThatHasItems()
+    {
+        var random = new Random(Seeds.Next(nameof(FillsGoIntoAListThatHasItems)));
+        var model = new SortedSet<byte[]>(KeyComparer.Instance);
+        foreach (var items in (int[])[3, 100, 5000, 5000])
+        {
+            _buffer.Items.BeginFill();
+            foreach (var name in Enumerable.Range(0, items).Select(_ => RandomName(random, 1)).Where(model.Add))
             {
-                found.AddRange(items.IsTombstone ? [] : [Convert.ToHexString(items.Key)]);
+                _buffer.Items.Put(++_sequence, name, default, isNew: true);
             }
+
+            _buffer.Items.EndFill();
+            Compare(1, [.. model], random);
+        }
+    }
+
+    /// <summary>The writer adds and sweeps items between those that stay. It splits nodes, and uses those of old trees again for the other list.</summary>
+    [Fact]
+    public async Task ReadersFindTheirItemsWhileTheTreesChange()
+    {
+        const int Staying = 200;
+        const int Gap = 1000;
+        var seed = Seeds.Next(nameof(ReadersFindTheirItemsWhileTheTreesChange));
+        for (var i = 0; i < Staying; i++)
+        {
+            _buffer.Items.Put(++_sequence, Name(1, i * Gap), default, isNew: true);
         }
 
-        Assert.Equal(model.Select(Convert.ToHexString), found);
-        Assert.All(model, name => Assert.True(buffer.Items.OpenCursor(sequence, name[7]) is { } items && items.SeekAtOrAfter(name) && items.Key.SequenceEqual(name)));
-        buffer.Pins.Retire();
+        var shown = _sequence;
+        var writer = Task.Run(() => Churn(new Random(seed), Staying * Gap, rounds: 500), TestContext.Current.CancellationToken);
+        try
+        {
+            for (var random = new Random(seed + 1); !writer.IsCompleted;)
+            {
+                var pin = _buffer.Pins.ForView;
+                Assert.True(_buffer.Pins.TryTake(pin));
+                var at = random.Next(2, Staying - 1) * Gap;
+                var items = _buffer.Items.OpenCursor(shown, 1)!;
+                Assert.True(items.SeekAtOrAfter(Name(1, at - random.Next(Gap))) && items.Key.SequenceEqual(Name(1, at)));
+                Assert.True(items.MoveNext() && items.Key.SequenceEqual(Name(1, at + Gap)));
+                Assert.True(items.SeekBefore(Name(1, at - random.Next(Gap))) && items.Key.SequenceEqual(Name(1, at - Gap)));
+                Assert.True(items.MovePrevious() && items.Key.SequenceEqual(Name(1, at - (2 * Gap))));
+                _buffer.Pins.Release(pin);
+            }
+        }
+        finally
+        {
+            await writer;
+        }
+    }
+
+    [Fact]
+    public unsafe void ATreeIsUsedAgainOnlyAfterItsLastView()
+    {
+        using var memory = new Native.SpillingMemory(null);
+        var nodes = new ItemNodes(new Arena(memory));
+        var root = nodes.Take(level: 0);
+        nodes.Retire(root, lastView: 7);
+        nodes.Reclaim(oldestView: 7);
+        Assert.NotEqual((nint)root, (nint)nodes.Take(level: 0));
+        nodes.Reclaim(oldestView: 8);
+        Assert.Equal((nint)root, (nint)nodes.Take(level: 0));
+    }
+
+    private static byte[] Name(int id, int number) => [0, 0, 0, 0, 0, 0, 0, (byte)id, Collection.Member, (byte)(number >> 16), (byte)(number >> 8), (byte)number];
+
+    private static byte[] RandomName(Random random, int id) =>
+        [.. Name(id, 0)[..Collection.PrefixBytes], .. new byte[20 * random.Next(2)], .. random.GetItems<byte>([0, 0x80, 0xff], random.Next(14))];
+
+    private void Churn(Random random, int numbers, int rounds)
+    {
+        for (var round = 0; round < rounds; round++)
+        {
+            var names = Enumerable.Range(0, 400).Select(_ => random.Next(numbers) | 1).Distinct().Select(number => Name(1 + (round % 2), number)).ToList();
+            names.ForEach(name => _buffer.Items.Put(++_sequence, name, default, isNew: true));
+            names.ForEach(name => _buffer.Items.Delete(++_sequence, name));
+            _buffer.Items.Sweep(_sequence);
+        }
+    }
+
+    private void Compare(int id, List<byte[]> model, Random random)
+    {
+        var items = _buffer.Items.OpenCursor(_sequence, (ulong)id)!;
+        Follow(items.SeekAtOrAfter([]), 0, 1, int.MaxValue);
+        Follow(items.SeekLast(), model.Count - 1, -1, int.MaxValue);
+        for (var seeks = 0; seeks < 2000; seeks++)
+        {
+            // Some names are of other collections.
+            var name = RandomName(random, random.Next(20) == 0 ? random.Next(3) : id);
+            var found = model.BinarySearch(name, KeyComparer.Instance);
+            var first = found < 0 ? ~found : found;
+            Follow(items.SeekAtOrAfter(name), first, 1, 3);
+            Follow(items.SeekBefore(name), first - 1, -1, 3);
+        }
+
+        void Follow(bool isThere, int index, int direction, int steps)
+        {
+            for (; isThere && steps > 0; isThere = direction > 0 ? items.MoveNext() : items.MovePrevious())
+            {
+                if (!items.IsTombstone)
+                {
+                    Assert.True(items.Key.SequenceEqual(model[index]));
+                    index += direction;
+                    steps--;
+                }
+            }
+
+            Assert.True(steps == 0 || index < 0 || index == model.Count);
+        }
     }
 }

@@ -39,6 +39,9 @@ internal ref struct MemberRange
     // If their number is known, the names of so many show how long all are.
     private const int SampledMax = 64;
 
+    // Up to this offset a walk is as fast as the searches for both bounds and for the first member.
+    private const int WalkedOffsetMax = 128;
+
     public RangeKind Kind { get; private set; }
 
     public bool IsReverse { get; private set; }
@@ -66,6 +69,8 @@ internal ref struct MemberRange
     /// <summary>No set has members in it. Redis takes a negative offset for one behind all members.</summary>
     public readonly bool IsEmpty => Kind != RangeKind.Rank
         && (Offset < 0 || Scores.IsEmpty || !(Least.IsName || Least.IsBelow(default)) || !(Greatest.IsName || Greatest.IsAbove(default)));
+
+    private readonly bool HasLongOffset => Offset > WalkedOffsetMax && Kind != RangeKind.Rank && !IsEmpty;
 
     /// <returns>The error, or nothing.</returns>
     public static ReadOnlySpan<byte> Read(CommandArgs args, RangeForm form, out MemberRange range)
@@ -122,7 +127,7 @@ internal ref struct MemberRange
         }
 
         using var set = db.SortedSet(args[form.KeyAt]);
-        return set.IsWrongType ? 0 : range.EstimateStart(set);
+        return set.IsWrongType || (range.HasLongOffset && set.Order.IsSearchFree && range.IsInOrder(set, out _)) ? 0 : range.EstimateStart(set);
     }
 
     /// <summary>The work of a read that asks for the rank of a member, or for a number of them.</summary>
@@ -221,10 +226,40 @@ internal ref struct MemberRange
             return Count(set, out _, out _);
         }
 
+        var (first, end) = RanksOfNames(set, score);
+        return Math.Max(end - first, 0);
+    }
+
+    /// <summary>Makes a range with a long offset one by rank, if the set finds ranks faster than it passes the offset.</summary>
+    public void SkipOffset(scoped in SortedSetValue set)
+    {
+        var offset = Math.Min(Offset, set.Count);
+        if (!HasLongOffset || offset <= WalkedOffsetMax || !set.Order.PrefersSearch(offset) || !IsInOrder(set, out var score))
+        {
+            return;
+        }
+
+        var (first, end) = Kind == RangeKind.Score ? set.RanksOf(Scores) : RanksOfNames(set, score);
+        var members = Math.Clamp(end - first - offset, 0, Limit < 0 ? long.MaxValue : Limit);
+        Kind = RangeKind.Rank;
+        First = (IsReverse ? set.Count - end : first) + offset;
+        Last = First + members - 1;
+    }
+
+    /// <summary>The bounds have ranks.</summary>
+    /// <param name="score">Of all members, for a range of names.</param>
+    private readonly bool IsInOrder(scoped in SortedSetValue set, out double score)
+    {
+        score = 0;
+        return Kind == RangeKind.Score || HasOneScore(set, out score);
+    }
+
+    private readonly (long First, long End) RanksOfNames(scoped in SortedSetValue set, double score)
+    {
         // A zero byte behind a name is the next name there can be.
         var first = !Least.IsName ? 0 : set.RankOf(score, Least.IsExclusive ? [.. Least.Name, 0] : Least.Name);
         var end = !Greatest.IsName ? set.Count : set.RankOf(score, Greatest.IsExclusive ? Greatest.Name : [.. Greatest.Name, 0]);
-        return Math.Max(end - first, 0);
+        return (first, end);
     }
 
     /// <summary>Finds the first member and the number of all.</summary>

@@ -117,6 +117,7 @@ internal static class SortedSetRangeCommands
             return;
         }
 
+        range.SkipOffset(set);
         using var members = new MemberWalk(set, range);
         if (range.Kind == RangeKind.Rank)
         {
@@ -153,6 +154,7 @@ internal static class SortedSetRangeCommands
             return null;
         }
 
+        range.SkipOffset(set);
         var count = range.Count(set, out var first, out var score);
         MemberReply.WriteHeader(cx.Reply, count, range.HasScores);
         return first is null ? null : Write(cx.Reply, set.ScanFrom(score, first, range.IsReverse), count, range.HasScores);

@@ -120,7 +120,8 @@ internal ref struct SortedSetValue : IMemberValue
     /// <summary>Draws go by the order of scores: a node counts one kind of item in a collection.</summary>
     public readonly RandomItems Draws => new(Order, ScoreBytes.Length);
 
-    private readonly ItemOrder Order => _items.OrderOf(ByScore, Count);
+    /// <summary>The members by their scores.</summary>
+    public readonly ItemOrder Order => _items.OrderOf(ByScore, Count);
 
     /// <summary>Walks on from the member of this rank.</summary>
     /// <param name="rank">Counted from 0, from the end where the walk begins.</param>
@@ -128,8 +129,12 @@ internal ref struct SortedSetValue : IMemberValue
 
     /// <summary>The number of members before this one.</summary>
     /// <param name="score">The score that it has.</param>
-    public readonly long RankOf(double score, scoped ReadOnlySpan<byte> member) =>
-        Order.CountBefore(NameOf(new byte[ScoreBytes.Length + member.Length], score, member));
+    public readonly long RankOf(double score, scoped ReadOnlySpan<byte> member)
+    {
+        var length = ScoreBytes.Length + member.Length;
+        Span<byte> name = length <= ShortNameBytes ? stackalloc byte[ShortNameBytes] : new byte[length];
+        return Order.CountBefore(NameOf(name, score, member));
+    }
 
     /// <summary>The number of members whose scores are in a range.</summary>
     public readonly long CountOf(in ScoreRange range)
@@ -139,7 +144,7 @@ internal ref struct SortedSetValue : IMemberValue
             return 0;
         }
 
-        if (Order.IsSmall)
+        if (Order is { IsSmall: true, IsSearchFree: false })
         {
             using var members = Scan(range);
             var met = 0L;
@@ -151,11 +156,18 @@ internal ref struct SortedSetValue : IMemberValue
             return met;
         }
 
+        var (first, end) = RanksOf(range);
+        return end - first;
+    }
+
+    /// <summary>The ranks of the first member in a range of scores, and of the first one behind it.</summary>
+    public readonly (long First, long End) RanksOf(in ScoreRange range)
+    {
         Span<byte> bound = stackalloc byte[ScoreBytes.Length];
         ScoreBytes.Write(bound, range.Max, range.MaxExclusive ? 0 : 1U);
-        var count = Order.CountBefore(bound);
+        var end = Order.CountBefore(bound);
         ScoreBytes.Write(bound, range.Min, range.MinExclusive ? 1U : 0);
-        return count - Order.CountBefore(bound);
+        return (Order.CountBefore(bound), end);
     }
 
     public void Dispose() => _items.Save();

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>
@@ -38,6 +40,7 @@ internal abstract unsafe class BufferCursor
     public abstract bool MovePrevious();
 
     /// <summary>Stands on the key if it is visible.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     protected bool TryStandOn(BufferKey* key, ulong sequence)
     {
         _key = key;
@@ -49,36 +52,52 @@ internal abstract unsafe class BufferCursor
 }
 
 /// <summary>The items of one collection.</summary>
-internal sealed unsafe class SkipListCursor(BufferKey* list, ulong sequence) : BufferCursor
+internal sealed unsafe class ItemListCursor(BufferKey* list, ulong sequence) : BufferCursor
 {
-    public override bool SeekAtOrAfter(ReadOnlySpan<byte> key) => StandForward(SkipList.AtOrAfter(list, key));
+    private LeafSlot _slot;
 
-    public override bool SeekBefore(ReadOnlySpan<byte> key) => StandBackward(SkipList.Before(list, key));
+    public override bool SeekAtOrAfter(ReadOnlySpan<byte> key)
+    {
+        _ = ItemList.Find(list, key, isForward: true, out var next, out _slot);
+        return StandForward(next);
+    }
 
-    public override bool SeekLast() => StandBackward(SkipList.Last(list));
+    public override bool SeekBefore(ReadOnlySpan<byte> key) => StandBackward(ItemList.Find(list, key, isForward: false, out _, out _slot));
 
-    public override bool MoveNext() => Current != null && StandForward(SkipList.Next(Current));
+    public override bool SeekLast() => SeekBefore(KeyRange.EndOf(BufferKey.Bytes(list)));
 
-    public override bool MovePrevious() => Current != null && StandBackward(SkipList.Before(list, Key));
+    public override bool MoveNext() => Current != null && StandForward(BufferKey.Next(Current));
+
+    public override bool MovePrevious() => Current != null && StandBackward(Before(Current));
 
     private bool StandForward(BufferKey* key)
     {
-        while (key != null && !TryStandOn(key, sequence))
+        for (; key != null; key = BufferKey.Next(key))
         {
-            key = SkipList.Next(key);
+            _slot.StepForward();
+            if (TryStandOn(key, sequence))
+            {
+                return true;
+            }
         }
 
-        return key != null;
+        return false;
     }
 
     private bool StandBackward(BufferKey* key)
     {
-        while (key != null && !TryStandOn(key, sequence))
+        while (key != list && !TryStandOn(key, sequence))
         {
-            key = SkipList.Before(list, BufferKey.Bytes(key));
+            key = Before(key);
         }
 
-        return key != null;
+        return key != list;
+    }
+
+    private BufferKey* Before(BufferKey* key)
+    {
+        var guess = _slot.StepBack();
+        return guess != null && BufferKey.Next(guess) == key ? guess : ItemList.Find(list, BufferKey.Bytes(key), isForward: false, out _, out _slot);
     }
 }
 

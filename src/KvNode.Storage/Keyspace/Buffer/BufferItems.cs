@@ -1,10 +1,9 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
-using System.Security.Cryptography;
 
 namespace KvNode.Storage;
 
-/// <summary>The items of collections in one write buffer. Each collection has a <see cref="SkipList"/>, which is cheap to seek in.</summary>
+/// <summary>The items of collections in one write buffer. Each collection has an <see cref="ItemList"/>, which is cheap to seek in.</summary>
 /// <remarks>One thread writes; any thread that holds a pin opens cursors.</remarks>
 internal sealed unsafe class BufferItems
 {
@@ -14,28 +13,22 @@ internal sealed unsafe class BufferItems
     // A fill indexes its items when it has so many, so its lists stay short.
     private const int FilledMax = 512 * 1024;
 
-    private const int ShortListKeysMax = 4096;
-    private const int Beginnings = 64 * 1024;
-    private const int NumberBytes = 3;
-
     private readonly BufferIndex _index;
     private readonly RecordWriter _writer;
     private readonly BufferPins _pins;
+    private readonly ItemNodes _nodes;
 
     // Each with the sequence number of the deletion that made its sweep worth the time.
     private readonly Queue<(nint List, ulong DueAt)> _listsToSweep = [];
 
-    // Heights in the skip lists. Nobody can know them, and so choose keys that make a list slow.
-    private uint _random = (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
-
-    // The new items since BeginFill, which are neither in the hash table nor in a skip list yet.
+    // The new items since BeginFill, which are neither in the hash table nor in a list yet.
     private List<nint>? _filled;
     private bool _isFilling;
-    private nint[]? _lastByBeginning;
 
     public BufferItems(Arena arena, BufferIndex index, RecordWriter writer, BufferPins pins)
     {
         (_index, _writer, _pins) = (index, writer, pins);
+        _nodes = new ItemNodes(arena);
         Added = new KeyLog(arena);
         Dead = new DeadStretches(Added);
         Ranges = new RangeList(Dead);
@@ -65,7 +58,7 @@ internal sealed unsafe class BufferItems
         else if (key->Place == ItemPlace.Unlinked)
         {
             key->Place = ItemPlace.Fresh;
-            SkipList.Insert(ListOf(name), key);
+            Insert(key);
         }
 
         if (isNew)
@@ -84,7 +77,7 @@ internal sealed unsafe class BufferItems
         var place = Locate(name);
         _writer.Delete(place.Key, sequence);
         Link(place);
-        if (place.Key->Place == ItemPlace.Fresh && ListOf(name) is var list && SkipList.NoteDeleted(list))
+        if (place.Key->Place == ItemPlace.Fresh && ListOf(name) is var list && ItemList.NoteDeleted(list))
         {
             _listsToSweep.Enqueue(((nint)list, sequence));
         }
@@ -104,9 +97,10 @@ internal sealed unsafe class BufferItems
     public void Sweep(ulong published)
     {
         var oldestView = _listsToSweep.Count == 0 ? 0 : _pins.FindOldestView(published);
+        _nodes.Reclaim(oldestView);
         for (var visited = 0; visited < SweptKeysMax && _listsToSweep.TryPeek(out var next) && next.DueAt <= oldestView;)
         {
-            visited += SkipList.Sweep((BufferKey*)_listsToSweep.Dequeue().List, oldestView);
+            visited += ItemList.Sweep((BufferKey*)_listsToSweep.Dequeue().List, oldestView, published, _nodes);
         }
     }
 
@@ -116,7 +110,7 @@ internal sealed unsafe class BufferItems
         Span<byte> id = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(id, collectionId);
         var list = _index.Find(Tables.Items, id, KeyHash.Of(Tables.Items, id));
-        return list == null ? null : new SkipListCursor(list, sequence);
+        return list == null ? null : new ItemListCursor(list, sequence);
     }
 
     /// <summary>Finds an item's key, or makes one that no reader finds before <see cref="Link"/>.</summary>
@@ -130,7 +124,7 @@ internal sealed unsafe class BufferItems
         }
 
         place.IsNew = place.Key == null;
-        place.Key = place.IsNew ? _writer.NewKey(Tables.Items, name, SkipList.NextHeight(ref _random)) : place.Key;
+        place.Key = place.IsNew ? _writer.NewKey(Tables.Items, name) : place.Key;
         return place;
     }
 
@@ -143,26 +137,11 @@ internal sealed unsafe class BufferItems
         else if (place.IsNew)
         {
             _index.Insert(place.Slot, place.Hash, place.Key);
-            Insert(ListOf(BufferKey.Bytes(place.Key)), place.Key);
+            Insert(place.Key);
         }
     }
 
-    /// <summary>A search in a long list misses the processor's cache at each step. But many names end with a growing number, as the postings of an index
-    /// do. Such an item belongs behind the last one with the same beginning.</summary>
-    private void Insert(BufferKey* list, BufferKey* key)
-    {
-        var guess = (nint)0;
-        if (SkipList.LengthOf(list) > ShortListKeysMax)
-        {
-            ref var last = ref (_lastByBeginning ??= new nint[Beginnings])[KeyHash.Of(BufferKey.Bytes(key)[..^NumberBytes]) % Beginnings];
-            (guess, last) = (last, (nint)key);
-        }
-
-        if (!SkipList.TryInsertBehind(list, (BufferKey*)guess, key))
-        {
-            SkipList.Insert(list, key);
-        }
-    }
+    private void Insert(BufferKey* key) => ItemList.Insert(ListOf(BufferKey.Bytes(key)), [(nint)key], _nodes);
 
     private void IndexFilled()
     {
@@ -181,7 +160,7 @@ internal sealed unsafe class BufferItems
 
         var list = ListOf(BufferKey.Bytes((BufferKey*)keys[0]));
         Invariant.Check(list == ListOf(BufferKey.Bytes((BufferKey*)keys[^1])), "one collection is filled at a time");
-        SkipList.InsertAll(list, keys);
+        ItemList.Insert(list, keys, _nodes);
     }
 
     // The list is found by the collection's id alone, which no item has as its key.
@@ -192,7 +171,7 @@ internal sealed unsafe class BufferItems
         var list = _index.Find(Tables.Items, id, hash, out var slot);
         if (list == null)
         {
-            list = _writer.NewKey(Tables.Items, id, SkipList.HeightMax, sizeof(SkipList.Counts));
+            list = _writer.NewKey(Tables.Items, id, sizeof(ItemList.State));
             _index.Insert(slot, hash, list);
         }
 

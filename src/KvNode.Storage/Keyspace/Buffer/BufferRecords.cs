@@ -5,10 +5,12 @@ using System.Runtime.InteropServices;
 namespace KvNode.Storage;
 
 /// <summary>A key in a write buffer; its bytes follow. Never moves, never changes but for <see cref="Newest"/>.</summary>
-/// <remarks>An item of a collection has its links in the collection's <see cref="SkipList"/> in front of this.</remarks>
+/// <remarks>An item of a collection has its link in the collection's <see cref="ItemList"/> in front of this.</remarks>
 [StructLayout(LayoutKind.Explicit, Size = 16)]
 internal unsafe struct BufferKey
 {
+    public const int LinkBytes = sizeof(long);
+
     /// <summary>The newest version; older ones hang behind it. Written by the writer, read by all. 0 when the key's writes
     /// were undone.</summary>
     [FieldOffset(0)]
@@ -17,11 +19,7 @@ internal unsafe struct BufferKey
     [FieldOffset(8)]
     public int Length;
 
-    /// <summary>Levels of the skip list that the key is in.</summary>
-    [FieldOffset(12)]
-    public byte Height;
-
-    /// <summary>Of a user key, which is in no skip list: a bit for each <see cref="LiveKeys"/> that has it. The writer does not touch it.</summary>
+    /// <summary>Of a user key: a bit for each <see cref="LiveKeys"/> that has it. The writer does not touch it.</summary>
     [FieldOffset(12)]
     public byte Lists;
 
@@ -46,6 +44,20 @@ internal unsafe struct BufferKey
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ReadOnlySpan<byte> Bytes(BufferKey* key) => new((byte*)key + sizeof(BufferKey), key->Length);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static bool IsBefore(BufferKey* item, ReadOnlySpan<byte> name) => NameOrder.Compare(Bytes(item), name) < 0;
+
+    /// <summary>The next item of the list, or null.</summary>
+    public static BufferKey* Next(BufferKey* item) => (BufferKey*)Volatile.Read(ref ((nint*)item)[-1]);
+
+    public static void SetNext(BufferKey* item, BufferKey* next) => Volatile.Write(ref ((nint*)item)[-1], (nint)next);
+
+    public static void LinkBehind(BufferKey* before, BufferKey* item)
+    {
+        SetNext(item, Next(before));
+        SetNext(before, item);
+    }
 
     /// <summary>Table and key.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -101,7 +113,7 @@ internal unsafe struct BufferKey
     }
 }
 
-/// <summary>Whether a <see cref="SkipList"/> needs an item after it was deleted.</summary>
+/// <summary>Whether an <see cref="ItemList"/> needs an item after it was deleted.</summary>
 internal enum ItemPlace : byte
 {
     /// <summary>A lower layer may have the item. Its tombstone hides that one, and stays in the list.</summary>

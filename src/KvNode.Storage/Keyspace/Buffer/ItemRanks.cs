@@ -1,59 +1,53 @@
-using System.Buffers;
-using System.Runtime.InteropServices;
-
 namespace KvNode.Storage;
 
 /// <summary>How many items a large collection has in each stretch of its order: a rank is then found by a short walk.</summary>
 /// <remarks>
-/// It counts the items of one kind. The counts are those after the writer's last change. A view of an earlier moment takes back the
-/// changes since, which are remembered for a while. Any thread.
+/// It counts the items of one kind. The writer only logs its changes. A question moves the counts along that log to the moment of its view, forward or
+/// back. So all readers of one state share that work, whatever the writer does meanwhile. Any thread.
 /// </remarks>
 /// <param name="since">All changes after this sequence number will be noted.</param>
 internal sealed class ItemRanks(byte kind, ulong since)
 {
-    /// <summary>Smaller collections are walked.</summary>
+    /// <summary>Smaller collections have the price of a walk.</summary>
     public const int ItemsMin = 4096;
 
+    /// <summary>A count makes no longer stretch, and prices assume this length.</summary>
     public const int StretchItems = 256;
+
+    /// <summary>The length of a stretch while the node has the memory for it.</summary>
+    public const int FineStretchItems = 16;
 
     /// <summary>A count ends a stretch earlier if its names are so long together.</summary>
     public const int StretchBytes = 1024 * 1024;
 
-    /// <summary>It does from here on if the next one has a short start. A search for a short name does not pay for the long ones that it passes.</summary>
-    public const int ShortStretchBytes = 32 * 1024;
-
     /// <summary>A stretch starts at no longer name. So one byte more of an item's name decides its stretch, and the rest is not kept.</summary>
     public const int NameBytesMax = 65 * 1024;
 
-    /// <summary>The most changes that are remembered.</summary>
+    /// <summary>The most changes that are remembered for long.</summary>
     public const int ChangesMax = 8192;
 
-    // Fewer changes are remembered if their names are longer on average.
-    private const int ChangeBytes = 512;
+    // The log may be so many times as long for the readers beside a large batch.
+    private const int BatchFactor = 8;
 
-    // The next question counts the stretches again that have doubled. With more items in them, it is no quick one.
-    private const int OvergrownItemsMax = 4096;
+    // The length of the log during a count, which is useless without all changes since its view.
+    private const int HeldChangesMax = 64 * ChangesMax;
 
-    // A queue leaves empty stretches behind. All items are counted anew when the stretches have doubled, and have so few on average.
-    private const int AverageItemsMin = StretchItems / 8;
+    // A question that meets a stretch with so much more than its room is no quick one.
+    private const int ExcessMax = 4096;
 
     private readonly Lock _gate = new();
-    private readonly List<Change> _changes = [];
-    private List<byte[]> _starts = [];
-    private List<int> _counts = [];
+    private readonly RankChanges _changes = new();
 
-    // A stretch with more items than this is overgrown.
-    private List<int> _limits = [];
-    private long _overgrownItems;
-    private long _items;
+    // The starts of stretches that have passed ExcessMax.
+    private readonly SortedSet<byte[]> _swollen = new(KeyComparer.Instance);
+
+    // Null until the items are counted. Invariant: it has the first _applied changes of the log, and no others.
+    private StretchTree? _tree;
+    private int _applied;
     private int _countedStretches;
-    private byte[] _last = [];
-    private bool _isCounted;
+    private int _keptStretches;
     private int _changesMax = ChangesMax;
-    private int _changeBytes;
-
-    // The moment of the view whose items were counted.
-    private ulong _countedAt;
+    private int _holds;
 
     // Changes up to this sequence number are forgotten, or were never noted.
     private ulong _forgotten = since;
@@ -61,147 +55,133 @@ internal sealed class ItemRanks(byte kind, ulong since)
     /// <summary>It is of no more use.</summary>
     public bool IsLost { get; private set; }
 
-    /// <summary>A measure of the work to count the items again.</summary>
-    public int Stretches => _counts.Count;
+    /// <summary>A measure of its memory, and of the work to count the items again.</summary>
+    public int Stretches => _tree?.Stretches ?? 0;
+
+    /// <summary>Readers take turns at long counts, so that only the first one has the work.</summary>
+    public Lock Counting { get; } = new();
 
     /// <summary>The part of a name that decides its stretch.</summary>
     public static ReadOnlySpan<byte> Cut(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, NameBytesMax + 1)];
 
-    /// <summary>Finds the shortest start for a stretch that holds a name and not the one before it.</summary>
-    /// <returns>False when both have too long a beginning in common.</returns>
-    public static bool TrySeparate(ReadOnlySpan<byte> before, ReadOnlySpan<byte> name, out byte[] start)
-    {
-        var length = Cut(before).CommonPrefixLength(name) + 1;
-        start = length <= NameBytesMax ? name[..length].ToArray() : [];
-        return start.Length > 0;
-    }
-
-    /// <summary>From now on at most so many changes are remembered.</summary>
+    /// <summary>From now on at most so many changes are remembered for long.</summary>
     public void LimitChanges(int changesMax)
     {
         lock (_gate)
         {
             _changesMax = changesMax;
-            MakeRoom();
-            _changes.TrimExcess();
+            _ = TryTrim(ulong.MaxValue);
         }
     }
 
-    /// <summary>The counts can answer for a view of this moment, after a short walk at most.</summary>
-    public bool IsCountedAt(ulong sequence)
-    {
-        lock (_gate)
-        {
-            return _isCounted && !IsLost && sequence >= _forgotten && _overgrownItems <= OvergrownItemsMax;
-        }
-    }
+    /// <summary>The counts can answer for a view of this moment, after a short walk at most. It is a hint, and takes no lock.</summary>
+    public bool IsCountedAt(ulong sequence) => _tree is not null && Reaches(sequence) && _swollen.Count == 0;
 
-    /// <summary>The items of a view of this moment may be counted for it.</summary>
-    public bool CanCountAt(ulong sequence)
-    {
-        lock (_gate)
-        {
-            return !_isCounted && !IsLost && sequence >= _forgotten;
-        }
-    }
+    /// <summary>The log has all changes since this moment.</summary>
+    public bool Reaches(ulong sequence) => !IsLost && sequence >= _forgotten;
+
+    /// <summary>Keeps far more changes until <see cref="Release"/>.</summary>
+    public void Hold() => Interlocked.Increment(ref _holds);
+
+    public void Release() => Interlocked.Decrement(ref _holds);
 
     /// <summary>Takes the number of all items of a view.</summary>
     public void Take(ItemCounter counter, ulong sequence)
     {
+        var tree = new StretchTree();
+        tree.Split(tree.Find([]), counter.Finish());
         lock (_gate)
         {
-            if (_isCounted || counter.Counts.Count == 0 || sequence < _forgotten)
+            if (_tree is not null || !Reaches(sequence))
             {
                 return;
             }
 
-            // Items before the first start belong to the first stretch.
-            counter.Starts[0] = [];
-            (_starts, _counts, _last, _isCounted) = (counter.Starts, counter.Counts, counter.Last.ToArray(), true);
-            (_limits, _items, _countedStretches, _countedAt) = (_counts.ConvertAll(LimitOf), counter.Items, _counts.Count, sequence);
-            foreach (var change in _changes)
+            _tree = tree;
+            _countedStretches = tree.Stretches;
+            _keptStretches = tree.Stretches;
+            while (_applied < _changes.Count && _changes[_applied].Sequence <= sequence)
             {
-                if (change.Sequence > sequence)
-                {
-                    Apply(change.Name, change.Difference);
-                }
+                _applied++;
             }
         }
     }
 
-    /// <summary>The stretches that have doubled. The caller counts their items in a view of this moment, for <see cref="Split"/>.</summary>
-    /// <returns>The start of each, and that of the next one; empty for none.</returns>
-    public IReadOnlyList<(byte[] Start, byte[] End)> TakeOvergrown(ulong sequence)
+    /// <summary>The starts of the stretches that make a question slow. The caller splits them.</summary>
+    public byte[][] ListSwollen()
     {
         lock (_gate)
         {
-            if (_overgrownItems == 0 || IsLost || sequence < _forgotten)
-            {
-                return [];
-            }
-
-            _overgrownItems = 0;
-            var overgrown = new List<(byte[], byte[])>();
-            for (var stretch = 0; stretch < _counts.Count; stretch++)
-            {
-                if (_counts[stretch] > _limits[stretch])
-                {
-                    overgrown.Add((_starts[stretch], EndOf(stretch)));
-                }
-            }
-
-            return overgrown;
+            return [.. _swollen];
         }
     }
 
-    /// <summary>Takes the number of a view's items in one stretch, unless that stretch has other bounds by now.</summary>
-    public void Split(byte[] start, byte[] end, ItemCounter counter, ulong sequence)
+    /// <summary>Takes a start off that list if its stretch is short again.</summary>
+    public void Recheck(byte[] start)
     {
         lock (_gate)
         {
-            var stretch = StretchOf(start);
-            if (IsLost || counter.Counts.Count == 0 || sequence < _forgotten || !end.AsSpan().SequenceEqual(EndOf(stretch)))
+            if (_tree!.Find(start).Room >= -ExcessMax)
+            {
+                _ = _swollen.Remove(start);
+            }
+        }
+    }
+
+    /// <summary>Takes the number of a view's items in one stretch, unless that stretch has other items by now.</summary>
+    public void Split(ReadOnlySpan<byte> start, ItemCounter counter, ulong sequence)
+    {
+        lock (_gate)
+        {
+            if (!TryMoveTo(sequence))
             {
                 return;
             }
 
-            (_counts[stretch], _limits[stretch]) = (counter.Counts[0], LimitOf(counter.Counts[0]));
-            _starts.InsertRange(stretch + 1, counter.Starts[1..]);
-            _counts.InsertRange(stretch + 1, counter.Counts[1..]);
-            _limits.InsertRange(stretch + 1, counter.Counts[1..].ConvertAll(LimitOf));
-            for (var i = _changes.Count - 1; i >= 0 && _changes[i].Sequence > sequence; i--)
+            var place = _tree!.Find(start);
+            if (place.Items == counter.Items && place.Start.Span.SequenceEqual(start))
             {
-                if (StretchOf(_changes[i].Name) is var changed && changed >= stretch && changed < stretch + counter.Counts.Count)
-                {
-                    Count(changed, _changes[i].Difference);
-                }
+                _tree.Split(place, counter.Finish());
+                DropEmptyIfDue(_tree);
             }
         }
     }
 
     /// <summary>The writer has added or deleted an item.</summary>
     /// <param name="name">With the collection's id and the kind of the item.</param>
-    public void Note(ulong sequence, ReadOnlySpan<byte> name, int difference)
+    /// <returns>True when the log needs a <see cref="TryTrim"/>.</returns>
+    public bool Note(ulong sequence, ReadOnlySpan<byte> name, int difference)
     {
-        if (name[sizeof(ulong)] != kind)
+        if (name[sizeof(ulong)] != kind || IsLost)
         {
-            return;
+            return false;
         }
 
         lock (_gate)
         {
-            if (IsLost)
+            _changes.Add(sequence, Cut(name), difference);
+            var most = _holds > 0 ? HeldChangesMax : BatchFactor * _changesMax;
+            if (_changes.Exceed(most))
             {
-                return;
+                Forget(most / 2, ulong.MaxValue);
             }
 
-            MakeRoom();
-            _changes.Add(new Change(sequence, Cut(name).ToArray(), difference));
-            _changeBytes += _changes[^1].Name.Length;
-            if (_isCounted)
+            return _changes.Exceed(_changesMax);
+        }
+    }
+
+    /// <summary>Shortens a long log, but keeps the changes after a sequence number.</summary>
+    /// <returns>False when it is still long.</returns>
+    public bool TryTrim(ulong sequence)
+    {
+        lock (_gate)
+        {
+            if (_holds == 0)
             {
-                Apply(_changes[^1].Name, difference);
+                Forget(_changesMax / 2, sequence);
             }
+
+            return !_changes.Exceed(_changesMax);
         }
     }
 
@@ -210,198 +190,108 @@ internal sealed class ItemRanks(byte kind, ulong since)
         lock (_gate)
         {
             // The counts may hold writes that are taken back and were not noted.
-            IsLost |= _forgotten > sequence || _countedAt > sequence;
-            while (_changes.Count > 0 && _changes[^1].Sequence > sequence)
+            IsLost |= _forgotten > sequence;
+            MoveBackTo(sequence);
+            while (_changes.Count > 0 && _changes[_changes.Count - 1].Sequence > sequence)
             {
-                if (_isCounted)
-                {
-                    _items -= _changes[^1].Difference;
-                    Count(StretchOf(_changes[^1].Name), -_changes[^1].Difference);
-                }
-
-                _changeBytes -= _changes[^1].Name.Length;
-                _changes.RemoveAt(_changes.Count - 1);
+                _changes.RemoveLast();
             }
         }
     }
 
-    /// <summary>Finds a name not far before another one, and how many items are before it.</summary>
+    /// <summary>Finds the stretch of a name, or that of a rank if the name is empty.</summary>
     /// <returns>False when the counts cannot answer for this moment.</returns>
-    public bool TryCountBefore(ReadOnlySpan<byte> name, ulong sequence, out byte[] start, out long count)
+    public bool TryFind(ReadOnlySpan<byte> name, long rank, ulong sequence, out Stretch stretch)
     {
-        (start, count) = ([], 0);
         lock (_gate)
         {
-            if (!_isCounted || IsLost || sequence < _forgotten)
+            if (!TryMoveTo(sequence))
             {
+                stretch = default;
                 return false;
             }
 
-            var stretch = StretchOf(name);
-            start = _starts[stretch];
-            foreach (var items in CollectionsMarshal.AsSpan(_counts)[..stretch])
-            {
-                count += items;
-            }
-
-            for (var i = _changes.Count - 1; i >= 0 && _changes[i].Sequence > sequence; i--)
-            {
-                count -= _changes[i].Name.AsSpan().SequenceCompareTo(start) < 0 ? _changes[i].Difference : 0;
-            }
-
+            var first = 0L;
+            var place = name.IsEmpty ? _tree!.Find(rank, out first) : _tree!.Find(name);
+            stretch = new Stretch(place.Start, place.FindEnd(), name.IsEmpty ? first : place.CountBefore(), place.Items, IsOvergrown: place.Room < 0);
             return true;
         }
     }
 
-    /// <summary>Finds a name from which the item of a rank is not far.</summary>
-    /// <param name="left">So many items are passed from there.</param>
-    /// <inheritdoc cref="TryCountBefore"/>
-    public bool TryFind(long rank, ulong sequence, out byte[] start, out long left)
+    private bool TryMoveTo(ulong sequence)
     {
-        (start, left) = ([], rank);
-        lock (_gate)
+        if (_tree is null || !Reaches(sequence))
         {
-            if (!_isCounted || IsLost || sequence < _forgotten)
-            {
-                return false;
-            }
+            return false;
+        }
 
-            var counts = CollectionsMarshal.AsSpan(_counts);
-            if (_changes.Count > 0 && _changes[^1].Sequence > sequence)
-            {
-                counts = counts.ToArray();
-                for (var i = _changes.Count - 1; i >= 0 && _changes[i].Sequence > sequence; i--)
-                {
-                    counts[StretchOf(_changes[i].Name)] -= _changes[i].Difference;
-                }
-            }
+        MoveBackTo(sequence);
+        while (_applied < _changes.Count && _changes[_applied].Sequence <= sequence)
+        {
+            Apply(_applied++, direction: 1);
+        }
 
-            var stretch = 0;
-            for (; stretch < counts.Length - 1 && left >= counts[stretch]; stretch++)
-            {
-                left -= counts[stretch];
-            }
+        return true;
+    }
 
-            start = _starts[stretch];
-            return true;
+    private void MoveBackTo(ulong sequence)
+    {
+        while (_applied > 0 && _changes[_applied - 1].Sequence > sequence)
+        {
+            Apply(--_applied, direction: -1);
         }
     }
 
-    private static int LimitOf(int items) => (int)Math.Min(2L * Math.Max(items, StretchItems), int.MaxValue);
-
-    private void MakeRoom()
+    private void Apply(int index, int direction)
     {
-        while (_changes.Count >= _changesMax || _changeBytes > _changesMax * ChangeBytes)
+        ref var change = ref _changes[index];
+        var name = _changes.NameAt(index);
+        if (!change.Place.IsValid)
         {
-            var dropped = _changes.Count - (Math.Min(_changes.Count, _changesMax) / 2);
-            foreach (var change in CollectionsMarshal.AsSpan(_changes)[..dropped])
-            {
-                _changeBytes -= change.Name.Length;
-            }
+            change.Place = _tree!.Find(name);
+        }
 
-            _forgotten = _changes[dropped - 1].Sequence;
-            _changes.RemoveRange(0, dropped);
+        var items = direction * change.Difference;
+        var weight = items * ItemCounter.WeightOf(name.Length);
+        var room = StretchTree.Add(change.Place, items, weight);
+        if (room < -ExcessMax && (long)room + weight >= -ExcessMax)
+        {
+            _ = _swollen.Add(change.Place.Start.ToArray());
         }
     }
 
-    private void Apply(byte[] name, int difference)
+    /// <summary>Drops the oldest changes up to a sequence number, until so many are left.</summary>
+    private void Forget(int kept, ulong sequence)
     {
-        var stretch = StretchOf(name);
-        if (difference > 0 && name.Length > Layout.LinkBytes)
+        var dropped = 0;
+        while (_changes.Exceed(kept, from: dropped) && _changes[dropped].Sequence <= sequence)
         {
-            // A long name fills its stretch as many short ones do.
-            _limits[stretch] = Math.Max(1, _limits[stretch] - (name.Length * StretchItems / ShortStretchBytes));
+            _forgotten = _changes[dropped++].Sequence;
         }
 
-        _items += difference;
-        IsLost |= _counts.Count > (2L * _countedStretches) + ((_items + ItemsMin) / AverageItemsMin);
-        if (difference > 0 && stretch == _counts.Count - 1 && _counts[stretch] >= StretchItems
-            && name.AsSpan().SequenceCompareTo(_last) > 0 && TrySeparate(_last, name, out var start))
+        while (_tree is not null && _applied < dropped)
         {
-            // The new item is behind all others: a queue grows there.
-            _starts.Add(start);
-            _counts.Add(1);
-            _limits.Add(LimitOf(1));
-            _last = name;
-            return;
+            Apply(_applied++, direction: 1);
         }
 
-        Count(stretch, difference);
-        if (difference > 0 && stretch == _counts.Count - 1 && name.AsSpan().SequenceCompareTo(_last) > 0)
+        _applied = Math.Max(_applied - dropped, 0);
+        _changes.RemoveFirst(dropped, _changesMax);
+    }
+
+    /// <summary>A queue leaves empty stretches behind, and so do scores that keep rising. If it leaves nearly empty ones, all items are counted anew.</summary>
+    private void DropEmptyIfDue(StretchTree tree)
+    {
+        const int AverageItemsMin = FineStretchItems / 4;
+        if (tree.Stretches > (2L * _keptStretches) + StretchItems)
         {
-            _last = name;
+            var items = tree.DropEmpty();
+            _keptStretches = tree.Stretches;
+            IsLost |= tree.Stretches > (2L * _countedStretches) + ((items + ItemsMin) / AverageItemsMin);
         }
     }
 
-    private void Count(int stretch, int difference)
-    {
-        var excess = (_counts[stretch] += difference) - _limits[stretch];
-        var (before, after) = (excess > difference ? _counts[stretch] - difference : 0, excess > 0 ? _counts[stretch] : 0);
-        _overgrownItems = Math.Max(_overgrownItems + after - before, after);
-
-        // So many splits would take longer than a count of all items.
-        IsLost |= _overgrownItems > OvergrownItemsMax + (_items / 4);
-    }
-
-    private byte[] EndOf(int stretch) => stretch + 1 < _starts.Count ? _starts[stretch + 1] : [];
-
-    private int StretchOf(ReadOnlySpan<byte> name)
-    {
-        var (low, high) = (0, _starts.Count - 1);
-        while (low < high)
-        {
-            var middle = (low + high + 1) / 2;
-            if (_starts[middle].AsSpan().SequenceCompareTo(name) <= 0)
-            {
-                low = middle;
-            }
-            else
-            {
-                high = middle - 1;
-            }
-        }
-
-        return low;
-    }
-
-    private readonly record struct Change(ulong Sequence, byte[] Name, int Difference);
-}
-
-/// <summary>Counts items by stretches, in their order.</summary>
-internal sealed class ItemCounter
-{
-    // The starts stay in memory, so they are a small part of the names.
-    private const int BytesPerStartByte = 256;
-
-    private readonly ArrayBufferWriter<byte> _last = new();
-    private long _bytes;
-
-    public List<byte[]> Starts { get; } = [];
-
-    public List<int> Counts { get; } = [];
-
-    public long Items { get; private set; }
-
-    /// <summary>The last name, after <see cref="ItemRanks.Cut"/>.</summary>
-    public ReadOnlySpan<byte> Last => _last.WrittenSpan;
-
-    public void Add(ReadOnlySpan<byte> name)
-    {
-        var length = name.Length;
-        name = ItemRanks.Cut(name);
-        var isFull = Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems || _bytes >= ItemRanks.StretchBytes
-            || (_bytes >= ItemRanks.ShortStretchBytes && _bytes >= BytesPerStartByte * Last.CommonPrefixLength(name));
-        if (isFull && ItemRanks.TrySeparate(Last, name, out var start))
-        {
-            _bytes = 0;
-            Starts.Add(start);
-            Counts.Add(0);
-        }
-
-        Counts[^1]++;
-        Items++;
-        _bytes += length;
-        _last.ResetWrittenCount();
-        _last.Write(name);
-    }
+    /// <summary>A stretch as one view has it. An empty bound stands for that end of the collection.</summary>
+    /// <param name="First">The rank of its first item.</param>
+    /// <param name="IsOvergrown">It has doubled. The caller counts its items, for <see cref="Split"/>.</param>
+    internal readonly record struct Stretch(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End, long First, long Items, bool IsOvergrown);
 }

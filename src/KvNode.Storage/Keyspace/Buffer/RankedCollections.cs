@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 
@@ -16,27 +17,57 @@ internal sealed class RankedCollections
     /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
     public const int RememberedMax = 1024;
 
+    // Beyond so many stretches, about 64 MiB, new ones are long.
+    private const int FineStretchesMax = 2 * 1024 * 1024;
+
+    // The stretches are summed again after counts of so many items.
+    private const int ItemsPerSum = 64 * 1024;
+
     private readonly Lock _gate = new();
-    private readonly Dictionary<ulong, ItemRanks> _byCollection = [];
+
+    // It changes only under the lock.
+    private readonly ConcurrentDictionary<ulong, ItemRanks> _byCollection = new(concurrencyLevel: 1, CollectionsMax);
+
+    // The writer's: these have a long log.
+    private readonly HashSet<ItemRanks> _untrimmed = [];
 
     // Collections that readers ask for during a batch, which may have changed them before. From its end on, their changes are noted.
     private readonly HashSet<(ulong Id, byte Kind)> _asked = [];
-    private volatile bool _hasAny;
+    private volatile int _count;
     private bool _isWriting;
     private ulong _published;
+    private ulong _publishedBefore;
+    private long _stretches;
+    private long _itemsSinceSum;
     private int _changesMax = ItemRanks.ChangesMax;
+
+    /// <summary>A collection that could as well be walked may be counted too.</summary>
+    public bool HasRoomForSmall => _count < RememberedMax / 4;
 
     public bool TryFind(ulong id, [NotNullWhen(true)] out ItemRanks? ranks)
     {
         ranks = null;
-        if (!_hasAny)
-        {
-            return false;
-        }
+        return _count > 0 && _byCollection.TryGetValue(id, out ranks);
+    }
 
+    /// <summary>The length of the stretches for a count of so many items.</summary>
+    public int ChooseStretchItems(long items)
+    {
         lock (_gate)
         {
-            return _byCollection.TryGetValue(id, out ranks);
+            _itemsSinceSum += items;
+            if (_itemsSinceSum >= ItemsPerSum)
+            {
+                _itemsSinceSum = 0;
+                _stretches = 0;
+                foreach (var (_, ranks) in _byCollection)
+                {
+                    _stretches += ranks.Stretches;
+                }
+            }
+
+            var room = (FineStretchesMax - _stretches) / 2;
+            return room <= 0 ? ItemRanks.StretchItems : (int)Math.Clamp(items / room, ItemRanks.FineStretchItems, ItemRanks.StretchItems);
         }
     }
 
@@ -45,9 +76,14 @@ internal sealed class RankedCollections
     /// <param name="writer">The writer's own last sequence number, if it is the one who asks.</param>
     public ItemRanks Watch(ulong id, byte kind, ulong? writer)
     {
+        if (TryFind(id, out var ranks) && !ranks.IsLost)
+        {
+            return ranks;
+        }
+
         lock (_gate)
         {
-            if (_byCollection.TryGetValue(id, out var ranks) && !ranks.IsLost)
+            if (TryFind(id, out ranks) && !ranks.IsLost)
             {
                 return ranks;
             }
@@ -68,13 +104,22 @@ internal sealed class RankedCollections
             ranks = new ItemRanks(kind, writer ?? _published);
             ranks.LimitChanges(_changesMax);
             _byCollection[id] = ranks;
-            _hasAny = true;
+            _count = _byCollection.Count;
             return ranks;
         }
     }
 
     public void BeginBatch()
     {
+        // Readers may still have the state before the last batch.
+        foreach (var ranks in _untrimmed)
+        {
+            if (ranks.TryTrim(_publishedBefore))
+            {
+                _ = _untrimmed.Remove(ranks);
+            }
+        }
+
         lock (_gate)
         {
             _isWriting = true;
@@ -86,6 +131,7 @@ internal sealed class RankedCollections
         lock (_gate)
         {
             _isWriting = false;
+            _publishedBefore = _published;
             _published = published;
             foreach (var (id, kind) in _asked)
             {
@@ -99,9 +145,9 @@ internal sealed class RankedCollections
     /// <summary>Writer only.</summary>
     public void Note(ulong sequence, ulong id, ReadOnlySpan<byte> name, int change)
     {
-        if (TryFind(id, out var ranks))
+        if (TryFind(id, out var ranks) && ranks.Note(sequence, name, change))
         {
-            ranks.Note(sequence, name, change);
+            _ = _untrimmed.Add(ranks);
         }
     }
 
@@ -110,7 +156,7 @@ internal sealed class RankedCollections
     {
         lock (_gate)
         {
-            foreach (var ranks in _byCollection.Values)
+            foreach (var (_, ranks) in _byCollection)
             {
                 ranks.UndoTo(sequence);
             }
@@ -129,7 +175,7 @@ internal sealed class RankedCollections
         sizes.Sort();
         for (var i = 0; i < sizes.Count / 2; i++)
         {
-            _ = _byCollection.Remove(sizes[i].Id);
+            _ = _byCollection.TryRemove(sizes[i].Id, out _);
         }
     }
 
@@ -140,7 +186,7 @@ internal sealed class RankedCollections
         if (share < _changesMax)
         {
             _changesMax = share;
-            foreach (var ranks in _byCollection.Values)
+            foreach (var (_, ranks) in _byCollection)
             {
                 ranks.LimitChanges(share);
             }

@@ -18,14 +18,12 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     public ReadOnlySpan<byte> LastValue => BufferVersion.Value(_last);
 
     /// <summary>A key without a version. Its first one will lie behind it, so one cache miss finds both.</summary>
-    /// <param name="height">Of its links in a <see cref="SkipList"/>.</param>
     /// <param name="bytesBehind">Zeros for the caller's own use.</param>
-    public BufferKey* NewKey(int table, ReadOnlySpan<byte> key, int height = 0, int bytesBehind = 0)
+    public BufferKey* NewKey(int table, ReadOnlySpan<byte> key, int bytesBehind = 0)
     {
-        var linkBytes = SkipList.LinkBytes(height);
+        var linkBytes = table == Tables.Items ? BufferKey.LinkBytes : 0;
         var made = (BufferKey*)(arena.Allocate((long)linkBytes + sizeof(BufferKey) + key.Length + bytesBehind) + linkBytes);
         made->Length = key.Length;
-        made->Height = (byte)height;
         made->Table = table;
         key.CopyTo(new Span<byte>((byte*)made + sizeof(BufferKey), key.Length));
         return made;

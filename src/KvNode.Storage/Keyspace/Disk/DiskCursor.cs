@@ -68,6 +68,20 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     private int LandingBytes => IsLazy ? Layout.LinkBytes : int.MaxValue;
 
+    /// <summary>The cursor is on a record whose key stands in its leaf as it is.</summary>
+    public bool IsPlain
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _place == Place.Record && (_depth | _prefix.Length) == 0;
+    }
+
+    /// <summary>The key, if the cursor <see cref="IsPlain"/>.</summary>
+    public ReadOnlySpan<byte> PlainKey
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _keys.Key;
+    }
+
     /// <summary>The whole key.</summary>
     public ReadOnlySpan<byte> Key => Name[_prefix.Length..];
 
@@ -236,6 +250,20 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     public bool MovePrevious() => _place == Place.Record ? StepBackward() : Lose();
 
+    /// <summary>Either move. Most go from one short key to the next in the same leaf.</summary>
+    /// <param name="direction">1 or -1.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool Move(int direction)
+    {
+        if (IsPlain && _keys.TryMoveInLeaf(direction, Layout.ShortKeyBytesMax))
+        {
+            _verified = Verified.Nothing;
+            return true;
+        }
+
+        return direction > 0 ? MoveNext() : MovePrevious();
+    }
+
     /// <summary>Gives the cursor back to its reader for reuse.</summary>
     public void Dispose()
     {
@@ -268,14 +296,14 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
     private void VerifyUnlessLong()
     {
-        var record = Value;
+        var record = IsPlain ? _keys.Value : Value;
         if (record.Length > ReadVerifier.ShortBytesMax)
         {
             _verified = Verified.TooLong;
             return;
         }
 
-        _reader.Verify(FurtherKeys.TreeOf(Table), Name, record);
+        _reader.Verify(FurtherKeys.TreeOf(Table), IsPlain ? PlainKey : Name, record);
         _verified = Verified.All;
     }
 

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>
@@ -23,10 +25,10 @@ internal sealed class MergedCursor(
     private readonly DiskCursor? _disk = disk;
     private readonly byte[] _start = range.Start.ToArray();
     private readonly byte[] _end = range.End.ToArray();
-    private readonly ulong _endId = range.End.Length == Layout.ItemPrefixBytes ? Layout.ReadId(range.End) : 0;
     private readonly bool _startExclusive = range.StartExclusive;
     private readonly bool _hasEnd = range.HasEnd;
     private readonly bool _descending = range.Descending;
+    private readonly int _direction = range.Descending ? -1 : 1;
 
     // True for each layer that stands on a key not passed yet.
     private bool _topLive;
@@ -37,18 +39,22 @@ internal sealed class MergedCursor(
     private Layer _current;
     private DeadRun _dead = dead;
 
+    // The layers that stand on the current key; none: that is not known.
+    private Layer _standing;
+
     // Deleted and expired records that it has passed one by one.
     private long _stepsLost;
 
     // The range tombstone that deletes the current record.
     private RangeTombstone? _deletedBy;
 
+    [Flags]
     private enum Layer : byte
     {
-        None,
-        Top,
-        Flushing,
-        Disk,
+        None = 0,
+        Top = 1,
+        Flushing = 2,
+        Disk = 4,
     }
 
     /// <summary>Null: there are no range tombstones.</summary>
@@ -65,7 +71,7 @@ internal sealed class MergedCursor(
             }
 
             _disk!.VerifyShort();
-            return _disk.Key;
+            return _disk.IsPlain ? _disk.PlainKey : _disk.Key;
         }
     }
 
@@ -105,29 +111,15 @@ internal sealed class MergedCursor(
     {
         if (_dead.IsOpen)
         {
-            _stepsLost += 1 + (_diskLive ? KeyOf(_current).Length / Layout.LinkBytes * StepsOfLink : 0);
             JumpOverDead();
         }
 
         layers.Steps++;
         var isFound = Advance();
-        if (Ranges is not null && isFound && !IsTombstone)
+        var isSurelyLive = Ranges is null && _dead.ClockMs == 0 && (_current == Layer.Disk || (_current == Layer.Top && !_top!.IsTombstone));
+        if (!isSurelyLive || _dead.IsOpen)
         {
-            var written = _current == Layer.Top ? _top!.Sequence : _current == Layer.Flushing ? _flushing!.Sequence : 0;
-            _deletedBy = Ranges.Tombstones.FindDeleting(Ranges.Table, KeyOf(_current), written, StoredHead);
-        }
-
-        if (isFound && IsTombstone)
-        {
-            _dead.Add(KeyOf(_current), expiredAtMs: 0);
-        }
-        else if (isFound && _dead.ClockMs != 0 && ValueHead.IsDue(StoredHead, _dead.ClockMs))
-        {
-            _dead.Add(KeyOf(_current), ValueHead.ExpireAt(StoredHead));
-        }
-        else if (_dead.IsOpen)
-        {
-            _dead.Close();
+            Classify(isFound);
         }
 
         return isFound;
@@ -150,31 +142,84 @@ internal sealed class MergedCursor(
         _disk?.Dispose();
     }
 
-    private bool Advance()
+    /// <summary>Finds out whether the record is live, and tells the run of dead ones.</summary>
+    private void Classify(bool isFound)
     {
-        if (_current == Layer.Disk && !_topLive && !_flushingLive)
+        if (Ranges is not null && isFound && !IsTombstone)
         {
-            // Only the disk is left, so there is nothing to compare.
-            _diskLive = StepDisk();
-            if (!_diskLive || IsDiskPastEnd())
-            {
-                return End();
-            }
-
-            _disk!.Complete();
-            return true;
+            var written = _current == Layer.Top ? _top!.Sequence : _current == Layer.Flushing ? _flushing!.Sequence : 0;
+            _deletedBy = Ranges.Tombstones.FindDeleting(Ranges.Table, KeyOf(_current), written, StoredHead);
         }
 
-        if (!_begun)
+        if (isFound && IsTombstone)
+        {
+            _dead.Add(KeyOf(_current), expiredAtMs: 0);
+        }
+        else if (isFound && _dead.ClockMs != 0 && ValueHead.IsDue(StoredHead, _dead.ClockMs))
+        {
+            _dead.Add(KeyOf(_current), ValueHead.ExpireAt(StoredHead));
+        }
+        else if (_dead.IsOpen)
+        {
+            _dead.Close();
+        }
+    }
+
+    private bool Advance()
+    {
+        if (_current != Layer.None)
+        {
+            StepLayers(_standing == Layer.None ? LayersOn(KeyOf(_current)) : _standing);
+        }
+        else if (!_begun)
         {
             SeekAll();
             _begun = true;
         }
-        else if (_current != Layer.None)
+
+        if (_diskLive && !_disk!.IsPlain)
         {
-            PassKey(KeyOf(_current));
+            return ChooseBesideLongKey();
         }
 
+        // From the oldest layer to the newest.
+        var key = _diskLive ? _disk!.PlainKey : default;
+        _current = _diskLive ? Layer.Disk : Layer.None;
+        _standing = _current;
+        if (_flushingLive)
+        {
+            key = Offer(_flushing!, Layer.Flushing, key);
+        }
+
+        if (_topLive)
+        {
+            key = Offer(_top!, Layer.Top, key);
+        }
+
+        return (_current != Layer.None && !PastEnd(key)) || End();
+    }
+
+    /// <summary>Lets a buffer compete with the nearest key of the layers below it.</summary>
+    /// <returns>The nearer key.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private ReadOnlySpan<byte> Offer(BufferCursor buffer, Layer layer, ReadOnlySpan<byte> nearest)
+    {
+        var key = buffer.Key;
+        var order = _current == Layer.None ? -1 : NameOrder.Compare(key, nearest) * _direction;
+        if (order > 0)
+        {
+            return nearest;
+        }
+
+        _standing = order < 0 ? layer : _standing | layer;
+        _current = order == 0 && buffer.IsUndone ? _current : layer;
+        return key;
+    }
+
+    /// <summary>The disk's key is not in one piece, and only so much of it is read as decides the order.</summary>
+    private bool ChooseBesideLongKey()
+    {
+        _standing = _topLive || _flushingLive ? Layer.None : Layer.Disk;
         _current = Nearest();
         if (_current != Layer.None && !PastEnd(KeyOf(_current)))
         {
@@ -186,14 +231,16 @@ internal sealed class MergedCursor(
 
     private void JumpOverDead()
     {
+        var key = KeyOf(_current);
+        _stepsLost += 1 + (_diskLive ? key.Length / Layout.LinkBytes * StepsOfLink : 0);
         var deletedBy = _deletedBy;
         _deletedBy = null;
-        if (_dead.TryJump(KeyOf(_current), out var target))
+        if (_dead.TryJump(key, out var target))
         {
             _stepsLost += _top is RunCursor ? StepsOfJump : 0;
             JumpTo(target);
         }
-        else if (deletedBy is not null && deletedBy.IsSolidAt(KeyOf(_current))
+        else if (deletedBy is not null && deletedBy.IsSolidAt(key)
             && (_current == Layer.Disk || (_current == Layer.Flushing && deletedBy.Sequence > Ranges!.TopAfter)))
         {
             // The layers below a tombstone have no live key in its range. Its own buffer may have later writes there.
@@ -222,7 +269,7 @@ internal sealed class MergedCursor(
     {
         if (_diskLive)
         {
-            _disk!.VerifyEnd(_descending ? -1 : 1);
+            _disk!.VerifyEnd(_direction);
         }
 
         _topLive = _flushingLive = _diskLive = false;
@@ -257,7 +304,7 @@ internal sealed class MergedCursor(
         _diskLive = _disk is not null && _disk.SeekAtOrAfter(_start);
         if (_startExclusive)
         {
-            PassKey(_start);
+            StepLayers(LayersOn(_start));
         }
     }
 
@@ -331,40 +378,44 @@ internal sealed class MergedCursor(
 
     private bool IsDiskPastEnd() => PastEnd(_disk!.KeyBeside(_descending ? _start : _end));
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool PastEnd(ReadOnlySpan<byte> key)
     {
         if (!_descending)
         {
-            if (_hasEnd && _end.Length == Layout.ItemPrefixBytes && key.Length >= Layout.ItemPrefixBytes)
-            {
-                // The end of a kind of items: id and kind decide. A general comparison takes several times as long.
-                var id = Layout.ReadId(key);
-                return id > _endId || (id == _endId && key[Layout.ItemPrefixBytes - 1] >= _end[Layout.ItemPrefixBytes - 1]);
-            }
-
-            return _hasEnd && key.SequenceCompareTo(_end) >= 0;
+            return _hasEnd && NameOrder.Compare(key, _end) >= 0;
         }
 
         var order = key.SequenceCompareTo(_start);
         return order < 0 || (order == 0 && _startExclusive);
     }
 
-    // Moves every layer that stands on a key. That may be the key of one of them, which is gone once it moves.
-    private void PassKey(ReadOnlySpan<byte> key)
+    private Layer LayersOn(ReadOnlySpan<byte> key)
     {
         var isTop = _current == Layer.Top || (_topLive && _top!.Key.SequenceEqual(key));
         var isFlushing = _current == Layer.Flushing || (_flushingLive && _flushing!.Key.SequenceEqual(key));
         var isDisk = _current == Layer.Disk || (_diskLive && _disk!.KeyBeside(key).SequenceEqual(key));
-        _topLive = isTop ? StepTop() : _topLive;
-        _flushingLive = isFlushing ? StepFlushing() : _flushingLive;
-        _diskLive = isDisk ? StepDisk() : _diskLive;
+        return (isTop ? Layer.Top : Layer.None) | (isFlushing ? Layer.Flushing : Layer.None) | (isDisk ? Layer.Disk : Layer.None);
     }
 
-    private bool StepTop() => _descending ? _top!.MovePrevious() : _top!.MoveNext();
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void StepLayers(Layer moved)
+    {
+        if ((moved & Layer.Top) != Layer.None)
+        {
+            _topLive = _descending ? _top!.MovePrevious() : _top!.MoveNext();
+        }
 
-    private bool StepFlushing() => _descending ? _flushing!.MovePrevious() : _flushing!.MoveNext();
+        if ((moved & Layer.Flushing) != Layer.None)
+        {
+            _flushingLive = _descending ? _flushing!.MovePrevious() : _flushing!.MoveNext();
+        }
 
-    private bool StepDisk() => _descending ? _disk!.MovePrevious() : _disk!.MoveNext();
+        if ((moved & Layer.Disk) != Layer.None)
+        {
+            _diskLive = _disk!.Move(_direction);
+        }
+    }
 
     /// <param name="TopAfter">Later sequence numbers are of the top buffer.</param>
     internal sealed record RangeView(int Table, DeletedRanges Tombstones, ulong TopAfter);

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Storage;
 
 /// <summary>Walks items of one collection, as they were when the walk was opened. One thread at a time; dispose once, before the
@@ -99,7 +101,7 @@ public sealed class ItemCursor : IDisposable
         if (_inline is not null)
         {
             var isThere = _inline.MoveNext();
-            if (isThere && _meter!.IsOn)
+            if (isThere)
             {
                 Charge();
             }
@@ -170,13 +172,16 @@ public sealed class ItemCursor : IDisposable
         return cursor;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Charge()
     {
         if (_meter is { IsOn: true })
         {
-            _meter.Visit((long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength));
+            _meter.Visit(CountBytes());
         }
     }
+
+    private long CountBytes() => (long)Name.Length + (_inline is null && _documentLayers is null ? _records!.StoredHead.Length : ValueLength);
 
     /// <summary>Walks the times of members beside the members, which costs less than a lookup for each.</summary>
     private sealed class DueMembers(ItemCursor times, long clockMs, bool isDescending)

@@ -21,11 +21,18 @@ public readonly struct ItemOrder
 
     public long Count => _count;
 
-    /// <summary>There are so few items that each question walks them.</summary>
+    /// <summary>There are so few items that a question has the price of a walk.</summary>
     public bool IsSmall => _count <= ItemRanks.ItemsMin;
 
     /// <summary>A question needs no walk over a large part of the collection.</summary>
     public bool IsQuick => IsSmall || IsCounted;
+
+    /// <summary>The node has the counts, and no price depends on the way to a rank. Nodes differ in this.</summary>
+    public bool IsSearchFree => IsUnpriced && HasCounts;
+
+    /// <summary>A search by rank is better than a walk over so many items. A reader with time counts the collection for later ones.</summary>
+    public bool PrefersSearch(long passed) =>
+        IsSearchFree || (IsUnpriced && Layers.IsPublished && !_view.IsPrompt && passed >= Math.Max(FewItems, _count / FewItems));
 
     /// <summary>So many items have to be counted to find a rank. A write command is told so once, and pays for them.</summary>
     public long TakeUncounted(long rank) => rank <= FewItems || IsSmall ? 0 : PayForCounting();
@@ -61,8 +68,16 @@ public readonly struct ItemOrder
 
     private LayerStack Layers => _view.Layers;
 
-    private bool IsCounted => ((Layers.IsWriting || Layers.IsEstimatingStep) && Layers.HasPaidForRanks(_id))
-        || (!Layers.IsWriting && Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence));
+    private bool IsCounted => ((Layers.IsWriting || Layers.IsEstimatingStep) && Layers.HasPaidForRanks(_id)) || (!Layers.IsWriting && HasCounts);
+
+    private bool HasCounts => Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence);
+
+    private bool IsUnpriced => !Meter.IsOn && !Layers.IsWriting && !Layers.IsEstimatingStep;
+
+    /// <summary>A question has the price of a walk, and nobody pays it. So it may use counts, and make those of a small collection.</summary>
+    private bool SkipsWalk => _count > FewItems && IsUnpriced && (HasCounts || (IsSmall && Layers.Top.Notes.Ranked.HasRoomForSmall));
+
+    private StretchSearch Stretches => new(Layers, _id, _kind, _count);
 
     /// <summary>The number of items before a name, which need not be one of theirs.</summary>
     public long CountBefore(scoped ReadOnlySpan<byte> name)
@@ -77,16 +92,16 @@ public readonly struct ItemOrder
             return 0;
         }
 
-        var end = _view.NameItem(_id, _kind, name).ToArray();
-        if (IsSmall)
+        if (IsSmall && !SkipsWalk)
         {
-            return CountBetween([], end);
+            return CountBetween([], _view.NameItem(_id, _kind, name));
         }
 
-        ChargeSearch(end.AsSpan(Collection.PrefixBytes));
+        ChargeSearch(name);
         using var paused = Meter.Pause();
-        _ = CountedRanks().TryCountBefore(end, Layers.Sequence, out var start, out var before);
-        return before + CountBetween(start, end);
+        var end = _view.NameItem(_id, _kind, name);
+        _ = Stretches.TryFind(end, rank: 0, out var stretch);
+        return stretch.First + CountBetween(stretch.Start.Span, end);
     }
 
     /// <summary>Walks on from the item of a rank.</summary>
@@ -103,8 +118,13 @@ public readonly struct ItemOrder
         {
             var range = new KeyRange { Descending = descending };
             var all = HasDueMembers ? Collection.ScanLive(_view, _id, range) : ItemCursor.Over(_view, _inline, _kind, range);
-            Pass(all, rank);
-            return all;
+            return Pass(all, rank);
+        }
+
+        var isWalked = rank <= FewItems || IsSmall;
+        if (isWalked ? rank > ItemRanks.FineStretchItems && SkipsWalk : !Meter.IsOn)
+        {
+            return Search(rank, descending);
         }
 
         if (IsSmall && rank > FewItems && rank > _count / 2)
@@ -113,9 +133,9 @@ public readonly struct ItemOrder
             return TurnAround(Scan([], [], !descending), _count - 1 - rank, descending);
         }
 
-        if (rank <= FewItems || IsSmall || !Meter.IsOn)
+        if (isWalked)
         {
-            return Search(rank, descending);
+            return Pass(Scan([], [], descending), rank);
         }
 
         byte[] name;
@@ -148,32 +168,30 @@ public readonly struct ItemOrder
         if (Collection.PrefixBytes + name.Length >= ItemRanks.NameBytesMax)
         {
             // Names with so long a beginning in common share a stretch, however many they are. This walk pays for those that the search passes.
-            var end = _view.NameItem(_id, _kind, name).ToArray();
+            var end = _view.NameItem(_id, _kind, name);
             _ = CountBetween(end[..ItemRanks.NameBytesMax], end);
         }
     }
 
-    private long CountBetween(byte[] start, byte[] end) => CountAll(Scan(start, end, descending: false));
+    private long CountBetween(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => CountAll(Scan(start, end, descending: false));
 
     private ItemCursor Search(long rank, bool descending)
     {
         var ascendingRank = descending ? _count - 1 - rank : rank;
-        var start = Array.Empty<byte>();
-        if (rank <= FewItems || IsSmall || !CountedRanks().TryFind(ascendingRank, Layers.Sequence, out start, out var left))
+        if (!Stretches.TryFind([], ascendingRank, out var stretch))
         {
-            var all = Scan([], [], descending);
-            Pass(all, rank);
-            return all;
+            return Pass(Scan([], [], descending), rank);
         }
 
-        var items = Scan(start, [], descending: false);
-        if (descending)
+        var before = ascendingRank - stretch.First;
+        if (descending && stretch.Items <= 2 * ItemRanks.FineStretchItems && !Layers.IsWriting)
         {
-            return TurnAround(items, left, descending);
+            return Pass(Scan([], stretch.End.Span, descending), stretch.Items - 1 - before);
         }
 
-        Pass(items, left);
-        return items;
+        // The price of a search covers the items before its end, and not those behind it.
+        var items = Scan(stretch.Start.Span, [], descending: false);
+        return descending ? TurnAround(items, before, descending) : Pass(items, before);
     }
 
     /// <summary>Opens a walk at the first item of the stretch that holds a rank.</summary>
@@ -181,9 +199,9 @@ public readonly struct ItemOrder
     /// <returns>Null when the counts cannot answer for this view.</returns>
     internal ItemCursor? ScanStretch(long rank, out long first)
     {
-        var isFound = CountedRanks().TryFind(rank, Layers.Sequence, out var start, out var left);
-        first = rank - left;
-        return isFound ? Scan(start, [], descending: false) : null;
+        var isFound = Stretches.TryFind([], rank, out var stretch);
+        first = stretch.First;
+        return isFound ? Scan(stretch.Start.Span, [], descending: false) : null;
     }
 
     private bool Jumps(long stops) => !HasDueMembers && _count > DrawnByWalkMax && stops < _count / FewItems;
@@ -193,6 +211,12 @@ public readonly struct ItemOrder
         if (IsCounted)
         {
             return 0;
+        }
+
+        if (Layers.IsPublished)
+        {
+            // The count needs all changes since its view, which a slow read opens after this estimate.
+            _ = Stretches.Watch();
         }
 
         Layers.PayForRanks(_id);
@@ -205,9 +229,9 @@ public readonly struct ItemOrder
     {
         using (items)
         {
-            Pass(items, passed + 1);
+            _ = Pass(items, passed + 1);
             var name = _view.NameItem(_id, _kind, items.Name);
-            return descending ? Scan([], [.. name, 0], descending) : Scan(name.ToArray(), [], descending);
+            return descending ? Scan([], [.. name, 0], descending) : Scan(name, [], descending);
         }
     }
 
@@ -223,7 +247,7 @@ public readonly struct ItemOrder
         return count;
     }
 
-    private static void Pass(ItemCursor items, long count)
+    private static ItemCursor Pass(ItemCursor items, long count)
     {
         try
         {
@@ -231,6 +255,8 @@ public readonly struct ItemOrder
             {
                 count--;
             }
+
+            return items;
         }
         catch (Exception e) when (e is LongWalkException or OverBudgetException or ReadInterruptedException)
         {
@@ -239,47 +265,6 @@ public readonly struct ItemOrder
         }
     }
 
-    /// <summary>The counts; they may not answer for this view.</summary>
-    private ItemRanks CountedRanks()
-    {
-        var ranks = Layers.Top.Notes.Ranked.Watch(_id, _kind, Layers.IsPublished ? null : Layers.Sequence);
-        if (ranks.CanCountAt(Layers.Sequence))
-        {
-            ranks.Take(CountStretches([], []), Layers.Sequence);
-        }
-
-        var overgrown = ranks.TakeOvergrown(Layers.Sequence);
-        for (var i = 0; i < overgrown.Count; i++)
-        {
-            var (start, end) = overgrown[i];
-            ranks.Split(start, end, CountStretches(start, end), Layers.Sequence);
-        }
-
-        return ranks;
-    }
-
-    private ItemCounter CountStretches(byte[] start, byte[] end)
-    {
-        var counter = new ItemCounter();
-        using var items = ScanRecords(start, end, descending: false);
-        while (items.MoveNext())
-        {
-            counter.Add(items.Key);
-        }
-
-        return counter;
-    }
-
-    private ItemCursor Scan(byte[] start, byte[] end, bool descending) =>
-        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Meter, Layers);
-
-    /// <param name="start">With the id and the kind; empty for the first item.</param>
-    /// <param name="end">The same; empty for the last item.</param>
-    private MergedCursor ScanRecords(byte[] start, byte[] end, bool descending) => Layers.ScanItems(_id, new KeyRange
-    {
-        Start = start.Length > 0 ? start : _view.NameItem(_id, _kind, default).ToArray(),
-        End = end.Length > 0 ? end : _view.NameItem(_id, (byte)(_kind + 1), default).ToArray(),
-        HasEnd = true,
-        Descending = descending,
-    });
+    private ItemCursor Scan(scoped ReadOnlySpan<byte> start, scoped ReadOnlySpan<byte> end, bool descending) =>
+        new(Stretches.Scan(start, end, descending), Collection.PrefixBytes, Meter, Layers);
 }

@@ -108,6 +108,21 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
 
     public bool MovePrevious() => Move(-1);
 
+    /// <summary>Moves only if the next record is in this leaf, and has no longer key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryMoveInLeaf(int direction, int keyBytesMax)
+    {
+        var index = _index + direction;
+        if ((uint)index >= (uint)_leaf.Count || _leaf[index].Key.Length > keyBytesMax)
+        {
+            return false;
+        }
+
+        _node = _leaf[index];
+        _index = index;
+        return true;
+    }
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool Move(int direction)
     {
