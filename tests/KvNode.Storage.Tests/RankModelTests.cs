@@ -108,6 +108,45 @@ public sealed class RankModelTests : IDisposable
         }
     }
 
+    [Fact]
+    public void ACopyOfNamesServesOnlyViewsThatHaveTheseNames()
+    {
+        using var old = _store.OpenView();
+        Assert.Equal(Name(Gap), SecondName(old));
+        Write([Gap, Gap + 1]);
+        using var now = _store.OpenView();
+        Assert.Equal(Name(Gap + 1), SecondName(now));
+        Assert.Equal(Name(Gap), SecondName(old));
+        using var batch = new TestBatch(_store, ++_index);
+        var mark = batch.View.Mark();
+        Toggle(batch.View, [Gap + 1, Gap + 2]);
+        Assert.Equal(Name(Gap + 2), SecondName(batch.View));
+        batch.View.UndoTo(mark);
+        Assert.Equal(Name(Gap + 1), SecondName(batch.View));
+
+        // The first reads after a write may make no copy.
+        static byte[]? SecondName(KeyspaceView view)
+        {
+            var order = new Collection(view, "map"u8, TestLayouts.OfMaps.Tag).OrderOf(Collection.Member, Items);
+            return Enumerable.Range(0, 20).Select(_ => order.TryGetNames(1, out var names, out var index) ? names[index].ToArray() : null).ToList()[^1];
+        }
+    }
+
+    [Fact]
+    public void CopiesOfNamesStayWithinTheirMemory()
+    {
+        using var view = _store.OpenView();
+        _ = Compare(view, _model, new Random(1));
+        var ranked = view.Layers.Top.Notes.Ranked;
+        var ranks = ranked.Watch(Layout.FirstId, Collection.Member, writer: null);
+        Assert.True(ranks.TryFind([], rank: 0, view.Layers.Sequence, out var stretch));
+        ranks.KeepNames(stretch, new byte[RankedCollections.NameBytesMax], view.Layers.Sequence);
+        Assert.False(ranked.TryAdmitNames(Items));
+        Assert.Equal(1, Enumerable.Range(0, RankedCollections.RefusalsMax).Count(_ => ranked.TryAdmitNames(1)));
+        Assert.True(ranks.TryFind([], rank: 0, view.Layers.Sequence, out stretch));
+        Assert.Null(stretch.Names);
+    }
+
     [Theory]
     [InlineData(1_000_000, ItemRanks.FineStretchItems)]
     [InlineData(100 << 20, 100)]
@@ -136,13 +175,14 @@ public sealed class RankModelTests : IDisposable
             var name = Name(model[rank]);
             Assert.Equal(rank, order.CountBefore(name));
             Assert.Equal(rank + 1, order.CountBefore([.. name, 0]));
+            Assert.True(!order.TryGetNames(rank, out var names, out var index) || names[index].SequenceEqual(name));
             using var forward = order.ScanFrom(rank, descending: false);
             using var backward = order.ScanFrom(model.Count - 1 - rank, descending: true);
             Assert.True(forward.MoveNext() && forward.Name.SequenceEqual(name));
             Assert.True(backward.MoveNext() && backward.Name.SequenceEqual(name));
         }
 
-        return (view.Layers.Steps - steps) / (4 * Ranks);
+        return (view.Layers.Steps - steps) / (5 * Ranks);
     }
 
     private void WriteSome(Random random)

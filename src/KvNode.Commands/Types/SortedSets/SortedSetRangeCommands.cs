@@ -4,6 +4,7 @@ using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets.Level1;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
 
@@ -118,19 +119,13 @@ internal static class SortedSetRangeCommands
         }
 
         range.SkipOffset(set);
-        using var members = new MemberWalk(set, range);
         if (range.Kind == RangeKind.Rank)
         {
-            range.FindRanks(set.Count, out _, out var count);
-            MemberReply.WriteHeader(cx.Reply, count <= cx.Reply.ItemsMax ? count : throw new ReplyTooLargeException(cx.Reply.BytesMax), range.HasScores);
-            while (members.MoveNext())
-            {
-                MemberReply.Write(cx.Reply, members.Member, range.HasScores ? members.Score : 0, range.HasScores);
-            }
-
+            ReturnRanks(cx.Reply, set, range);
             return;
         }
 
+        using var members = new MemberWalk(set, range);
         using var found = new MemberReply(cx.Reply, range.HasScores);
         while (members.MoveNext())
         {
@@ -138,6 +133,53 @@ internal static class SortedSetRangeCommands
         }
 
         found.End();
+    }
+
+    private static void ReturnRanks(RespWriter reply, in SortedSetValue set, in MemberRange range)
+    {
+        range.FindRanks(set.Count, out var first, out var count);
+        var order = set.Order;
+        if (count <= Math.Min(ItemOrder.FewItems, reply.ItemsMax) && order is { Count: > ItemOrder.FewItems, IsSearchFree: true })
+        {
+            MemberReply.WriteHeader(reply, count, range.HasScores);
+            var written = WriteFromMemory(reply, order, range, first, count);
+            using var rest = written == count ? default : set.ScanFromRank(first + written, range.IsReverse);
+            WriteMembers(reply, rest, count - written, range.HasScores);
+            return;
+        }
+
+        // A budget pays for the search, also if the reply is too long.
+        using var members = count == 0 ? default : new ScoreCursor(order.ScanFrom(first, range.IsReverse));
+        MemberReply.WriteHeader(reply, count <= reply.ItemsMax ? count : throw new ReplyTooLargeException(reply.BytesMax), range.HasScores);
+        WriteMembers(reply, members, count, range.HasScores);
+    }
+
+    /// <returns>The number of members that it has written.</returns>
+    private static long WriteFromMemory(RespWriter reply, in ItemOrder order, in MemberRange range, long first, long count)
+    {
+        var direction = range.IsReverse ? -1 : 1;
+        var rank = range.IsReverse ? order.Count - 1 - first : first;
+        var written = 0L;
+        while (written < count && order.TryGetNames(rank + (direction * written), out var names, out var index))
+        {
+            var end = Math.Min(count, written + (range.IsReverse ? index + 1 : names.Count - index));
+            Invariant.Check(end > written, "the stretch of a rank has its item");
+            for (; written < end; written++, index += direction)
+            {
+                var name = names[index];
+                MemberReply.Write(reply, name[ScoreBytes.Length..], range.HasScores ? ScoreBytes.Read(name) : 0, range.HasScores);
+            }
+        }
+
+        return written;
+    }
+
+    private static void WriteMembers(RespWriter reply, ScoreCursor members, long count, bool hasScores)
+    {
+        for (; count > 0 && members.MoveNext(); count--)
+        {
+            MemberReply.Write(reply, members.Member, hasScores ? members.Score : 0, hasScores);
+        }
     }
 
     /// <summary>The number of members stands before them. So it counts them first, and walks over them again.</summary>

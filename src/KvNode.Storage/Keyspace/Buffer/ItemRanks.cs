@@ -35,6 +35,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
     // A question that meets a stretch with so much more than its room is no quick one.
     private const int ExcessMax = 4096;
 
+    private const int ReadsPerCopy = 16;
+
     private readonly Lock _gate = new();
     private readonly RankChanges _changes = new();
 
@@ -49,6 +51,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private int _changesMax = ChangesMax;
     private int _holds;
 
+    // The lead of recent changes, which count twice, over questions.
+    private int _changesAhead;
+
     // Changes up to this sequence number are forgotten, or were never noted.
     private ulong _forgotten = since;
 
@@ -57,6 +62,12 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     /// <summary>A measure of its memory, and of the work to count the items again.</summary>
     public int Stretches => _tree?.Stretches ?? 0;
+
+    /// <inheritdoc cref="StretchTree.NameBytes"/>
+    public long NameBytes => _tree?.NameBytes ?? 0;
+
+    /// <summary>Copies of names last long enough to repay their making. Beside many writes only some reads make one, so a busy page still gets it.</summary>
+    public bool IsWorthCopying => _changesAhead == 0 || Random.Shared.Next(ReadsPerCopy) == 0;
 
     /// <summary>Readers take turns at long counts, so that only the first one has the work.</summary>
     public Lock Counting { get; } = new();
@@ -133,17 +144,32 @@ internal sealed class ItemRanks(byte kind, ulong since)
     {
         lock (_gate)
         {
-            if (!TryMoveTo(sequence))
+            if (TryFindAgain(start, counter.Items, sequence, out var place))
             {
-                return;
-            }
-
-            var place = _tree!.Find(start);
-            if (place.Items == counter.Items && place.Start.Span.SequenceEqual(start))
-            {
-                _tree.Split(place, counter.Finish());
+                _tree!.Split(place, counter.Finish());
                 DropEmptyIfDue(_tree);
             }
+        }
+    }
+
+    /// <summary>Keeps a copy of a view's names in one stretch, until that changes.</summary>
+    /// <param name="names">See <see cref="Stretch.Names"/>.</param>
+    public void KeepNames(in Stretch stretch, byte[] names, ulong sequence)
+    {
+        lock (_gate)
+        {
+            if (TryFindAgain(stretch.Start.Span, stretch.Items, sequence, out var place))
+            {
+                _tree!.SetNames(place, names);
+            }
+        }
+    }
+
+    public void DropNames()
+    {
+        lock (_gate)
+        {
+            _tree?.DropNames();
         }
     }
 
@@ -160,6 +186,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
         lock (_gate)
         {
             _changes.Add(sequence, Cut(name), difference);
+            _changesAhead = Math.Min(_changesAhead + 2, ChangesMax);
             var most = _holds > 0 ? HeldChangesMax : BatchFactor * _changesMax;
             if (_changes.Exceed(most))
             {
@@ -211,11 +238,23 @@ internal sealed class ItemRanks(byte kind, ulong since)
                 return false;
             }
 
+            _changesAhead = Math.Max(_changesAhead - 1, 0);
             var first = 0L;
             var place = name.IsEmpty ? _tree!.Find(rank, out first) : _tree!.Find(name);
-            stretch = new Stretch(place.Start, place.FindEnd(), name.IsEmpty ? first : place.CountBefore(), place.Items, IsOvergrown: place.Room < 0);
+            if (place.Names is { } names)
+            {
+                CacheLine.PrefetchArray(names);
+            }
+
+            stretch = new Stretch(place.Start, place.FindEnd(), name.IsEmpty ? first : place.CountBefore(), place.Items, IsOvergrown: place.Room < 0, place.Names);
             return true;
         }
+    }
+
+    private bool TryFindAgain(ReadOnlySpan<byte> start, long items, ulong sequence, out StretchTree.Place place)
+    {
+        place = TryMoveTo(sequence) ? _tree!.Find(start) : default;
+        return place.IsValid && place.Items == items && place.Start.Span.SequenceEqual(start);
     }
 
     private bool TryMoveTo(ulong sequence)
@@ -253,7 +292,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
         var items = direction * change.Difference;
         var weight = items * ItemCounter.WeightOf(name.Length);
-        var room = StretchTree.Add(change.Place, items, weight);
+        var room = _tree!.Add(change.Place, items, weight);
         if (room < -ExcessMax && (long)room + weight >= -ExcessMax)
         {
             _ = _swollen.Add(change.Place.Start.ToArray());
@@ -293,5 +332,6 @@ internal sealed class ItemRanks(byte kind, ulong since)
     /// <summary>A stretch as one view has it. An empty bound stands for that end of the collection.</summary>
     /// <param name="First">The rank of its first item.</param>
     /// <param name="IsOvergrown">It has doubled. The caller counts its items, for <see cref="Split"/>.</param>
-    internal readonly record struct Stretch(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End, long First, long Items, bool IsOvergrown);
+    /// <param name="Names">For <see cref="StretchNames"/>. Null: there is no copy. Empty: they are too long for one.</param>
+    internal readonly record struct Stretch(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End, long First, long Items, bool IsOvergrown, byte[]? Names);
 }

@@ -17,11 +17,17 @@ internal sealed class RankedCollections
     /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
     public const int RememberedMax = 1024;
 
-    // Beyond so many stretches, about 64 MiB, new ones are long.
+    /// <summary>The memory for copies of names.</summary>
+    public const int NameBytesMax = 32 * 1024 * 1024;
+
+    /// <summary>After so many reads without room all copies are dropped, so that other stretches get their turn.</summary>
+    public const int RefusalsMax = 1024 * 1024;
+
+    // Beyond so many stretches, about 80 MiB, new ones are long.
     private const int FineStretchesMax = 2 * 1024 * 1024;
 
-    // The stretches are summed again after counts of so many items.
-    private const int ItemsPerSum = 64 * 1024;
+    // The memory is summed again after counts and copies of so many items.
+    private const int ItemsPerSum = 16 * 1024;
 
     private readonly Lock _gate = new();
 
@@ -38,6 +44,8 @@ internal sealed class RankedCollections
     private ulong _published;
     private ulong _publishedBefore;
     private long _stretches;
+    private long _nameBytes;
+    private int _refusals;
     private long _itemsSinceSum;
     private int _changesMax = ItemRanks.ChangesMax;
 
@@ -55,19 +63,29 @@ internal sealed class RankedCollections
     {
         lock (_gate)
         {
-            _itemsSinceSum += items;
-            if (_itemsSinceSum >= ItemsPerSum)
+            SumIfDue(items);
+            var room = (FineStretchesMax - _stretches) / 2;
+            return room <= 0 ? ItemRanks.StretchItems : (int)Math.Clamp(items / room, ItemRanks.FineStretchItems, ItemRanks.StretchItems);
+        }
+    }
+
+    /// <summary>Asks for room to copy so many names.</summary>
+    public bool TryAdmitNames(long items)
+    {
+        lock (_gate)
+        {
+            SumIfDue(items);
+            if (_nameBytes >= NameBytesMax && ++_refusals > RefusalsMax)
             {
-                _itemsSinceSum = 0;
-                _stretches = 0;
+                _refusals = 0;
+                _nameBytes = 0;
                 foreach (var (_, ranks) in _byCollection)
                 {
-                    _stretches += ranks.Stretches;
+                    ranks.DropNames();
                 }
             }
 
-            var room = (FineStretchesMax - _stretches) / 2;
-            return room <= 0 ? ItemRanks.StretchItems : (int)Math.Clamp(items / room, ItemRanks.FineStretchItems, ItemRanks.StretchItems);
+            return _nameBytes < NameBytesMax;
         }
     }
 
@@ -160,6 +178,24 @@ internal sealed class RankedCollections
             {
                 ranks.UndoTo(sequence);
             }
+        }
+    }
+
+    private void SumIfDue(long items)
+    {
+        _itemsSinceSum += Math.Max(items, ItemRanks.FineStretchItems);
+        if (_itemsSinceSum < ItemsPerSum)
+        {
+            return;
+        }
+
+        _itemsSinceSum = 0;
+        _stretches = 0;
+        _nameBytes = 0;
+        foreach (var (_, ranks) in _byCollection)
+        {
+            _stretches += ranks.Stretches;
+            _nameBytes += ranks.NameBytes;
         }
     }
 

@@ -13,11 +13,29 @@ internal sealed class StretchTree
 
     public int Stretches { get; private set; } = 1;
 
-    /// <summary>Adds to the items of a stretch.</summary>
+    /// <summary>The memory of all <see cref="StretchNames"/>.</summary>
+    public long NameBytes { get; private set; }
+
+    /// <param name="names">Null: the stretch has no copy any more.</param>
+    public void SetNames(in Place place, byte[]? names)
+    {
+        ref var entry = ref place.Leaf!.Entries[place.Index];
+        NameBytes += (names?.Length ?? 0) - (entry.Names?.Length ?? 0);
+        entry.Names = names;
+    }
+
+    public void DropNames()
+    {
+        DropNames(_root);
+        NameBytes = 0;
+    }
+
+    /// <summary>Adds to the items of a stretch, and drops the copy of its names.</summary>
     /// <param name="weight">Is taken from its room.</param>
     /// <returns>The room that is left.</returns>
-    public static int Add(in Place place, int items, int weight)
+    public int Add(in Place place, int items, int weight)
     {
+        SetNames(place, null);
         var node = place.Leaf!;
         ref var entry = ref node.Entries[place.Index];
         entry.Items += items;
@@ -38,6 +56,7 @@ internal sealed class StretchTree
             node = children[node.IndexOf(name)];
         }
 
+        node.Prefetch();
         return new Place(node, node.IndexOf(name), node.Version);
     }
 
@@ -49,6 +68,7 @@ internal sealed class StretchTree
         while (true)
         {
             var entries = node.Entries;
+            CacheLine.PrefetchArray(entries);
             var index = 0;
             for (; index < entries.Length - 1 && left >= entries[index].Items; index++)
             {
@@ -68,6 +88,7 @@ internal sealed class StretchTree
     /// <summary>Replaces a stretch by its parts. The first one keeps the start. They have as many items together, unless the tree is new.</summary>
     public void Split(in Place place, List<Part> parts)
     {
+        SetNames(place, null);
         Stretches += parts.Count - 1;
         parts[0] = parts[0] with { Start = place.Start };
         var node = place.Leaf!;
@@ -109,6 +130,18 @@ internal sealed class StretchTree
         }
 
         return items;
+    }
+
+    private static void DropNames(Node node)
+    {
+        for (var i = 0; i < node.Entries.Length; i++)
+        {
+            node.Entries[i].Names = null;
+            if (node.Children is { } children)
+            {
+                DropNames(children[i]);
+            }
+        }
     }
 
     private static void Gather(Node node, List<Part> parts)
@@ -155,7 +188,7 @@ internal sealed class StretchTree
 
     /// <summary>A stretch, or all stretches below a node.</summary>
     /// <param name="Room">The weight that a stretch may gain before it is split.</param>
-    internal readonly record struct Part(ReadOnlyMemory<byte> Start, long Items, int Room, Node? Child = null);
+    internal readonly record struct Part(ReadOnlyMemory<byte> Start, long Items, int Room, Node? Child = null, byte[]? Names = null);
 
     /// <summary>The place of a stretch in the tree, as long as it <see cref="IsValid"/>.</summary>
     internal readonly record struct Place(Node? Leaf, int Index, int Version)
@@ -165,6 +198,8 @@ internal sealed class StretchTree
         public long Items => Leaf!.Entries[Index].Items;
 
         public int Room => Leaf!.Entries[Index].Room;
+
+        public byte[]? Names => Leaf!.Entries[Index].Names;
 
         /// <summary>Empty for the first stretch.</summary>
         public ReadOnlyMemory<byte> Start => Leaf!.StartAt(Index);
@@ -205,7 +240,7 @@ internal sealed class StretchTree
     }
 
     /// <param name="StartEnd">The offset behind its start among the starts of its node.</param>
-    internal record struct Entry(long Items, int Room, int StartEnd);
+    internal record struct Entry(long Items, int Room, int StartEnd, byte[]? Names);
 
     internal sealed class Node
     {
@@ -231,6 +266,12 @@ internal sealed class StretchTree
         {
             var offset = index == 0 ? 0 : Entries[index - 1].StartEnd;
             return new ReadOnlyMemory<byte>(_starts, offset, Entries[index].StartEnd - offset);
+        }
+
+        public void Prefetch()
+        {
+            CacheLine.PrefetchArray(Entries);
+            CacheLine.PrefetchArray(_starts);
         }
 
         /// <summary>The last entry that does not start behind a name.</summary>
@@ -260,7 +301,7 @@ internal sealed class StretchTree
             var parts = new Part[to - from];
             for (var i = from; i < to; i++)
             {
-                parts[i - from] = new Part(StartAt(i), Entries[i].Items, Entries[i].Room, Children?[i]);
+                parts[i - from] = new Part(StartAt(i), Entries[i].Items, Entries[i].Room, Children?[i], Entries[i].Names);
             }
 
             return parts;
@@ -273,7 +314,7 @@ internal sealed class StretchTree
             for (var i = 0; i < parts.Length; i++)
             {
                 bytes += parts[i].Start.Length;
-                Entries[i] = new Entry(parts[i].Items, parts[i].Room, bytes);
+                Entries[i] = new Entry(parts[i].Items, parts[i].Room, bytes, parts[i].Names);
             }
 
             _starts = new byte[bytes];

@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace KvNode.Storage;
 
 /// <summary>The items of one kind in a collection by their rank. In a large collection the first question counts all items; later ones
@@ -97,11 +99,22 @@ public readonly struct ItemOrder
             return CountBetween([], _view.NameItem(_id, _kind, name));
         }
 
+        var mayCopy = IsUnpriced;
         ChargeSearch(name);
         using var paused = Meter.Pause();
         var end = _view.NameItem(_id, _kind, name);
         _ = Stretches.TryFind(end, rank: 0, out var stretch);
-        return stretch.First + CountBetween(stretch.Start.Span, end);
+        return stretch.First + (TryGetNames(stretch, mayCopy, out var names) ? names.CountBefore(name) : CountBetween(stretch.Start.Span, end));
+    }
+
+    /// <summary>Finds the name of a rank and its neighbors in memory, if <see cref="IsSearchFree"/>.</summary>
+    /// <param name="index">Of that rank among the names.</param>
+    /// <returns>False when the caller has to walk.</returns>
+    public bool TryGetNames(long rank, out StretchNames names, out int index)
+    {
+        _ = Stretches.TryFind([], rank, out var stretch);
+        index = (int)(rank - stretch.First);
+        return TryGetNames(stretch, mayCopy: true, out names);
     }
 
     /// <summary>Walks on from the item of a rank.</summary>
@@ -170,6 +183,45 @@ public readonly struct ItemOrder
             // Names with so long a beginning in common share a stretch, however many they are. This walk pays for those that the search passes.
             var end = _view.NameItem(_id, _kind, name);
             _ = CountBetween(end[..ItemRanks.NameBytesMax], end);
+        }
+    }
+
+    private bool TryGetNames(in ItemRanks.Stretch stretch, bool mayCopy, out StretchNames names)
+    {
+        var bytes = stretch.Names;
+        if (bytes is null && mayCopy && stretch.Items is > 0 and <= StretchNames.CountMax
+            && Stretches.Watch() is { IsWorthCopying: true } ranks && Layers.Top.Notes.Ranked.TryAdmitNames(stretch.Items))
+        {
+            bytes = CopyNames(stretch);
+            ranks.KeepNames(stretch, bytes, Layers.Sequence);
+        }
+
+        names = new StretchNames(bytes!);
+        return bytes is { Length: > 0 };
+    }
+
+    /// <returns>Empty when they are too long.</returns>
+    private byte[] CopyNames(in ItemRanks.Stretch stretch)
+    {
+        var room = ArrayPool<byte>.Shared.Rent(StretchNames.BytesMax);
+        try
+        {
+            var names = new StretchNames.Builder(room.AsSpan(0, StretchNames.BytesMax), (int)stretch.Items);
+            using var items = Scan(stretch.Start.Span, [], descending: false);
+            for (var i = 0; i < stretch.Items; i++)
+            {
+                Invariant.Check(items.MoveNext(), "a stretch has as many items as its count says");
+                if (!names.TryAdd(items.Name))
+                {
+                    return [];
+                }
+            }
+
+            return names.ToArray();
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(room);
         }
     }
 

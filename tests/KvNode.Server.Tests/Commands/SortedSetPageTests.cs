@@ -7,8 +7,8 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>A read finds a long offset of LIMIT by ranks.</summary>
-public sealed class SortedSetOffsetTests : IDisposable
+/// <summary>A read finds its page by ranks, also behind a long offset of LIMIT.</summary>
+public sealed class SortedSetPageTests : IDisposable
 {
     private readonly CommandRunner _runner = new();
 
@@ -48,6 +48,7 @@ public sealed class SortedSetOffsetTests : IDisposable
     {
         Fill(members, hasOneScore: true);
         var first = _runner.Run(command);
+        Assert.Equal(first, _runner.Run(command));
         var (raw, ranges) = Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
         var args = new CommandArgs(raw, ranges);
         Assert.True(CommandTable.Default.TryFindRow(args, out var spec));
@@ -58,7 +59,32 @@ public sealed class SortedSetOffsetTests : IDisposable
         var read = new ReadContext(args, view, reply, _runner.Cursors) { State = new(CommandTable.Default), Level = _runner.Level };
         ((ReadCommand)spec).Run(ref read);
         Assert.Equal(first, Wire.Text(reply.Written));
-        Assert.InRange(view.Layers.Steps, 1, 64);
+        Assert.InRange(view.Layers.Steps, 0, 2);
+    }
+
+    /// <summary>Pages come partly from copies of names, and partly from walks. Some names are too long for a copy.</summary>
+    [Fact]
+    public void PagesFollowEachWrite()
+    {
+        const int Members = 400;
+        var random = new Random(Seeds.Next(nameof(PagesFollowEachWrite)));
+        Fill(Members, hasOneScore: false);
+        var scores = Enumerable.Range(0, Members).ToDictionary(static i => $"{i:d5}", StringComparer.Ordinal);
+        for (var round = 0; round < 500; round++)
+        {
+            var name = $"{random.Next(Members):d5}".PadRight(round % 100 == 0 ? 5000 : 0, 'x');
+            scores[name] = random.Next(Members);
+            _ = _runner.Run($"ZADD k {scores[name]} {name}");
+            var model = scores.OrderBy(static pair => pair.Value).ThenBy(static pair => pair.Key, StringComparer.Ordinal).ToList();
+            Assert.Equal($":{model.FindIndex(pair => pair.Key == name)}\r\n", _runner.Run($"ZRANK k {name}"));
+            foreach (var command in (string[])["ZRANGE", "ZREVRANGE"])
+            {
+                var (first, count) = (random.Next(Members), random.Next(1, 300));
+                var reply = Wire.ToJson(_runner.Run($"{command} k {first} {first + count - 1} WITHSCORES")).AsArray();
+                Assert.Equal(model.Skip(first).Take(count).SelectMany(static pair => (string[])[pair.Key, $"{pair.Value}"]), reply.Select(static word => word!.ToString()));
+                model.Reverse();
+            }
+        }
     }
 
     private void Fill(int members, bool hasOneScore) => _runner.Store.Write(db =>
