@@ -149,7 +149,7 @@ public sealed class RankModelTests : IDisposable
 
     [Theory]
     [InlineData(1_000_000, ItemRanks.FineStretchItems)]
-    [InlineData(100 << 20, 100)]
+    [InlineData(42_000_000, 100)]
     [InlineData(2_000_000_000, ItemRanks.StretchItems)]
     public void AHugeCollectionGetsLongerStretches(long items, int stretchItems) => Assert.Equal(stretchItems, new RankedCollections().ChooseStretchItems(items));
 

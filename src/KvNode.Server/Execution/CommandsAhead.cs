@@ -127,6 +127,10 @@ internal sealed class CommandsAhead(CommandTable table)
             if (first > 0 && first < args.Count)
             {
                 view.Expect(args[first], isRead: command.Cost.IsBlind is null);
+                if (view.ExpectsMembers)
+                {
+                    view.ExpectMember(args[args.Count - 1]);
+                }
             }
         }
 

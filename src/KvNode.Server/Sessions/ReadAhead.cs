@@ -26,6 +26,11 @@ internal static class ReadAhead
         for (; args.Count > 1 && args[1].Length <= KeyBytesMax; count++)
         {
             view.Expect(args[1]);
+            if (view.ExpectsMembers && args.Count > 2)
+            {
+                view.ExpectMember(args[2]);
+            }
+
             if (count == KeyspaceView.ExpectedKeysMax - 1 || !CommandReader.TryParse(following, ranges, out args, out var consumed))
             {
                 break;

@@ -30,14 +30,10 @@ public static unsafe class CacheLine
         }
     }
 
-    /// <summary>Begins to fetch the first 512 bytes of an array. It does not wait for its length.</summary>
+    /// <summary>Begins to fetch the first bytes of an array. It does not wait for its length.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static void PrefetchArray<T>(T[] array)
-    {
-        var start = (byte*)Unsafe.AsPointer(ref Unsafe.As<T, byte>(ref MemoryMarshal.GetArrayDataReference(array)));
-        PrefetchValue(start);
-        PrefetchValue(start + (4 * Bytes));
-    }
+    public static void PrefetchArray<T>(T[] array, int bytes = 6 * Bytes) =>
+        Prefetch(MemoryMarshal.CreateReadOnlySpan(ref Unsafe.As<T, byte>(ref MemoryMarshal.GetArrayDataReference(array)), bytes));
 
     /// <summary>Begins to fetch a cache line. Any address will do; without the instruction nothing happens.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

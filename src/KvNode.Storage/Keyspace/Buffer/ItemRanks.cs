@@ -29,9 +29,6 @@ internal sealed class ItemRanks(byte kind, ulong since)
     // The log may be so many times as long for the readers beside a large batch.
     private const int BatchFactor = 8;
 
-    // The length of the log during a count, which is useless without all changes since its view.
-    private const int HeldChangesMax = 64 * ChangesMax;
-
     // A question that meets a stretch with so much more than its room is no quick one.
     private const int ExcessMax = 4096;
 
@@ -56,6 +53,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     // Changes up to this sequence number are forgotten, or were never noted.
     private ulong _forgotten = since;
+
+    /// <summary>The length of the log during a count, which is useless without all changes since its view.</summary>
+    public int HeldChangesMax { get; init; }
 
     /// <summary>It is of no more use.</summary>
     public bool IsLost { get; private set; }
@@ -187,7 +187,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
         {
             _changes.Add(sequence, Cut(name), difference);
             _changesAhead = Math.Min(_changesAhead + 2, ChangesMax);
-            var most = _holds > 0 ? HeldChangesMax : BatchFactor * _changesMax;
+            var most = Math.Max(_holds > 0 ? HeldChangesMax : 0, BatchFactor * _changesMax);
             if (_changes.Exceed(most))
             {
                 Forget(most / 2, ulong.MaxValue);

@@ -17,14 +17,15 @@ internal sealed class RankedCollections
     /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
     public const int RememberedMax = 1024;
 
-    /// <summary>The memory for copies of names.</summary>
+    /// <summary>The most memory for copies of names.</summary>
     public const int NameBytesMax = 32 * 1024 * 1024;
 
     /// <summary>After so many reads without room all copies are dropped, so that other stretches get their turn.</summary>
     public const int RefusalsMax = 1024 * 1024;
 
-    // Beyond so many stretches, about 80 MiB, new ones are long.
-    private const int FineStretchesMax = 2 * 1024 * 1024;
+    // About the memory of a stretch, and twice that of a logged change.
+    private const int StretchBytes = 40;
+    private const int ChangeBytes = 128;
 
     // The memory is summed again after counts and copies of so many items.
     private const int ItemsPerSum = 16 * 1024;
@@ -49,6 +50,9 @@ internal sealed class RankedCollections
     private long _itemsSinceSum;
     private int _changesMax = ItemRanks.ChangesMax;
 
+    /// <summary>The memory for each of these: short stretches, copies of names, and the log of a count.</summary>
+    public long BytesMax { get; set => field = Math.Min(value, NameBytesMax); } = NameBytesMax;
+
     /// <summary>A collection that could as well be walked may be counted too.</summary>
     public bool HasRoomForSmall => _count < RememberedMax / 4;
 
@@ -64,7 +68,7 @@ internal sealed class RankedCollections
         lock (_gate)
         {
             SumIfDue(items);
-            var room = (FineStretchesMax - _stretches) / 2;
+            var room = ((BytesMax / StretchBytes) - _stretches) / 2;
             return room <= 0 ? ItemRanks.StretchItems : (int)Math.Clamp(items / room, ItemRanks.FineStretchItems, ItemRanks.StretchItems);
         }
     }
@@ -75,7 +79,7 @@ internal sealed class RankedCollections
         lock (_gate)
         {
             SumIfDue(items);
-            if (_nameBytes >= NameBytesMax && ++_refusals > RefusalsMax)
+            if (_nameBytes >= BytesMax && ++_refusals > RefusalsMax)
             {
                 _refusals = 0;
                 _nameBytes = 0;
@@ -85,7 +89,7 @@ internal sealed class RankedCollections
                 }
             }
 
-            return _nameBytes < NameBytesMax;
+            return _nameBytes < BytesMax;
         }
     }
 
@@ -119,7 +123,7 @@ internal sealed class RankedCollections
             }
 
             ShareChanges();
-            ranks = new ItemRanks(kind, writer ?? _published);
+            ranks = new ItemRanks(kind, writer ?? _published) { HeldChangesMax = (int)(BytesMax / ChangeBytes) };
             ranks.LimitChanges(_changesMax);
             _byCollection[id] = ranks;
             _count = _byCollection.Count;

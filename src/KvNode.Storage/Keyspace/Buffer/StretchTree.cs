@@ -68,7 +68,11 @@ internal sealed class StretchTree
         while (true)
         {
             var entries = node.Entries;
-            CacheLine.PrefetchArray(entries);
+            if (node.Children is null)
+            {
+                node.Prefetch();
+            }
+
             var index = 0;
             for (; index < entries.Length - 1 && left >= entries[index].Items; index++)
             {
@@ -270,7 +274,7 @@ internal sealed class StretchTree
 
         public void Prefetch()
         {
-            CacheLine.PrefetchArray(Entries);
+            CacheLine.PrefetchArray(Entries, EntriesMax * Unsafe.SizeOf<Entry>());
             CacheLine.PrefetchArray(_starts);
         }
 

@@ -202,7 +202,6 @@ internal sealed class LayerStack
 
     private bool TryFindItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
     {
-        Disk.Leaves?.PrefetchSlots(hash);
         var found = Top.TryGet(Sequence, Tables.Items, name, hash, out value);
 
         // A layer can hold items only of collections that are older than the layer above it.

@@ -222,6 +222,7 @@ public sealed partial class Store : IDisposable
         var tablesTaken = _tables.Taken;
         var layers = PinLayers(out var pin);
         _bytesBeforeBatch = layers.Active.RecordBytes;
+        layers.Active.Notes.Ranked.BytesMax = _options.WriteBufferBytes / 4;
         Size.Begin(layers.Active, _published.Sequence);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;

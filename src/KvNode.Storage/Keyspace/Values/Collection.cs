@@ -164,6 +164,7 @@ public ref struct Collection
         }
 
         view.Meter.Lookup(member.Length);
+        view.SearchedCollection = id;
         var name = id == 0 ? default : view.NameItem(id, kind, member);
         var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out value);
         view.Meter.Read(isFound ? CompressedText.LengthOfItem(tag, value) : 0);

@@ -85,10 +85,15 @@ public abstract class KeyspaceView
     public static int AsideOf(int database) => database + DatabaseCode.FirstAside;
 
     private const int CachedKeysMax = 4096;
+    private const int ExpectedMemberBytesMax = 200;
 
     private readonly ulong[] _expected = new ulong[ExpectedKeysMax];
     private int _expectedCount;
     private bool _expectsReads;
+    private ulong _lastExpectedKey;
+
+    // A bit for each expected hash that is of an item.
+    private uint _expectedItems;
     private int _database;
     private byte[] _itemName = new byte[256];
 
@@ -104,6 +109,9 @@ public abstract class KeyspaceView
 
     /// <summary>A disposed cursor over inline items, for the next such walk; null when there is none.</summary>
     internal ItemCursor? SpareCursor { get; set; }
+
+    /// <summary>The id of the last collection in which a member was looked up since <see cref="FetchExpected"/>, or 0. It is a hint.</summary>
+    internal ulong SearchedCollection { get; set; }
 
     private protected abstract StoreNotes Notes { get; }
 
@@ -196,6 +204,9 @@ public abstract class KeyspaceView
     /// <summary>The store has so many keys that lookups miss the processor's caches: <see cref="Expect"/> is worth some work.</summary>
     public bool IsBeyondCaches => Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0) > CachedKeysMax || Layers.Disk.Leaves is { IsLarge: true };
 
+    /// <summary>The last commands have looked up members of a large collection, so <see cref="ExpectMember"/> is worth a call.</summary>
+    public bool ExpectsMembers => SearchedCollection != 0;
+
     /// <summary>Begins to fetch a key from memory that a following command will use. Say so of some keys, call
     /// <see cref="FetchExpected"/>, then run the commands: their cache misses overlap. Changes no result.</summary>
     /// <param name="isRead">False: the command will most likely replace the key without a look at the disk.</param>
@@ -213,6 +224,22 @@ public abstract class KeyspaceView
         }
     }
 
+    /// <summary>Follows <see cref="Expect"/>. If that has named the same key as before, this member is fetched in its place.</summary>
+    public void ExpectMember(ReadOnlySpan<byte> member)
+    {
+        ref var hash = ref _expected[_expectedCount - 1];
+        if (hash != _lastExpectedKey || member.Length > ExpectedMemberBytesMax)
+        {
+            _lastExpectedKey = hash;
+            return;
+        }
+
+        hash = KeyHash.Of(Tables.Items, NameItem(SearchedCollection, Collection.Member, member));
+        _expectedItems |= 1U << (_expectedCount - 1);
+        Layers.Top.Index.PrefetchSlot(hash);
+        Layers.Disk.Leaves?.PrefetchSlots(hash);
+    }
+
     public void FetchExpected()
     {
         var hashes = _expected.AsSpan(0, _expectedCount);
@@ -223,10 +250,12 @@ public abstract class KeyspaceView
         {
             if ((keys[i] = index.PrefetchKey(hashes[i])) == 0)
             {
-                leaves?.PrefetchRecord(Table, hashes[i]);
+                leaves?.PrefetchRecord((_expectedItems & (1U << i)) == 0 ? Table : Tables.Items, hashes[i]);
             }
         }
 
+        _expectedItems = 0;
+        SearchedCollection = 0;
         foreach (var key in keys[..hashes.Length])
         {
             BufferIndex.PrefetchValue(key);
