@@ -80,7 +80,7 @@ compare() { # server name pipeline keys command...
     for _ in $(seq "$REPS"); do
         for twin in "$1" "cold_$1"; do
             line=$(run_load "$twin" "$requests" "${args[@]}")
-            echo "$twin,$(tr _, '  ' <<<"${2:0:24}") -P $3,${line%,*},0,${line#*,}" >>"$results"
+            echo "$twin,${2%%(*} -P $3,${line%,*},0,${line#*,}" >>"$results"
         done
     done
 }

@@ -190,9 +190,19 @@ public static unsafe class Libc
             UnmapMemory(memory + bytes, HugePageBytes - before);
         }
 
-        // A kernel without huge pages refuses. The memory is as good.
-        _ = MadvisePointer(memory, bytes, MADV_HUGEPAGE);
+        UseHugePages(memory, bytes);
         return memory;
+    }
+
+    /// <summary>Asks for huge pages wherever they fit into this memory. A kernel without them refuses, and the memory is as good.</summary>
+    public static void UseHugePages(byte* start, nuint bytes)
+    {
+        var first = RoundUp((nuint)start, HugePageBytes);
+        var end = (nuint)(start + bytes);
+        if (first + HugePageBytes <= end)
+        {
+            _ = MadvisePointer((byte*)first, end - first, MADV_HUGEPAGE);
+        }
     }
 
     /// <summary>Puts fresh zeroed memory in the place of a mapping.</summary>

@@ -120,7 +120,8 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         get
         {
             VerifyShort();
-            return Value[..^RecordChecksum.Bytes];
+            var record = _place == Place.Record && _depth == 0 ? _keys.Value : Value;
+            return record[..^RecordChecksum.Bytes];
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using KvNode.Native;
 using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
@@ -112,7 +113,10 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     {
         if (Volatile.Read(ref _slots) is { } slots)
         {
-            CacheLine.Prefetch(Unsafe.AsPointer(ref FirstOf(slots, hash)));
+            // The choices may lie in two cache lines.
+            var first = (ulong*)Unsafe.AsPointer(ref FirstOf(slots, hash));
+            CacheLine.Prefetch(first);
+            CacheLine.Prefetch(first + Choices - 1);
         }
     }
 
@@ -187,9 +191,21 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         // Threads may overwrite each other's count. One of them meets the number a little later.
         if (++_missed == (_mask / SlotsOfRead) + 1)
         {
-            _ = ThreadPool.UnsafeQueueUserWorkItem(
-                static index => Volatile.Write(ref index._slots, new ulong[index._mask + Choices]), this, preferLocal: false);
+            _ = ThreadPool.UnsafeQueueUserWorkItem(static index => index.MakeSlots(), this, preferLocal: false);
         }
+    }
+
+    /// <summary>In small pages, each lookup would miss the TLB too.</summary>
+    private void MakeSlots()
+    {
+        var slots = GC.AllocateUninitializedArray<ulong>((int)_mask + Choices);
+        fixed (ulong* first = slots)
+        {
+            Libc.UseHugePages((byte*)first, (nuint)slots.Length * sizeof(ulong));
+        }
+
+        Array.Clear(slots);
+        Volatile.Write(ref _slots, slots);
     }
 
     /// <summary>Whether a node of LMDB, an <c>MDB_node</c>, has this key. It begins with the record's length 4, flags 2 and the key's length 2.
