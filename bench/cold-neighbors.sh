@@ -49,6 +49,7 @@ start_filled() { # server
     { collections; small_keys; } | ask "$leader" --pipe >/dev/null
     load_large_set
     flush "$1"
+    redis_load "${port[$leader]}" 70000 -P 100 SCAN 0 >/dev/null # the table of cursors reaches its full size
 }
 
 evict_unread() { # server
@@ -83,6 +84,7 @@ compare() { # server name pipeline keys command...
             echo "$twin,${2%%(*} -P $3,${line%,*},0,${line#*,}" >>"$results"
         done
     done
+    say "  ${*:5:3} -P $3, CPU µs: $(tail -n 2 "$results" | cut -d, -f5 | xargs)"
 }
 
 check_words "kvnode cluster" "$SERVERS"

@@ -27,10 +27,16 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
         using var view = store.OpenView();
         view.Cold = _cold;
         var mayWait = false;
+        var fetched = 0;
         var rest = EntryHeader.CommandsOf(payload);
         while (!mayWait && CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed))
         {
             rest = rest[consumed..];
+            if (--fetched < 0 && LooksUpKeys(args, view))
+            {
+                fetched = ReadAhead.Fetch(args, rest, view);
+            }
+
             mayWait = KeyWarmer.WarmNext(table, args, view) || _cold.Count > 0;
         }
 
@@ -52,6 +58,9 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
             }
         }
     }
+
+    private bool LooksUpKeys(CommandArgs args, KeyspaceView view) =>
+        args.Count > 1 && table.TryFindRow(args, out var spec) && spec.ArityFits(args.Count) && KeyWarmer.LooksUpKeys(spec, args, view.ReadsReplacedKeys);
 
     private void FindPages(ReadOnlySpan<byte> commands, KeyspaceView view)
     {

@@ -24,6 +24,9 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     private long _began;
     private bool _hasTurn;
 
+    // The view of a walk that can still begin anew, and so does not wait for the disk.
+    private StoreReadView? _restartable;
+
     public async ValueTask RunAsync()
     {
         // A reader that takes old answers moves no clock with each page of KEYS.
@@ -69,8 +72,28 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     /// <returns>False after the reply says that another shard has the keys.</returns>
     private async ValueTask<bool> TryWalkAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime)
     {
-        await TakeTurnAsync().ConfigureAwait(false);
+        // A short walk over cached pages needs no thread that may wait.
+        var replyAt = reply.Length;
+        try
+        {
+            return await TryWalkOnceAsync(walk, chunked, showsTime, waitsForDisk: false);
+        }
+        catch (ColdPageException)
+        {
+            reply.Truncate(replyAt);
+            EndTurn();
+        }
+
+        return await TryWalkOnceAsync(walk, chunked, showsTime, waitsForDisk: true);
+    }
+
+    /// <exception cref="ColdPageException">Only before the first pause, and before the client has got anything.</exception>
+    private async ValueTask<bool> TryWalkOnceAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime, bool waitsForDisk)
+    {
+        await (waitsForDisk ? services.Fetchers.LendThreadAsync() : EnterQueueAsync()).ConfigureAwait(false);
         using var view = reader.OpenView();
+        _restartable = waitsForDisk ? null : view;
+        _restartable?.Cold = new ColdPages();
         if (!LoggedSlots.Admits(walk, command.Args, view, reply))
         {
             return false;
@@ -159,7 +182,12 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
 
     /// <summary>Waits behind the pieces of other replies. A walk waits for its cold pages, so it must not go on where other clients are served.</summary>
     /// <remarks>It is not async: such a method could complete before its caller awaits it, and the caller would stay on its thread.</remarks>
-    private ValueTask TakeTurnAsync() => services.Store.HasColdPages ? services.Fetchers.LendThreadAsync() : EnterQueueAsync();
+    private ValueTask TakeTurnAsync()
+    {
+        _restartable?.Cold = null;
+        _restartable = null;
+        return services.Store.HasColdPages ? services.Fetchers.LendThreadAsync() : EnterQueueAsync();
+    }
 
     private async ValueTask EnterQueueAsync()
     {

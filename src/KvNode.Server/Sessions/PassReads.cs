@@ -182,7 +182,10 @@ internal static class PassReads
             return Turn.Next;
         }
 
-        if (pass.IsSupervised || !session.Reader.WaitsForRounds(mayRide: !pass.MayBeCold && !command.Routing.NeverRidesInBatch))
+        // A walk that rides needs an estimate first, which costs almost as much as the walk.
+        var prefersRound = !command.Flags.HasFlag(CommandFlags.Fast) && !session.Reader.MixesWrites;
+        var mayRide = !prefersRound && !pass.MayBeCold && !command.Routing.NeverRidesInBatch;
+        if (pass.IsSupervised || !session.Reader.WaitsForRounds(mayRide))
         {
             return EnqueueRead(ref pass, command, args);
         }

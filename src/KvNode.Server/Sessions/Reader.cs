@@ -31,7 +31,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
 
     /// <summary>A read that needs a barrier waits for <see cref="WhenRoundEndsAsync"/>. False: it rides in a batch, which costs a single loop
     /// less: that loop applies the batch itself, and touches each session only once more.</summary>
-    /// <param name="mayRide">False: it would need a thread of its own instead.</param>
+    /// <param name="mayRide">False: a round is cheaper for this read with one loop too.</param>
     public bool WaitsForRounds(bool mayRide) => connection.Socket is not null && (!mayRide || (services.Options.Loops > 1 && !MixesWrites));
 
     /// <summary>The client has said READONLY.</summary>

@@ -191,6 +191,25 @@ public sealed class ColdClientTests
     }
 
     [Fact]
+    public async Task AShortWalkOfCachedKeysDoesNotWaitBehindColdWalks()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        var expected = client.Ask(Encode("KEYS k77*"));
+        disk.Hold();
+        var others = Enumerable.Range(0, Limits.PageFetchersMax / 2).Select(_ => node.Connect()).ToList();
+        var replies = others.ConvertAll(static other => other.Begin(Encode("KEYS *nothing")));
+        var isWaiting = SpinWait.SpinUntil(() => disk.Waiters == others.Count, Patience);
+        var reply = client.Begin(Encode("KEYS k77*"));
+        var isAnswered = SpinWait.SpinUntil(() => reply.IsCompleted, Patience);
+        disk.Answer(staysHeld: false);
+        _ = await Task.WhenAll(replies);
+        others.ForEach(static other => other.Dispose());
+        Assert.Equal((true, true, expected), (isWaiting, isAnswered, await reply));
+    }
+
+    [Fact]
     public void AWriteThatLooksAtNothingReadsNothing()
     {
         using var node = NewNode(readsLocally: true);

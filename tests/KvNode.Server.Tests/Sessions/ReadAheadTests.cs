@@ -1,5 +1,5 @@
 using KvNode.Protocol.Resp;
-using KvNode.Server.Sessions;
+using KvNode.Server.Execution;
 using Xunit;
 
 namespace KvNode.Server.Tests;

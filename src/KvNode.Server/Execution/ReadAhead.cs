@@ -1,7 +1,7 @@
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
-namespace KvNode.Server.Sessions;
+namespace KvNode.Server.Execution;
 
 /// <summary>Fetches the keys of pipelined reads from memory together: alone, each key costs several cache misses in a row.</summary>
 /// <remarks>It takes the first argument of each command for a key of the selected database. A wrong guess costs a few nanoseconds, and changes no result.</remarks>
