@@ -246,7 +246,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
                 CacheLine.PrefetchArray(names);
             }
 
-            stretch = new Stretch(place.Start, place.FindEnd(), name.IsEmpty ? first : place.CountBefore(), place.Items, IsOvergrown: place.Room < 0, place.Names);
+            stretch = new Stretch(place.Start, name.IsEmpty ? first : place.CountBefore(), place.Items, IsOvergrown: place.Room < 0, place.Names);
             return true;
         }
     }
@@ -329,9 +329,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
         }
     }
 
-    /// <summary>A stretch as one view has it. An empty bound stands for that end of the collection.</summary>
+    /// <summary>A stretch as one view has it. The first one has an empty start.</summary>
     /// <param name="First">The rank of its first item.</param>
     /// <param name="IsOvergrown">It has doubled. The caller counts its items, for <see cref="Split"/>.</param>
     /// <param name="Names">For <see cref="StretchNames"/>. Null: there is no copy. Empty: they are too long for one.</param>
-    internal readonly record struct Stretch(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End, long First, long Items, bool IsOvergrown, byte[]? Names);
+    internal readonly record struct Stretch(ReadOnlyMemory<byte> Start, long First, long Items, bool IsOvergrown, byte[]? Names);
 }

@@ -208,23 +208,6 @@ internal sealed class StretchTree
         /// <summary>Empty for the first stretch.</summary>
         public ReadOnlyMemory<byte> Start => Leaf!.StartAt(Index);
 
-        /// <summary>The start of the next stretch; empty for the last one.</summary>
-        public ReadOnlyMemory<byte> FindEnd()
-        {
-            var index = Index;
-            for (var node = Leaf; node is not null; node = node.Parent)
-            {
-                if (index + 1 < node.Entries.Length)
-                {
-                    return node.StartAt(index + 1);
-                }
-
-                index = node.Index;
-            }
-
-            return default;
-        }
-
         public long CountBefore()
         {
             var items = 0L;

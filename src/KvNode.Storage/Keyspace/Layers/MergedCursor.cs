@@ -60,6 +60,9 @@ internal sealed class MergedCursor(
     /// <summary>Null: there are no range tombstones.</summary>
     public RangeView? Ranges { get; init; }
 
+    /// <summary>The walk ends early, as soon as the next key of the disk is not in one piece.</summary>
+    public bool EndsAtLongKey { get; set; }
+
     /// <summary>A short record of the disk is verified with its key.</summary>
     public ReadOnlySpan<byte> Key
     {
@@ -179,7 +182,7 @@ internal sealed class MergedCursor(
 
         if (_diskLive && !_disk!.IsPlain)
         {
-            return ChooseBesideLongKey();
+            return EndsAtLongKey ? End() : ChooseBesideLongKey();
         }
 
         // From the oldest layer to the newest.

@@ -207,11 +207,12 @@ public readonly struct ItemOrder
         try
         {
             var names = new StretchNames.Builder(room.AsSpan(0, StretchNames.BytesMax), (int)stretch.Items);
-            using var items = Scan(stretch.Start.Span, [], descending: false);
+            var records = Stretches.Scan(stretch.Start.Span, [], descending: false);
+            records.EndsAtLongKey = true;
+            using var items = new ItemCursor(records, Collection.PrefixBytes, meter: null, Layers);
             for (var i = 0; i < stretch.Items; i++)
             {
-                Invariant.Check(items.MoveNext(), "a stretch has as many items as its count says");
-                if (!names.TryAdd(items.Name))
+                if (!items.MoveNext() || !names.TryAdd(items.Name))
                 {
                     return [];
                 }
@@ -236,12 +237,6 @@ public readonly struct ItemOrder
         }
 
         var before = ascendingRank - stretch.First;
-        if (descending && stretch.Items <= 2 * ItemRanks.FineStretchItems && !Layers.IsWriting)
-        {
-            return Pass(Scan([], stretch.End.Span, descending), stretch.Items - 1 - before);
-        }
-
-        // The price of a search covers the items before its end, and not those behind it.
         var items = Scan(stretch.Start.Span, [], descending: false);
         return descending ? TurnAround(items, before, descending) : Pass(items, before);
     }
