@@ -37,7 +37,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private readonly Lock _gate = new();
     private readonly RankChanges _changes = new();
 
-    // The starts of stretches that have passed ExcessMax.
+    // The starts of stretches that have passed ExcessMax, or have gained a name of unknown length.
     private readonly SortedSet<byte[]> _swollen = new(KeyComparer.Instance);
 
     // Null until the items are counted. Invariant: it has the first _applied changes of the log, and no others.
@@ -293,7 +293,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
         var items = direction * change.Difference;
         var weight = items * ItemCounter.WeightOf(name.Length);
         var room = _tree!.Add(change.Place, items, weight);
-        if (room < -ExcessMax && (long)room + weight >= -ExcessMax)
+        var gainsCutName = items > 0 && name.Length > NameBytesMax;
+        if (gainsCutName || (room < -ExcessMax && (long)room + weight >= -ExcessMax))
         {
             _ = _swollen.Add(change.Place.Start.ToArray());
         }

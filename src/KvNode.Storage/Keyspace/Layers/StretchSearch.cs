@@ -11,9 +11,14 @@ internal readonly struct StretchSearch(LayerStack layers, ulong id, byte kind, l
     public bool TryFind(ReadOnlySpan<byte> name, long rank, out ItemRanks.Stretch stretch)
     {
         var ranks = Watch();
-        if (ranks.IsCountedAt(layers.Sequence) || !ranks.Reaches(layers.Sequence))
+        if (!NeedsCount(ranks))
         {
-            return TryFindShort(ranks, name, rank, out stretch);
+            // The search takes in the latest changes, which may call for a count.
+            var isFound = TryFindShort(ranks, name, rank, out stretch);
+            if (layers.Disk.IsPrompt || !NeedsCount(ranks))
+            {
+                return isFound;
+            }
         }
 
         ranks.Hold();
@@ -47,6 +52,8 @@ internal readonly struct StretchSearch(LayerStack layers, ulong id, byte kind, l
         target[sizeof(ulong)] = (byte)itemKind;
         return target;
     }
+
+    private bool NeedsCount(ItemRanks ranks) => !ranks.IsCountedAt(layers.Sequence) && ranks.Reaches(layers.Sequence);
 
     private bool TryFindShort(ItemRanks ranks, ReadOnlySpan<byte> name, long rank, out ItemRanks.Stretch stretch)
     {
