@@ -35,6 +35,9 @@ public interface IConsensusEngine : IAsyncDisposable
     /// <summary>This node leads, or it has led and knows of no leader after it. Cheap.</summary>
     bool IsLastLeader => false;
 
+    /// <summary>This node is the only member, and has applied all acknowledged writes. Cheap.</summary>
+    bool IsAlone => false;
+
     /// <summary>This node is a follower that sends clients to the leader, so its read barriers fail. Cheap.</summary>
     bool Redirects => false;
 

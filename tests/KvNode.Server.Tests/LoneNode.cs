@@ -150,6 +150,12 @@ internal sealed class LoneNode : IDisposable
         set => _engine.IsLastLeader = value;
     }
 
+    /// <inheritdoc cref="IConsensusEngine.IsAlone"/>
+    public bool IsAlone
+    {
+        set => _engine.IsAlone = value;
+    }
+
     /// <summary>Runs once, between the closing of the next batch and its execution.</summary>
     public Action AfterNextSeal
     {
@@ -437,6 +443,8 @@ internal sealed class LoneNode : IDisposable
         public ProposalStatus Barrier { get; set; } = ProposalStatus.Committed;
 
         public bool IsLastLeader { get; set; }
+
+        public bool IsAlone { get; set; }
 
         public ConcurrentQueue<(byte[] Payload, long TimeMs)> Missed { get; } = [];
 

@@ -108,6 +108,49 @@ public sealed class PubSubTests : IAsyncLifetime
         Assert.Equal("end", taker.Read()[2].Text);
     }
 
+    [Theory]
+    [InlineData(true, "PUBLISH c m|SPUBLISH c m", ":1 :0", 0)]
+    [InlineData(false, "PUBLISH c m", ":1", 1)]
+    [InlineData(true, "MULTI|PUBLISH c m|EXEC", "+OK +QUEUED *1 :1", 1)]
+    public void OnlyASingleNodePublishesWithoutAnEntry(bool isAlone, string commands, string replies, int entries)
+    {
+        using var node = new LoneNode { IsAlone = isAlone };
+        using var subscriber = new StuckSubscriber();
+        subscriber.Release();
+        Assert.True(new Subscriptions(node.Services.Executor.Channels, subscriber).TryAdd(TopicKind.Channel, "c"u8));
+        using var client = node.Connect();
+        Assert.Equal(replies, client.Run(commands));
+        Assert.Equal(entries, node.Entries);
+        Assert.True(SpinWait.SpinUntil(() => subscriber.Deliveries == 1, Patience));
+    }
+
+    [Fact]
+    public void AMessageFollowsTheWritesOfItsPipeline()
+    {
+        using var publisher = Connect();
+        using var subscriber = Connect();
+        Assert.Equal("subscribe", subscriber.Call("SUBSCRIBE", "c")[0].Text);
+        publisher.Send("PUBLISH", "c", "1");
+        publisher.Send("EVAL", "redis.call('PUBLISH', 'c', '2')", "0");
+        publisher.Send("PUBLISH", "c", "3");
+        publisher.Flush();
+        Assert.Equal([1L, 2, 3], Enumerable.Range(0, 3).Select(_ => ReadMessage(subscriber)).ToArray());
+    }
+
+    [Fact]
+    public void NoMessagePassesThoseOfAnAppliedEntry()
+    {
+        var channels = new Channels();
+        using var subscriber = new StuckSubscriber();
+        subscriber.Release();
+        Assert.True(new Subscriptions(channels, subscriber).TryAdd(TopicKind.Channel, "c"u8));
+        _ = channels.Publish(TopicKind.Channel, "c"u8, "first"u8);
+        Assert.False(channels.TryPublishNow(TopicKind.Channel, "c"u8, "second"u8, out _));
+        channels.Release();
+        Assert.True(channels.TryPublishNow(TopicKind.Channel, "c"u8, "second"u8, out _));
+        Assert.True(SpinWait.SpinUntil(() => subscriber.Deliveries == 2, Patience));
+    }
+
     /// <summary>Subscribers that are slow, all of them, keep the apply thread from nothing.</summary>
     [Fact]
     public void PublishingWaitsForNoSubscriber()

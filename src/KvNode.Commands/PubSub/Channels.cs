@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Storage;
@@ -52,7 +53,7 @@ internal interface IShardRelay
 /// The subscribers of each channel, and the way of a message from the log to them.
 /// </summary>
 /// <remarks>
-/// <para>PUBLISH is a command in the log. Each node applies it, and so hands the message to its own clients: everywhere in the same
+/// <para>In a cluster PUBLISH is a command in the log. Each node applies it, and so hands the message to its own clients: everywhere in the same
 /// order, and after every write before it.</para>
 /// <para><see cref="Publish"/> and <see cref="Release"/> are the apply thread's. Everything else: any thread.</para>
 /// </remarks>
@@ -68,6 +69,7 @@ internal sealed class Channels
     // The apply thread's: published by entries that clients cannot see yet.
     private readonly List<PublishedMessage> _applied = [];
 
+    private volatile bool _hasUnreleased;
     private volatile int _count;
     private long _published;
     private int _patternCost;
@@ -115,9 +117,36 @@ internal sealed class Channels
             if (published is not null)
             {
                 _applied.Add(published);
+                _hasUnreleased = true;
             }
 
             return receivers;
+        }
+    }
+
+    /// <summary>Publishes a message that is in no log, behind all earlier ones.</summary>
+    /// <returns>False: an entry's messages are not released yet. The publisher may have seen that entry's writes, so its message must not pass them.</returns>
+    public bool TryPublishNow(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, out long receivers)
+    {
+        receivers = 0;
+        if (_count == 0)
+        {
+            return true;
+        }
+
+        lock (_lock)
+        {
+            if (_hasUnreleased)
+            {
+                return false;
+            }
+
+            if (Post(kind, channel, message, out receivers) is { } published)
+            {
+                _dispatcher.Take([published]);
+            }
+
+            return true;
         }
     }
 
@@ -205,9 +234,11 @@ internal sealed class Channels
         _ = _applied.RemoveAll(static published => published.IsForShards);
         if (_applied.Count > 0)
         {
-            _dispatcher.Take(_applied);
+            _dispatcher.Take(CollectionsMarshal.AsSpan(_applied));
             _applied.Clear();
         }
+
+        _hasUnreleased = false;
     }
 
     /// <summary>From now on the client gets the messages of a topic.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace KvNode.Commands.PubSub;
 
 /// <summary>
@@ -17,7 +15,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
     private int _gathered;
 
     /// <summary>Takes messages over. Any thread, in the order of the log.</summary>
-    public void Take(List<PublishedMessage> postings) => Add(CollectionsMarshal.AsSpan(postings));
+    public void Take(ReadOnlySpan<PublishedMessage> postings) => Add(postings);
 
     /// <summary>A message that is too much is lost, and its subscribers with it.</summary>
     protected override bool IsWanted(PublishedMessage message)

@@ -135,6 +135,9 @@ public sealed partial class RaftEngine
     public bool IsLastLeader => _driver is { View.IsLastLeader: true };
 
     /// <inheritdoc/>
+    bool IConsensusEngine.IsAlone => _driver is { View.ServesAlone: true };
+
+    /// <inheritdoc/>
     public bool Redirects => _options.Follower != FollowerMode.Forward && _driver is not { View.Role: RaftRole.Leader };
 
     /// <inheritdoc/>

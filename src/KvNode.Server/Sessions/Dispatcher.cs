@@ -13,7 +13,7 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>
 /// Takes the commands of one <see cref="Pass"/> through the gate, and gives each to its way: <see cref="PassReads"/>, <see cref="PassWrites"/>,
-/// <see cref="PassTransactions"/>, or a local command. It never waits.
+/// <see cref="PassMessages"/>, <see cref="PassTransactions"/>, or a local command. It never waits.
 /// </summary>
 internal ref struct Dispatcher
 {
@@ -331,6 +331,11 @@ internal ref struct Dispatcher
             {
                 return PassWrites.Write(ref _pass, spec, args);
             }
+        }
+
+        if (spec is WriteCommand { Publishes: { } kind } publish && !_client.Queued.IsOpen && !CommandCost.IsLong(args) && !_services.Executor.Channels.IsBehind)
+        {
+            return PassMessages.Publish(ref _pass, publish, kind, args);
         }
 
         return DispatchByRoute(spec, args);

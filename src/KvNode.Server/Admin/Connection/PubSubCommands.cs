@@ -9,7 +9,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>Messages to whoever listens. PUBLISH goes through the log, so all nodes' subscribers get messages in one order.</summary>
+/// <summary>Messages to whoever listens. In a cluster PUBLISH goes through the log, so all nodes' subscribers get messages in one order.</summary>
 internal static class PubSubCommands
 {
     private const CommandFlags Anytime = CommandFlags.PubSub | CommandFlags.Loading | CommandFlags.Stale;
@@ -31,6 +31,7 @@ internal static class PubSubCommands
             Since = "2.0.0",
             Complexity = "O(N+M) where N is the number of subscribers and M the number of patterns that any client listens by.",
             Check = static (args, reply) => Fits(args[1], TopicKind.Channel, reply),
+            Publishes = TopicKind.Channel,
             Event = KeyEvent.None,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
@@ -42,6 +43,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of subscribers.",
             KeyAccess = KeyAccess.NotKey,
             Check = static (args, reply) => Fits(args[1], TopicKind.ShardChannel, reply),
+            Publishes = TopicKind.ShardChannel,
             Event = KeyEvent.None,
         },
         new ContainerCommand("PUBSUB", "pubsub", "Channels and their subscribers.")
