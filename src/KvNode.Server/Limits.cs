@@ -165,6 +165,9 @@ internal static class Limits
     /// <summary>How long a client's received commands are worked off before others get their turn, in milliseconds.</summary>
     public const int TurnMilliseconds = 4;
 
+    /// <summary>From so many pipelined reads on, a second pass after a read barrier costs less than their copies in a batch.</summary>
+    public const int RoundPipelineCommandsMin = 4;
+
     /// <summary>Connections over the clients' limit that may be open at one time: other nodes', and clients' that are told so
     /// and closed.</summary>
     public const int ConnectionsBesideClients = 32;

@@ -41,10 +41,12 @@ public sealed class FreshReadTests
     }
 
     /// <summary>A barrier holds for the commands that came before it, and for no later one of the connection.</summary>
-    [Fact]
-    public void ReadsOnSeveralLoopsSeeWhatWasAcknowledgedOrAllFail()
+    [Theory]
+    [InlineData("1")]
+    [InlineData("3")]
+    public void PipelinedReadsSeeWhatWasAcknowledgedOrAllFail(string loops)
     {
-        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--threads", "3", ClusterOptions.LeaderWaitFlag, "3000"] });
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--threads", loops, ClusterOptions.LeaderWaitFlag, "3000"] });
         var leader = cluster.WaitForLeader();
         var follower = cluster.SomeFollower(leader);
         using var writer = Harness.Cluster.Connect(leader);
@@ -53,8 +55,8 @@ public sealed class FreshReadTests
         for (var i = 0; i < 3; i++)
         {
             Assert.Equal("+OK", Ask(writer, $"MSET a {i} b {i}"));
-            Array.ForEach([first, second, third], static reader => Send(reader, "GET a", "GET b"));
-            Assert.All([first, second, third], reader => Assert.Equal($"\"{i}\" \"{i}\"", $"{reader.Read()} {reader.Read()}"));
+            Array.ForEach([first, second, third], static reader => Send(reader, "GET a", "GET b", "GET a", "GET b"));
+            Assert.All([first, second, third], reader => Assert.All(Enumerable.Range(0, 4), _ => Assert.Equal($"\"{i}\"", reader.Read().ToString())));
         }
 
         // The second time, the loop knows that this client mixes reads and writes.

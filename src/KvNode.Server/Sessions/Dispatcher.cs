@@ -91,7 +91,7 @@ internal ref struct Dispatcher
                 return Turn.Full;
             }
 
-            var status = parser.TryRead(ref _pass.Received, out var args);
+            var status = _pass.TryRead(parser, out var args);
             if (status == ReadStatus.NeedMore)
             {
                 return Turn.NeedMore;
@@ -223,7 +223,7 @@ internal ref struct Dispatcher
 
         var view = _pass.Estimates();
         _pass.FetchAhead(args, view);
-        return _session.ColdGate.Poll(spec, args, _pass.Received.FirstSpan, view);
+        return _session.ColdGate.Poll(spec, args, _pass.Following, view);
     }
 
     // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.

@@ -14,7 +14,6 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     public readonly SessionServices Services = session.Services;
     public readonly ClientState Client = session.Client;
     public readonly ReplySink Sink = session.Sink;
-    public readonly ref ReadOnlySequence<byte> Received = ref received;
 
     /// <summary>The replies that are made here.</summary>
     public readonly RespWriter Reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
@@ -23,6 +22,10 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     private static ColdPages? t_lacked;
 
     private readonly ReplyQueue _replies = session.Connection.Replies;
+    private readonly ref ReadOnlySequence<byte> _received = ref received;
+
+    // To slice a sequence costs as much as to parse a command. So it loses the parsed bytes only when the pass or the segment ends.
+    private int _parsedBytes;
     private StoreReadView? _view;
 
     // The store's state when the pass began to add: good enough for estimates, too old for answers.
@@ -39,6 +42,9 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 
     /// <summary>A read or an estimate on this thread notes here the cold pages that end it.</summary>
     public static ColdPages LackedPages => t_lacked ??= new ColdPages();
+
+    /// <summary>The received bytes behind the present command, as far as they are contiguous.</summary>
+    public ReadOnlySpan<byte> Following { get; private set; } = received.FirstSpan;
 
     /// <summary>The commands that have been parsed.</summary>
     public int Commands { get; set; }
@@ -69,6 +75,15 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 
     /// <summary>Takes operations after <see cref="Owe"/>.</summary>
     public readonly ProposerLane Lane => Session.Lane;
+
+    /// <summary>Takes the next command off the received bytes.</summary>
+    public ReadStatus TryRead(CommandReader parser, out CommandArgs args)
+    {
+        var status = parser.TryRead(Following, out var taken, out args);
+        Following = Following[taken..];
+        _parsedBytes += taken;
+        return status != ReadStatus.NeedMore || _received.IsSingleSegment ? status : TryReadNextSegment(parser, out args);
+    }
 
     public Turn Defer(CommandSpec spec, scoped CommandArgs args, bool isSlow = false)
     {
@@ -102,7 +117,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     {
         if (Commands >= _fetchedUntil)
         {
-            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Received.FirstSpan, view);
+            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Following, view);
         }
     }
 
@@ -167,6 +182,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>Sends what was answered here and lets go of everything the pass held.</summary>
     public void End()
     {
+        DropParsed();
         _view?.Dispose();
         _view = null;
         _estimates?.Dispose();
@@ -179,8 +195,22 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 
         if (Reads > 0 || _hasAddedRead)
         {
-            Session.Reader.MixesWrites = _hasAddedWrite;
+            Session.Reader.NotePipeline(Commands, _hasAddedWrite);
         }
+    }
+
+    private ReadStatus TryReadNextSegment(CommandReader parser, out CommandArgs args)
+    {
+        DropParsed();
+        var status = parser.TryRead(ref _received, out args);
+        Following = _received.FirstSpan;
+        return status;
+    }
+
+    private void DropParsed()
+    {
+        _received = _received.Slice(_parsedBytes);
+        _parsedBytes = 0;
     }
 
     private readonly StoreReadView OpenView()

@@ -159,7 +159,7 @@ internal static class PassReads
             return pass.Defer(command, args, isSlow: true);
         }
 
-        gate.Request(lacked, command, args, pass.Received.FirstSpan, pass.Estimates());
+        gate.Request(lacked, command, args, pass.Following, pass.Estimates());
         pass.Session.Held.HoldForFetch(command, args, pass.Fetches + 1);
         return Turn.Cold;
     }

@@ -20,6 +20,10 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     private Readiness? _roundEnded;
     private ReadRounds? _rounds;
 
+    // A batch would copy each read of a long pipeline, parse it again, and look up its keys twice if any key has a TTL.
+    private bool _pipelinesReads;
+    private bool _hasEverMixed;
+
     public SharedBarrier Shared { get; } = new(connection.Replies, services.Options.ReadLevel);
 
     /// <summary>The outcome of the loop's round for which the received commands have waited; null: there was none. The session clears it
@@ -30,9 +34,9 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     public bool MixesWrites { get; set; }
 
     /// <summary>A read that needs a barrier waits for <see cref="WhenRoundEndsAsync"/>. False: it rides in a batch, which costs a single loop
-    /// less: that loop applies the batch itself, and touches each session only once more.</summary>
+    /// less for a few reads: that loop applies the batch itself, and touches each session only once more.</summary>
     /// <param name="mayRide">False: a round is cheaper for this read with one loop too.</param>
-    public bool WaitsForRounds(bool mayRide) => connection.Socket is not null && (!mayRide || (services.Options.Loops > 1 && !MixesWrites));
+    public bool WaitsForRounds(bool mayRide) => connection.Socket is not null && (!mayRide || ((services.Options.Loops > 1 || _pipelinesReads) && !MixesWrites));
 
     /// <summary>The client has said READONLY.</summary>
     public bool IsReadOnly { private get; set; }
@@ -51,6 +55,14 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
 
     /// <summary>An entry that moves the clock would take other commands with it when it is refused.</summary>
     public bool MovesClockAlone => HasOwnClock || services.Proposer.ExpectsRefusal;
+
+    /// <summary>A pass with reads has ended. The client's next pipeline is likely to be alike.</summary>
+    public void NotePipeline(int commands, bool hasWrites)
+    {
+        MixesWrites = hasWrites;
+        _hasEverMixed |= hasWrites;
+        _pipelinesReads = commands >= Limits.RoundPipelineCommandsMin && !_hasEverMixed;
+    }
 
     public StoreReadView OpenView()
     {

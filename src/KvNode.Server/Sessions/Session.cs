@@ -219,7 +219,7 @@ internal sealed class Session : IDisposable
         if (_hasInput)
         {
             Connection.Input.AdvanceTo(_received.Start, _received.End);
-            _received = ReadOnlySequence<byte>.Empty;
+            _received = default;
             _hasInput = false;
         }
     }

@@ -20,7 +20,15 @@ internal static class Quorum
             return ulong.MaxValue;
         }
 
-        numbers.Sort();
+        // In the native program, the library's sort allocates a delegate for each call.
+        for (var i = 1; i < numbers.Length; i++)
+        {
+            for (var at = i; at > 0 && numbers[at - 1] > numbers[at]; at--)
+            {
+                (numbers[at - 1], numbers[at]) = (numbers[at], numbers[at - 1]);
+            }
+        }
+
         return numbers[numbers.Length - Majority(numbers.Length)];
     }
 
