@@ -149,6 +149,20 @@ redis_load() { # port requests args...
     tr -d '"' <<<"$line" | awk -F, -v q="$2" '{print $2 "," $7 "," q} END {exit NF < 7}'
 }
 
+# The messages a second that reach all subscribers of the channel; the digits in its name say how many these are.
+publish_load() { # port requests connections pipeline PUBLISH channel value
+    local subscribers ready began line pipe=$work/subscribers.ready
+    rm -f "$pipe" && mkfifo "$pipe"
+    "$work/subscribers" "$1" "${6//[!0-9]/}" "$6" "$2" $VALUE_BYTES >"$pipe" &
+    subscribers=$!
+    read -r ready <"$pipe"
+    [ "$ready" = ready ] || return 1
+    began=$(date +%s%N)
+    line=$(redis_load "$1" "$2" -c "$3" -P "$4" "${@:5}")
+    wait "$subscribers" || return 1
+    awk -F, -v ns=$(($(date +%s%N) - began)) '{printf "%.2f,%s,%s\n", $3 * 1e9 / ns, $2, $3}' <<<"$line"
+}
+
 c_tools() { gcc -O2 -pthread -o "$work/c2c" bench/native/c2c.c; }
 
 # The median of values[key, 1] to values[key, n[key]].

@@ -145,15 +145,22 @@ count_load() { # server name requests pipeline keys command...
     is_counted=true
 }
 
+# They wait for more messages than any load has.
+add_subscribers() { # channel, whose digits are their number
+    : >"$work/listeners.log"
+    launch listeners "$work/subscribers" "${port[$leader]}" "${1//[!0-9]/}" "$1" 1000000000 "$VALUE_BYTES"
+    await "the subscriptions" grep -q ready "$work/listeners.log"
+}
+
 count_loads() { # server [counter]
     local counter=${2:-} load row is_counted
     for load in $loads; do
         read -ra row < <(row_of "$load")
         is_counted=false
-        add_subscribers "$1" "${row[0]}"
+        [[ $load != publish_to_* ]] || add_subscribers "${row[5]}"
         for _ in 1 2 3; do $is_counted || count_load "$1" "${row[@]}"; done
         $is_counted || give_up "each try of $load met a garbage collection: lower REQUESTS"
-        remove_subscribers "$1"
+        [[ $load != publish_to_* ]] || stop listeners TERM
     done
 }
 
@@ -205,7 +212,7 @@ check_words "node leader" "$ROWS"
 check_words "$(load_names)" "$loads"
 choose_servers
 choose_counter
-set_up rounds audience
+set_up rounds subscribers
 gcc -shared -fPIC -O2 -o "$work/lockstep.so" bench/native/lockstep.c -ldl
 count_servers
 if ! table >/dev/null; then

@@ -26,17 +26,18 @@ random_pages() { # server requests pipeline members command key
 
 workload() { # name requests pipeline keys command...
     local server
-    for server in $SERVERS; do add_subscribers "$server" "$1"; done
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
             if [[ $1 = *_random ]]; then
                 measure "$server" "${1//_/ } -P $3" random_pages "$server" $(($2 / scale)) "${@:3}"
+            elif [[ $1 = PUBLISH_to_* ]]; then
+                aim_at "$server"
+                measure "$server" "${1//_/ } -P $3" publish_load "${port[$leader]}" $(($2 / scale)) 50 "$3" "${@:5}"
             else
                 measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
             fi
         done
     done
-    for server in $SERVERS; do remove_subscribers "$server"; done
     say "  $1 -P $3 done"
 }
 
@@ -59,7 +60,7 @@ table() {
 check_words "kvnode baseline cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up audience pages
+set_up subscribers pages
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"

@@ -30,7 +30,7 @@ ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
 ZREVRANK_large 200000 16 $KEYS ZREVRANK large __rand_int__
 SCAN         200000 16 1 SCAN 0
 PUBLISH      400000 16 1 PUBLISH channel $value
-PUBLISH_to_100 40000 16 1 PUBLISH channel $value
+PUBLISH_to_100 40000 16 1 PUBLISH channel100 $value
 "
 
 load_names() { awk 'NF {print tolower($1) "-" $3}' <<<"$rows" | xargs; }
@@ -48,21 +48,6 @@ collections() {
 aim_at() { # server
     leader=$1
     ! is_cluster "$1" || find_roles "$1"
-}
-
-# A row whose name ends in _to_N has N subscribers at the leader.
-add_subscribers() { # server name
-    [[ $2 = *_to_* ]] || return 0
-    aim_at "$1"
-    : >"$work/subscribers-$1.log"
-    launch "subscribers-$1" "$work/audience" "${port[$leader]}" "${2##*_}" channel
-    await "the subscriptions" grep -q ready "$work/subscribers-$1.log"
-}
-
-remove_subscribers() { # server
-    [ -n "${pid[subscribers-$1]:-}" ] || return 0
-    kill -0 "${pid[subscribers-$1]}" 2>/dev/null || give_up "$1 has cut off a subscriber"
-    stop "subscribers-$1" TERM
 }
 
 # redis-benchmark counts errors as answers; a server that gave one has not done the work.
