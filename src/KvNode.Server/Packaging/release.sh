@@ -55,8 +55,11 @@ make_program() {
     # MSBuild does not watch these libraries. It would keep the linked program, and its wrapper of OpenSSL.
     [ "$libraries" = "$(cat "$linked_stamp" 2>/dev/null)" ] || rm -rf "$linked_program" "$native_objects/libs"
     say "compiling to native code (a minute or two)"
-    quietly dotnet_tool publish "$root/src/KvNode.Server" "${options[@]}" --output "$native" -p:ReleaseKind=native ||
+    quietly dotnet_tool publish "$root/src/KvNode.Server" "${options[@]}" --output "$native" -p:ReleaseKind=native || {
+        # The compiler writes this file despite its errors, and the next build would link it.
+        rm -f "$native_objects/native/kvnode.o"
         die 1 "the native program failed (see above)"
+    }
     printf '%s\n' "$libraries" >"$linked_stamp"
 }
 
