@@ -3,16 +3,17 @@
 #
 # It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values cost counts feed search latency large etcd cache shards failover disk restart compression zones
+# With names, it measures and writes only these parts: values cost counts feed search vectors latency large etcd cache shards failover disk restart compression zones
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
+#   PYTHON=                          the same for a Python with NumPy and faiss
 set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values cost counts feed search latency large etcd cache shards failover disk restart compression zones"
+all_parts="values cost counts feed search vectors latency large etcd cache shards failover disk restart compression zones"
 parts=${*:-$all_parts}
 
 measure() { # part [variable=value...] command...
@@ -29,6 +30,7 @@ measure_all() {
     measure counts bench/counts.sh
     measure feed REPS=5 ROW_SECONDS=1 bench/feed.sh
     measure search bench/search.sh
+    measure vectors BASELINE= bench/vectors.sh
     measure latency SERVERS="redis valkey kvnode cluster" RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf restart
     measure etcd SERVERS="kvnode etcd" SYNC_DELAYS_US=0 CATCH_UP=0 bench/run.sh cluster
@@ -78,7 +80,7 @@ write_part() { # part
             table values 1 | awk -f bench/ratios.awk >docs/ratios.svg
             ;;
         cost) table cost 1 | place cpu ;;
-        counts | search | disk | zones) table "$1" 1 | place "$1" ;;
+        counts | search | vectors | disk | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 7" | place etcd ;;
         latency) table latency 2 "1 2 3 5 7" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
@@ -118,6 +120,7 @@ for part in $parts; do [[ " $all_parts " = *" $part "* ]] || die 64 "'$part' is 
 need_test_tools
 need_oracle KVROCKS kvrocks 2.14 || true
 need_oracle ETCD etcd 3.4 || true
+[[ $parts != *vectors* ]] || need_oracle PYTHON faiss-cpu 1.10 python numpy || true
 for peer in REDIS VALKEY KVROCKS ETCD; do [ -n "${!peer:-}" ] || die 69 "set $peer to that server's program, or install micromamba"; done
 [ -n "${KVNODE:-}" ] || ./build.sh release
 export KVNODE=${KVNODE:-$root/artifacts/release/kvnode} GATE_NS=${GATE_NS:-0}
