@@ -62,8 +62,7 @@ public sealed class SubscriberCountTests : IDisposable
             Leave(0);
         }
 
-        ledger.Settle(announced, listens: false);
-        ledger.Sweep();
+        Withdraw(ledger, announced);
         Report(static () => { });
         Assert.Equal(1, CountRecords());
         Assert.Equal(0, Receivers(_node, "a"));
@@ -94,8 +93,7 @@ public sealed class SubscriberCountTests : IDisposable
             }
             else if (random.Next(5) == 0)
             {
-                ledger.Sweep();
-                ledger.Settle(announced, listens: false);
+                Withdraw(ledger, announced);
                 announced = new AnnouncedTopics(channels, null!, [[0, .. name]]);
                 ledger.Expect(announced);
             }
@@ -105,8 +103,7 @@ public sealed class SubscriberCountTests : IDisposable
                 clients.Add((subscription, ledger.Note(subscription.Topic.Key)));
             }
 
-            var confirmed = clients.Where(static client => client.IsConfirmed).CountBy(static client => Wire.Text(client.Subscription.Topic.Name), StringComparer.Ordinal);
-            Assert.All(confirmed, channel => Assert.InRange(Receivers(_node, channel.Key), channel.Value, long.MaxValue));
+            RequireCounted(clients);
         }
 
         void Leave(int at)
@@ -169,5 +166,17 @@ public sealed class SubscriberCountTests : IDisposable
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch.AddWrite(new OwnReply(), write);
         _node.Machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch.Close(), null, new EntryStamp(ClusterLevel.Fourth, 1, default))], "state"u8);
+    }
+
+    private static void Withdraw(SubscriberLedger ledger, AnnouncedTopics announced)
+    {
+        ledger.Settle(announced, listens: false);
+        ledger.Sweep();
+    }
+
+    private void RequireCounted(List<(Subscription Subscription, bool IsConfirmed)> clients)
+    {
+        var confirmed = clients.Where(static client => client.IsConfirmed).CountBy(static client => Wire.Text(client.Subscription.Topic.Name), StringComparer.Ordinal);
+        Assert.All(confirmed, channel => Assert.InRange(Receivers(_node, channel.Key), channel.Value, long.MaxValue));
     }
 }
