@@ -45,7 +45,12 @@ internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLeve
     /// <summary>Takes a count, and so many words.</summary>
     public SearchArgs Counted()
     {
-        var count = (int)Integer(0, words.Length - _at - 1);
+        if (!CommandNumbers.TryParse(Bytes(), out var number) || number < 0 || number > words.Length - _at)
+        {
+            throw Bad("Expected a count, and then so many arguments");
+        }
+
+        var count = (int)number;
         _at += count;
         return new SearchArgs(words[(_at - count - 1).._at], 1, level) { _option = _option };
     }

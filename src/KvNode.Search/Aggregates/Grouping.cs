@@ -92,7 +92,8 @@ internal sealed class Grouping
         var choices = new List<Value[]>(_keys.Count);
         foreach (var read in _keys)
         {
-            var value = read(row);
+            // The rows of a group share only the first match of a path.
+            var value = read(row) with { AllMatches = null };
             choices.Add(value.List is [_, ..] ? value.List : [value]);
         }
 

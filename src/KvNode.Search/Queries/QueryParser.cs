@@ -85,7 +85,13 @@ internal sealed class QueryParser(Query query, Scanner text)
 
     private void Open(Rule rule, Field[] fields)
     {
-        _open.Push(new OpenRule(rule, fields, _operands.Count));
+        var onlyRanks = rule switch
+        {
+            Rule.Optional => true,
+            Rule.Negation => false,
+            _ => _open.TryPeek(out var outer) && outer.OnlyRanks,
+        };
+        _open.Push(new OpenRule(rule, fields, _operands.Count, onlyRanks));
         OpenStrongerRule(rule, fields);
     }
 
@@ -182,6 +188,7 @@ internal sealed class QueryParser(Query query, Scanner text)
                     text.At++;
                     return new QueryNode(new Everything(), hasWords: false);
                 default:
+                    _words.OnlyRanks = _open.Peek().OnlyRanks;
                     return text.Take("ismissing(") ? ReadMissing() : _words.Read(fields);
             }
         }
@@ -207,5 +214,5 @@ internal sealed class QueryParser(Query query, Scanner text)
 
     /// <param name="Fields">Its words are searched in these.</param>
     /// <param name="FirstOperand">A position in <see cref="_operands"/>.</param>
-    private readonly record struct OpenRule(Rule Rule, Field[] Fields, int FirstOperand);
+    private readonly record struct OpenRule(Rule Rule, Field[] Fields, int FirstOperand, bool OnlyRanks);
 }

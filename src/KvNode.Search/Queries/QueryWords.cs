@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Search.Expressions;
 using KvNode.Search.Records;
 using KvNode.Search.Schemas;
@@ -7,6 +8,9 @@ namespace KvNode.Search.Queries;
 /// <summary>A token or a phrase of a query, split as the index splits a text.</summary>
 internal sealed class QueryWords
 {
+    // A shorter run of paired characters is taken as one word.
+    private const int SeveralWordsMin = 4;
+
     private readonly Schema _schema;
     private readonly List<Word> _words;
 
@@ -96,7 +100,8 @@ internal sealed class QueryWords
     /// <summary>One clause for each stretch between punctuation.</summary>
     /// <param name="written">The same as for the constructor.</param>
     /// <param name="clauseOf">For a word without paired characters. Null: it is a stop word.</param>
-    public List<Clause> ToClauses(Field[] fields, ReadOnlySpan<byte> written, Func<Word, Clause?> clauseOf)
+    /// <param name="onlyRanks">The token may be a whole question, so each of its pairs, and each word between escaped punctuation, gets a clause too.</param>
+    public List<Clause> ToClauses(Field[] fields, ReadOnlySpan<byte> written, Func<Word, Clause?> clauseOf, bool onlyRanks)
     {
         var clauses = new List<Clause>();
         var first = 0;
@@ -113,12 +118,16 @@ internal sealed class QueryWords
             {
                 if (!_schema.ListsStopWord(WordReader.Fold(written[_words[first].Start..word.End], _schema.Language)))
                 {
-                    clauses.Add(stretch.ToPairedPhrase(fields));
+                    clauses.Add(stretch.ToPairedClause(fields, clauseOf, onlyRanks));
                 }
             }
             else if (!(word.IsElided && last + 1 < _words.Count) && clauseOf(word) is { } clause)
             {
                 clauses.Add(clause);
+                if (onlyRanks)
+                {
+                    clauses.AddRange(PartsOf(word).Select(clauseOf).OfType<Clause>());
+                }
             }
 
             first = last + 1;
@@ -129,7 +138,47 @@ internal sealed class QueryWords
 
     private static bool BeginsWithApostrophe(ReadOnlySpan<byte> text) => text.StartsWith("'"u8) || text.StartsWith(@"\'"u8) || text.StartsWith("’"u8);
 
+    /// <summary>The words between the escaped punctuation of this one; none for a plain word or a pattern.</summary>
+    private static List<Word> PartsOf(Word word)
+    {
+        var parts = new List<Word>();
+        ReadOnlySpan<byte> rest = word.Term;
+        while (!word.HasHead && !word.HasTail && Tokenizer.TryTakeWord(ref rest, out var part) && part.Length < word.Term.Length)
+        {
+            parts.Add(word with { Term = part.ToArray() });
+        }
+
+        return parts;
+    }
+
     private bool TouchesNext(int at) => at >= 0 && at + 1 < _words.Count && _words[at].End == _words[at + 1].Start;
+
+    private bool EndsPair(int at) => _words[at].PairedCount == 1 && at > 0 && _words[at - 1].PairedCount == 2;
+
+    private Clause ToPairedClause(Field[] fields, Func<Word, Clause?> clauseOf, bool onlyRanks)
+    {
+        var isPlain = _words.TrueForAll(static word => word is { PairedCount: > 0, HasHead: false, HasTail: false });
+        if (_words.Count < SeveralWordsMin || !(isPlain || onlyRanks))
+        {
+            return ToPairedPhrase(fields);
+        }
+
+        var pieces = new List<Clause>();
+        for (var at = 0; at < _words.Count; at++)
+        {
+            var word = _words[at];
+            if (word.PairedCount == 0)
+            {
+                pieces.AddRange(PartsOf(word).Append(word).Select(clauseOf).OfType<Clause>());
+            }
+            else if (!EndsPair(at))
+            {
+                pieces.Add(new QueryWords(_schema, word.Alone()).ToPairedPhrase(fields));
+            }
+        }
+
+        return onlyRanks ? new Union(pieces) : new PairedWords(pieces);
+    }
 
     private Clause ToPairedPhrase(Field[] fields)
     {
@@ -137,10 +186,9 @@ internal sealed class QueryWords
         for (var at = 0; at < _words.Count; at++)
         {
             var word = _words[at];
-            var endsPair = word.PairedCount == 1 && at > 0 && _words[at - 1].PairedCount == 2;
             if (word.HasHead || word.HasTail || !_schema.IsStopWord(word.Term))
             {
-                parts.Add(new PairedPhrase.Part(word.Term, PostingRange.OfWord(fields, word.Pattern), endsPair));
+                parts.Add(new PairedPhrase.Part(word.Term, PostingRange.OfWord(fields, word.Pattern), EndsPair(at)));
             }
             else if (TouchesNext(at - 1) || TouchesNext(at))
             {
@@ -168,5 +216,17 @@ internal sealed class QueryWords
             0 when HasHead || HasTail => TermPattern.Affix(Term, HasHead, HasTail),
             _ => TermPattern.Exact(Term),
         };
+
+        /// <summary>The words of a query that has only this term's characters.</summary>
+        public List<Word> Alone()
+        {
+            if (PairedCount < 2)
+            {
+                return [this];
+            }
+
+            _ = Rune.DecodeFromUtf8(Term, out _, out var firstBytes);
+            return [this, new Word(Term[firstBytes..], End, End, PairedCount: 1)];
+        }
     }
 }

@@ -10,6 +10,9 @@ internal sealed class TextParser(Query query, Scanner text)
 
     public bool IsAtNegation => text.Here == '-' && NumberLength == 0;
 
+    /// <summary>The next operand stands behind a <c>~</c>.</summary>
+    public bool OnlyRanks { get; set; }
+
     private int NumberLength => NumberToken.LengthOf(text.Rest, query.Dialect);
 
     private Schema Schema => query.Index.Schema;
@@ -135,10 +138,16 @@ internal sealed class TextParser(Query query, Scanner text)
     {
         var written = ReadWritten();
         var hasTail = text.TakeHere("*");
-        var clauses = new QueryWords(Schema, text, written, hasHead, hasTail).ToClauses(fields, written, word => ClauseOf(fields, word.Term, word.HasHead, word.HasTail));
+        var split = new QueryWords(Schema, text, written, hasHead, hasTail);
+        var clauses = split.ToClauses(fields, written, word => ClauseOf(fields, word.Term, word.HasHead, word.HasTail), OnlyRanks);
         if (written.IsEmpty && ClauseOf(fields, [], hasHead, hasTail) is { } empty)
         {
             clauses.Add(empty);
+        }
+
+        if (OnlyRanks && clauses.Count > 1)
+        {
+            clauses = [new Union(clauses)];
         }
 
         words.AddRange(clauses.Select(NodeOf));

@@ -30,7 +30,7 @@ public sealed class LanguageTests : IDisposable
     [InlineData("turkish", "IŞIK İstanbul'da", "\"ışık\";istanbul;İSTANBUL;i\u0307stanbul;IŞ*", "\"işik\";\"ISTANBUL\"")]
     [InlineData("greek", "ΟΔΟΣ, κύματα", "\"οδός\";οδού;κύμα", "\"οδού\"")]
     [InlineData("portuguese", "As execuções", "execução", "\"execução\"")]
-    [InlineData("chinese", "我们在北京学习法律。", "我;法;律;学习法律;北京 法律;法律，北京;法律　北京;「法律」;法律\\?;学习法*;*习法*;\"北京 学习\";\"学习法\"*", "律法;北京法律;法律师;\"北京 法律\";上海，法律;。;-法律")]
+    [InlineData("chinese", "我们在北京学习法律。", "我;法;律;学习法律;北京法律;北京 法律;法律，北京;法律　北京;「法律」;法律\\?;学习法*;*习法*;\"北京 学习\";\"学习法\"*", "律法;\"北京法律\";法律师;\"北京 法律\";上海，法律;。;-法律")]
     [InlineData("chinese", "北京，京都。大学", "北京;京都;\"京都 大学\"", "北京都;都大")]
     [InlineData("chinese", "新iPhone 手机，ＧＰＴ４和维生素A，running😀", "iphone;新iphone手机;新iph*;*phone手机;gpt4;ＩＰＨＯＮＥ;维生素A;runs;😀", "手机iphone;新iph;A手机;手机A;维生素C")]
     [InlineData("japanese", "ｶﾞｲﾄﾞと𠮷野家・か\u3099っこう", "ガイド;𠮷;𠮷野家;がっこう", "カイト;家が;かっこう")]
@@ -52,7 +52,7 @@ public sealed class LanguageTests : IDisposable
         Assert.Equal("", Find("在北京 法律", "SLOP 1"));
         Assert.Equal("", Find("法律 北京", "INORDER"));
         Assert.Equal("0", Find("$p", "PARAMS 2 p 学习法律"));
-        Assert.Equal("[1 0 [t <b>我</b>们在北京<b>学习法律</b>。学习很难]]", Ask("FT.SEARCH i `我 学习法律` HIGHLIGHT"));
+        Assert.Equal("[1 0 [t <b>我</b>们在北京<b>学习法律</b>。<b>学习</b>很难]]", Ask("FT.SEARCH i `我 学习法律` HIGHLIGHT"));
         Assert.Equal("[1 0 [t 京学习<b>法律</b>。学... ]]", Ask("FT.SEARCH i 法律 HIGHLIGHT SUMMARIZE LEN 6"));
         Assert.All(["%法律%", "w'法?'"], query => Assert.Contains("lacks fuzzy words and wildcards", Ask($"FT.SEARCH i {query} DIALECT 2"), StringComparison.Ordinal));
     }
@@ -67,19 +67,34 @@ public sealed class LanguageTests : IDisposable
             var key = random.Next(texts.Length);
             var text = texts[key] = NextText();
             Assert.Equal("0", Ask($"HSET {key} t `{text}`"));
-            var query = random.GetString("法律の", random.Next(1, 5));
-            Assert.Equal(string.Join(' ', Enumerable.Range(0, texts.Length).Where(i => texts[i].Contains(query, StringComparison.Ordinal))), Find(query));
+            var query = random.GetString("法律の", random.Next(1, 8));
+            Assert.Equal(KeysWhere(other => other.Contains(query, StringComparison.Ordinal)), Find($"\"{query}\""));
+            Assert.Equal(KeysWhere(other => HasWords(other, query)), Find(query));
 
             int[] starts = [.. Enumerable.Range(0, text.Length).Where(at => text.AsSpan(at).StartsWith(query, StringComparison.Ordinal))];
             var marked = string.Concat(text.Select((letter, at) => Array.Exists(starts, start => at >= start && at < start + query.Length) ? $"<{letter}>" : $"{letter}"));
-            Assert.Equal($"[1 {key} [t {marked.Replace("><", "", StringComparison.Ordinal)}]]", Ask($"FT.SEARCH i ~{query} INKEYS 1 {key} HIGHLIGHT TAGS < >"));
+            Assert.Equal($"[1 {key} [t {marked.Replace("><", "", StringComparison.Ordinal)}]]", Ask($"FT.SEARCH i `~\"{query}\"` INKEYS 1 {key} HIGHLIGHT TAGS < >"));
         }
 
         _node.Run("PDEL ?");
         _node.RequireNoRecords();
 
         string NextText() => random.GetString("法法律律のの。 ax", random.Next(1, 30));
+
+        string KeysWhere(Predicate<string> test) => string.Join(' ', Enumerable.Range(0, texts.Length).Where(i => test(texts[i])));
     });
+
+    /// <summary>RedisVL splits a question at blanks, and escapes its punctuation.</summary>
+    [Theory]
+    [InlineData("chinese", "我们在北京学习法律。", "请问，在哪里学习法律？")]
+    [InlineData("chinese", "新iPhone很贵", "哪里可以买iphone\\?")]
+    [InlineData("german", "Die Häuser am See", "welches | haus\\?")]
+    [InlineData("french", "Les journaux de Saint-Denis", "saint\\-denis")]
+    public void AQuestionRanksByTheWordsThatItShares(string language, string text, string question)
+    {
+        Create($"LANGUAGE {language}", "other", text);
+        Assert.Equal("[2 1 0]", Ask($"FT.SEARCH i `(~@t:({question}))` NOCONTENT DIALECT 2"));
+    }
 
     [Fact]
     public void TheSettingGivesItsLanguageToNewIndexesThatNameNone()
@@ -104,6 +119,18 @@ public sealed class LanguageTests : IDisposable
         Assert.Equal("1", Ask("HSET 1 t “shoes”"));
         Assert.Equal("0 1", Find("“shoes”"));
         Assert.Equal("-ERR KvNode's search lacks the language tamil", Ask("FT.CREATE j LANGUAGE tamil SCHEMA t TEXT"));
+    }
+
+    private static bool HasWords(string text, string query)
+    {
+        if (query.Length < 4)
+        {
+            return text.Contains(query, StringComparison.Ordinal);
+        }
+
+        return Enumerable.Range(0, query.Length).All(at => HasPair(at - 1) || HasPair(at));
+
+        bool HasPair(int at) => at >= 0 && at + 2 <= query.Length && text.AsSpan().Contains(query.AsSpan(at, 2), StringComparison.Ordinal);
     }
 
     private static string Utf8(string text) => Wire.Text(Encoding.UTF8.GetBytes(text));

@@ -67,6 +67,7 @@ public sealed class ReplyValueTests : IDisposable
     [InlineData("AGGREGATE j * LOAD 4 $.t AS a $.z APPLY upper(@a) AS u DIALECT 3", """a [["b","a"]] $.z [null] u B""")]
     [InlineData("AGGREGATE j * LOAD 2 t $.z WITHCURSOR DIALECT 3", """t ["b","a"] $.z [null]""")]
     [InlineData("AGGREGATE j * APPLY @n+1 AS m DIALECT 3", "n [5.0] m 6")]
+    [InlineData("AGGREGATE j * GROUPBY 1 @t DIALECT 3", "t b")]
     [InlineData("AGGREGATE j * LOAD * DIALECT 3", $"$ [{Document}]")]
     public void JsonHasTheFirstMatchOrFromDialect3All(string command, string fields)
     {

@@ -6,6 +6,8 @@ namespace KvNode.Search.Queries.Vectors;
 /// <summary>The distance that a result shows. Its last bits differ between CPUs, so it is never stored.</summary>
 internal sealed class ExactDistance(VectorMetric metric, float[] target)
 {
+    private const float NearlyOne = 0.9999f;
+
     private float[]? _difference;
 
     public float To(ReadOnlySpan<float> vector)
@@ -18,8 +20,15 @@ internal sealed class ExactDistance(VectorMetric metric, float[] target)
             return TensorPrimitives.SumOfSquares(_difference);
         }
 
-        // A vector of zeros has no direction.
         var similarity = metric == VectorMetric.IP ? TensorPrimitives.Dot(vector, target) : Math.Clamp(TensorPrimitives.CosineSimilarity(vector, target), -1, 1);
-        return float.IsNaN(similarity) ? 1 : 1 - similarity;
+        if (float.IsNaN(similarity))
+        {
+            // A vector of zeros has no direction.
+            return 1;
+        }
+
+        // Rounding must not put the target itself outside a radius of 0.
+        var isTarget = metric != VectorMetric.IP && similarity > NearlyOne && vector.SequenceEqual(target);
+        return isTarget ? 0 : 1 - similarity;
     }
 }
