@@ -23,6 +23,12 @@ internal unsafe struct ItemNode
     /// <summary>All names of the range share so many bytes. A head is the four bytes after them.</summary>
     public int PrefixBytes;
 
+    /// <summary>The position of the last insertion, and how many in a row came beside the one before. Writer only.</summary>
+    public short LastPut;
+
+    /// <inheritdoc cref="LastPut"/>
+    public short Run;
+
     public fixed int Heads[Capacity];
     public fixed long Entries[Capacity];
 

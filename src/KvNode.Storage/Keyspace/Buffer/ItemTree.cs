@@ -11,6 +11,9 @@ internal static unsafe class ItemTree
 {
     private const int Capacity = ItemNode.Capacity;
 
+    // So many insertions side by side are likely to go on.
+    private const int RunMin = 12;
+
     /// <summary>Makes a tree of full nodes.</summary>
     public static ItemNode* Build(BufferKey* list, ItemNodes nodes) => BuildAbove(BuildLevel((nint)list, 0, nodes), nodes);
 
@@ -145,6 +148,9 @@ internal static unsafe class ItemTree
 
     private static void Put(ItemNode* node, int index, nint entry)
     {
+        var continuesRun = index - node->LastPut is 0 or 1;
+        node->Run = (short)(continuesRun ? Math.Min(node->Run + 1, RunMin) : 0);
+        node->LastPut = (short)index;
         for (nint i = node->Count; i > index; i--)
         {
             node->Heads[i] = node->Heads[i - 1];
@@ -156,17 +162,27 @@ internal static unsafe class ItemTree
         Volatile.Write(ref node->Count, node->Count + 1);
     }
 
+    /// <summary>Keys that come in order, as those of a list or a stream, leave full nodes behind.</summary>
+    private static int SplitPointOf(ItemNode* node, int index)
+    {
+        var isAtEnd = index == Capacity && node->Right == 0;
+        var ascends = node->Run == RunMin && index == node->LastPut + 1;
+        var descends = node->Run == RunMin && index == node->LastPut && index < Capacity / 2;
+        return isAtEnd || ascends || descends ? index : Capacity / 2;
+    }
+
     private static ItemNode* Split(ItemNode* node, int index, nint entry, ItemNodes nodes)
     {
-        // A list that grows at its end leaves full nodes behind.
-        var kept = index == Capacity && node->Right == 0 ? Capacity : Capacity / 2;
+        var kept = SplitPointOf(node, index);
+        var goesRight = index > kept || kept == Capacity;
         var right = nodes.Take(node->Level);
         right->Count = Capacity - kept;
         right->PrefixBytes = node->PrefixBytes;
         right->Right = node->Right;
+        node->Run = 0;
         new Span<int>(node->Heads + kept, right->Count).CopyTo(new Span<int>(right->Heads, Capacity));
         new Span<long>(node->Entries + kept, right->Count).CopyTo(new Span<long>(right->Entries, Capacity));
-        if (index >= kept)
+        if (goesRight)
         {
             Put(right, index - kept, entry);
         }
@@ -176,7 +192,7 @@ internal static unsafe class ItemTree
         Volatile.Write(ref node->Right, (nint)right);
         Volatile.Write(ref node->Count, kept);
         new Span<int>(node->Heads + kept, Capacity - kept).Fill(ItemNode.NoHead);
-        if (index < kept)
+        if (!goesRight)
         {
             Put(node, index, entry);
         }
