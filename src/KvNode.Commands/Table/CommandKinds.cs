@@ -1,4 +1,3 @@
-using KvNode.Commands.PubSub;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
@@ -75,14 +74,11 @@ internal sealed class WriteCommand(
     /// clients can send.</summary>
     public KeyEventRule? Event { get; init; }
 
-    /// <summary>It only sends its second argument to the channel that its first one names. Null for most.</summary>
-    public TopicKind? Publishes { get; init; }
-
     /// <summary>No budget ends it: its row says so, or it walks keys or administers the cluster.</summary>
     public bool IsNeverRefused => Cost.IsNeverRefused || Flags.HasFlag(CommandFlags.Slow) || (Flags.HasFlag(CommandFlags.Admin) && Reach.InnerCommandAt == 0);
 
     /// <summary>No argument can make it need a budget, or take long on a short value.</summary>
-    public bool IsAlwaysShort => (IsPlain || Publishes is not null) && HasBoundedWork && !Cost.AppliesSlowly;
+    public bool IsAlwaysShort => (IsPlain || Routing.Publishes is not null) && HasBoundedWork && !Cost.AppliesSlowly;
 
     private bool HasBoundedWork =>
         Cost.Work is null && (Flags.HasFlag(CommandFlags.Fast) || (Group.Values == GroupValues.Strings && KeyRules.FurtherAccess == KeyAccess.None));

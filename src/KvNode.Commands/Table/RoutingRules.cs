@@ -1,4 +1,5 @@
 using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
@@ -12,6 +13,9 @@ internal readonly struct RoutingRules
 
     /// <inheritdoc cref="PushRule"/>
     public PushRule? Pushes { get; init; }
+
+    /// <summary>A write that only sends its second argument to the channel that its first one names. Null for most.</summary>
+    public TopicKind? Publishes { get; init; }
 
     /// <summary>A client that subscribes may use it in RESP2 too.</summary>
     public bool IsForSubscribers { get; init; }

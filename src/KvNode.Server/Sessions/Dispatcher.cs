@@ -333,7 +333,7 @@ internal ref struct Dispatcher
             }
         }
 
-        if (spec is WriteCommand { Publishes: { } kind } publish && !_client.Queued.IsOpen && !CommandCost.IsLong(args) && !_services.Executor.Channels.IsBehind)
+        if (spec is WriteCommand { Routing.Publishes: { } kind } publish && !_client.Queued.IsOpen && !CommandCost.IsLong(args) && !_services.Executor.Channels.IsBehind)
         {
             return PassMessages.Publish(ref _pass, publish, kind, args);
         }

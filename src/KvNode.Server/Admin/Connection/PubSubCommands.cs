@@ -31,7 +31,7 @@ internal static class PubSubCommands
             Since = "2.0.0",
             Complexity = "O(N+M) where N is the number of subscribers and M the number of patterns that any client listens by.",
             Check = static (args, reply) => Fits(args[1], TopicKind.Channel, reply),
-            Publishes = TopicKind.Channel,
+            Routing = new() { Publishes = TopicKind.Channel },
             Event = KeyEvent.None,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
@@ -43,7 +43,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of subscribers.",
             KeyAccess = KeyAccess.NotKey,
             Check = static (args, reply) => Fits(args[1], TopicKind.ShardChannel, reply),
-            Publishes = TopicKind.ShardChannel,
+            Routing = new() { Publishes = TopicKind.ShardChannel },
             Event = KeyEvent.None,
         },
         new ContainerCommand("PUBSUB", "pubsub", "Channels and their subscribers.")
