@@ -19,6 +19,7 @@ internal sealed class QueryParser(Query query, Scanner text)
     // The rules that have begun, and their operands so far.
     private readonly Stack<OpenRule> _open = new();
     private readonly List<QueryNode> _operands = [];
+    private bool _hasRequiredWord;
 
     private enum Rule
     {
@@ -52,7 +53,8 @@ internal sealed class QueryParser(Query query, Scanner text)
 
         if (filter is null)
         {
-            return hasNearest ? new Everything() : new Union([]);
+            // A filter such as @team:it must not open the whole index to KNN.
+            return hasNearest && !_hasRequiredWord ? new Everything() : new Union([]);
         }
 
         return filter.ToClause(query.Proximity);
@@ -189,6 +191,7 @@ internal sealed class QueryParser(Query query, Scanner text)
                     return new QueryNode(new Everything(), hasWords: false);
                 default:
                     _words.OnlyRanks = _open.Peek().OnlyRanks;
+                    _hasRequiredWord |= !_words.OnlyRanks;
                     return text.Take("ismissing(") ? ReadMissing() : _words.Read(fields);
             }
         }

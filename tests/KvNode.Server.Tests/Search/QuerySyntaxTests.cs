@@ -71,7 +71,10 @@ public sealed class QuerySyntaxTests : IDisposable
     }
 
     [Fact]
-    public void AFilterOfStopWordsLeavesAllVectors() => Check("(~@w:(the))=>[KNN 9 @v $q]", "PARAMS 2 q a DIALECT 2", "x;y", "");
+    public void OptionalStopWordsLeaveAllVectors() => Check("(~@w:(the))=>[KNN 9 @v $q]", "PARAMS 2 q a DIALECT 2", "x;y", "");
+
+    [Fact]
+    public void AFilterOfStopWordsLeavesNoVector() => Check("(@w:(it))=>[KNN 9 @v $q]", "PARAMS 2 q a DIALECT 2", "", "x;y");
 
     [Fact]
     public void AWildcardMatchesAsARegularExpression() => Seeds.Run(nameof(AWildcardMatchesAsARegularExpression), random =>
