@@ -223,8 +223,12 @@ public sealed class RollbackTests : IDisposable
     private string[] ReadAll(NodeProcess node) =>
     [
         .. Run(node, Enumerable.Range(1, _rounds).SelectMany(static round => RollbackSamples.OfBothPrograms.Select(sample => InRound(sample.Read, round)))),
-        .. AskAllShards(node, File.ReadAllBytes(_release["reads"])),
+        .. AskAllShards(node, RecordedReadsWithoutScores()),
     ];
+
+    /// <summary>The scores of search are among the corrected results, so the two programs agree only on documents and their order.</summary>
+    private byte[] RecordedReadsWithoutScores() =>
+        Encoding.Latin1.GetBytes(File.ReadAllText(_release["reads"], Encoding.Latin1).Replace("shop shoe WITHSCORES", "shop shoe", StringComparison.Ordinal));
 
     private void AssertHasAllRounds(NodeProcess node) => Assert.Equal(_expected, ReadAll(node), StringComparer.Ordinal);
 
