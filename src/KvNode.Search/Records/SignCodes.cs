@@ -74,13 +74,7 @@ internal static class SignCodes
                 four = Vector128.Create(a + c, b + d, a - c, b - d);
             }
 
-            for (var stride = 1; stride < fours.Length; stride *= 2)
-            {
-                for (var i = 0; i < fours.Length; i = (i + stride + 1) & ~stride)
-                {
-                    Rotation.Butterfly(ref fours[i], ref fours[i + stride]);
-                }
-            }
+            Rotation.TransformAcross(fours);
         }
     }
 }

@@ -48,6 +48,12 @@ internal static class Rotation
             fours[i] = Vector128.Shuffle(four, Vector128.Create(2, 3, 0, 1)) + (four ^ Vector128.Create(0f, 0f, -0f, -0f));
         }
 
+        TransformAcross(fours);
+    }
+
+    /// <summary>Completes a Walsh-Hadamard transform whose two levels within each four are done.</summary>
+    public static void TransformAcross(Span<Vector128<float>> fours)
+    {
         // Two levels at a time halve the loads and stores.
         var stride = 1;
         for (; 4 * stride <= fours.Length; stride *= 4)
@@ -68,7 +74,7 @@ internal static class Rotation
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static void Butterfly(ref Vector128<float> first, ref Vector128<float> second)
+    private static void Butterfly(ref Vector128<float> first, ref Vector128<float> second)
     {
         var difference = first - second;
         first += second;
