@@ -98,8 +98,8 @@ internal ref struct IndexWriter
         SetState(state with
         {
             LastNumber = Math.Max(state.LastNumber, number),
-            Documents = state.Documents + (isIn ? 1 : 0) - (numberBefore != 0 ? 1 : 0),
-            Failures = state.Failures + (document.Failure is null ? 0 : 1) - (before.Exists && numberBefore == 0 ? 1 : 0),
+            Documents = state.Documents + ChangeOf(was: numberBefore != 0, isNow: isIn),
+            Failures = state.Failures + ChangeOf(was: before.Exists && numberBefore == 0, isNow: document.Failure is not null),
             Words = state.Words + document.Words - before.Words,
         });
     }
@@ -334,4 +334,11 @@ internal ref struct IndexWriter
 
         return true;
     }
+
+    private static int ChangeOf(bool was, bool isNow) => (was, isNow) switch
+    {
+        (false, true) => 1,
+        (true, false) => -1,
+        _ => 0,
+    };
 }

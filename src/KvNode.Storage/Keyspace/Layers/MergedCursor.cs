@@ -150,7 +150,12 @@ internal sealed class MergedCursor(
     {
         if (Ranges is not null && isFound && !IsTombstone)
         {
-            var written = _current == Layer.Top ? _top!.Sequence : _current == Layer.Flushing ? _flushing!.Sequence : 0;
+            var written = _current switch
+            {
+                Layer.Top => _top!.Sequence,
+                Layer.Flushing => _flushing!.Sequence,
+                _ => 0UL,
+            };
             _deletedBy = Ranges.Tombstones.FindDeleting(Ranges.Table, KeyOf(_current), written, StoredHead);
         }
 
@@ -395,10 +400,23 @@ internal sealed class MergedCursor(
 
     private Layer LayersOn(ReadOnlySpan<byte> key)
     {
-        var isTop = _current == Layer.Top || (_topLive && _top!.Key.SequenceEqual(key));
-        var isFlushing = _current == Layer.Flushing || (_flushingLive && _flushing!.Key.SequenceEqual(key));
-        var isDisk = _current == Layer.Disk || (_diskLive && _disk!.KeyBeside(key).SequenceEqual(key));
-        return (isTop ? Layer.Top : Layer.None) | (isFlushing ? Layer.Flushing : Layer.None) | (isDisk ? Layer.Disk : Layer.None);
+        var standing = _current;
+        if (_current != Layer.Top && _topLive && _top!.Key.SequenceEqual(key))
+        {
+            standing |= Layer.Top;
+        }
+
+        if (_current != Layer.Flushing && _flushingLive && _flushing!.Key.SequenceEqual(key))
+        {
+            standing |= Layer.Flushing;
+        }
+
+        if (_current != Layer.Disk && _diskLive && _disk!.KeyBeside(key).SequenceEqual(key))
+        {
+            standing |= Layer.Disk;
+        }
+
+        return standing;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
