@@ -61,6 +61,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly Rejoin _rejoin;
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<Exception> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // A node that starts hears of the leader and of its announced address at the same moment.
     private readonly Lock _leaderNews = new();
@@ -78,7 +79,7 @@ internal sealed class Node : IAsyncDisposable
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, options, log) : null;
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
-        var fatal = new FatalExit();
+        Action<Exception> fatal = options.IsGuest ? cause => _failed.TrySetResult(cause) : new FatalExit().End;
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         _store = Store.Open(options.DataDirectory, StoreOptionsOf(options, fatal));
         _store.Compactor.Changed = new CompactionLog(log).Note;
@@ -102,7 +103,7 @@ internal sealed class Node : IAsyncDisposable
         _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
         _condition = new MemberCondition(() => SlotTable.Of(_store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
-        _engine = new RaftEngine(RaftOptionsOf(options, users), _snapshots, _security, PeerLog.To(log), fatal.End);
+        _engine = new RaftEngine(RaftOptionsOf(options, users), _snapshots, _security, PeerLog.To(log), fatal);
         _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
         _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
         _addresses = new MemberAddresses(_engine, options.Announce)
@@ -134,6 +135,9 @@ internal sealed class Node : IAsyncDisposable
 
     /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
     public Task Stranded => _stranded.Task;
+
+    /// <summary>Completes when a guest has met a fatal error. Its owner then disposes it.</summary>
+    public Task<Exception> Failed => _failed.Task;
 
     /// <summary>The node has stopped, and no feature has work left on its log.</summary>
     public bool IsDrained { get; private set; }
@@ -193,7 +197,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private StoreOptions StoreOptionsOf(NodeOptions options, FatalExit fatal) => new()
+    private StoreOptions StoreOptionsOf(NodeOptions options, Action<Exception> fatal) => new()
     {
         Compresses = options.Compresses,
         Layouts = DataTypes.Layouts,
@@ -210,7 +214,7 @@ internal sealed class Node : IAsyncDisposable
         {
             // The users are read from the store before there is an engine.
             _engine?.Fail(e);
-            fatal.End(e);
+            fatal(e);
         },
     };
 

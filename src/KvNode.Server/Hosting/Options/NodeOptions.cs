@@ -39,6 +39,9 @@ internal sealed record NodeOptions
     /// <summary>The name of the newest backup in the data directory.</summary>
     public const string DumpFileName = "dump.kvnode";
 
+    /// <summary>The node runs in another program. It changes nothing of the process, and a fatal error stops only the node.</summary>
+    public bool IsGuest { get; init; }
+
     private const int UnixSocketBytesMax = 107;
 
     /// <summary><c>--addr</c>.</summary>
