@@ -27,7 +27,7 @@ internal sealed record RedisArguments(string[] Rest)
             words = words[1..];
         }
 
-        if (words is [.., not ['-', ..], "-"] || (words is ["-"] && files.Count > 0))
+        if (EndWithStandardInput(words) || (words is ["-"] && files.Count > 0))
         {
             files.Add(StandardInput);
             words = words[..^1];
@@ -59,6 +59,9 @@ internal sealed record RedisArguments(string[] Rest)
 
         return isRedisStyle ? new RedisArguments([.. rest]) { NamesRedis = namesRedis, Files = [.. files], Lines = lines } : new RedisArguments(arguments);
     }
+
+    /// <summary>A dash behind a flag is that flag's value.</summary>
+    public static bool EndWithStandardInput(string[] words) => words is [.., not ['-', ..], "-"];
 
     /// <summary>Another word is more likely a mistyped subcommand.</summary>
     private static bool IsFile(string word, bool namesRedis) =>

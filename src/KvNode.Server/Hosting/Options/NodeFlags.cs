@@ -1,0 +1,21 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>The program's parser and checks, for a node in another program.</summary>
+internal static class NodeFlags
+{
+    /// <summary>Reads no environment variable and no standard input, and writes nothing. Any thread may call it.</summary>
+    /// <param name="arguments">Flags of a node and directives of Redis, with their values. <c>--rename-command</c> needs the table of commands.</param>
+    /// <exception cref="ArgumentException">A flag is wrong, or the arguments ask for something other than a node.</exception>
+    public static NodeOptions Parse(IReadOnlyList<string> arguments)
+    {
+        string[] words = [.. arguments];
+        var beginsWithFlag = words is [] or [['-', _, ..], ..];
+        var invocation = beginsWithFlag && !RedisArguments.EndWithStandardInput(words) ? new CommandLine(static _ => null).Parse(words) : null;
+        return invocation switch
+        {
+            Invocation.RunNode run => run.Options,
+            Invocation.Refuse refuse => throw new ArgumentException(refuse.Reason),
+            _ => throw new ArgumentException("only the flags of a node are allowed: no subcommand, file, --help, --version or --parse-snapshot"),
+        };
+    }
+}
