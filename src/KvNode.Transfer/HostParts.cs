@@ -1,6 +1,4 @@
 using KvNode.Commands.Table.Features;
-using KvNode.Raft;
-using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using Microsoft.Extensions.Logging;
 
@@ -14,15 +12,5 @@ internal static class HostParts
         public ILogger Logger => host.Part<ILogger>()!;
 
         public TlsMaterial? Tls => host.Part<TlsMaterial>();
-
-        public NodeStatus RaftStatus => host.Part<IConsensusEngine>()!.Status;
-
-        public IForeignTransport? ShardTransport => host.Part<IForeignTransport>();
-
-        /// <summary>The reason why this node cannot be a member of a shard; null: it can.</summary>
-        public string? ShardRefusal => host.Part<MemberCondition>()?.Unmet;
-
-        /// <summary>Ends the process at once, with the message and the exit code of the cause.</summary>
-        public void Fail(Exception cause) => host.Part<Action<Exception>>()!(cause);
     }
 }

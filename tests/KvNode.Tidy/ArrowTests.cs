@@ -151,6 +151,6 @@ public sealed partial class ArrowTests
         return folder;
     }
 
-    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Search|Transfer|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Search|Transfer|Shards|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
     private static partial Regex OfTheFramework();
 }

@@ -17,6 +17,7 @@ public sealed partial class LayoutTests
         ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Projections", "Feeds", "Scripting"],
         ["src/KvNode.Search"] = ["", "Schemas", "Expressions", "Records", "Queries", "Aggregates", "Hybrid", "Indexes"],
         ["src/KvNode.Transfer"] = ["", "*"],
+        ["src/KvNode.Shards"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
         [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],
     };
@@ -55,7 +56,7 @@ public sealed partial class LayoutTests
         select $"{file} belongs to {name}");
 
     [Fact]
-    public void OneFileOfServerNamesTransfer() => Assert.Equal(
+    public void OneFileOfServerNamesTransferAndShards() => Assert.Equal(
         [$"{Server}/Hosting/TransferFeatures.cs"], FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key));
 
     [Fact]
@@ -116,7 +117,7 @@ public sealed partial class LayoutTests
             : arrow with { From = string.Join('/', from[..(shared + 1)]), To = string.Join('/', to[..(shared + 1)]) };
     }
 
-    [GeneratedRegex(@"\busing KvNode\.Transfer\b|\bTransfer\.[A-Z]")]
+    [GeneratedRegex(@"\bKvNode\.(?:Transfer|Shards)\b|\bTransfer\.[A-Z]")]
     private static partial Regex NamesTransfer();
 
     // Types of a namespace begin and end at the start of a line. A record without a body ends at its semicolon.

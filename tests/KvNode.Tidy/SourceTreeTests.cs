@@ -115,6 +115,7 @@ public sealed partial class SourceTreeTests
     [Theory]
     [InlineData("src/KvNode.Server", "Log")]
     [InlineData("src/KvNode.Transfer", "TransferLog")]
+    [InlineData("src/KvNode.Shards", "ShardLog")]
     [InlineData("src/KvNode.Archive", "ArchiveLog")]
     public void EveryLogLineIsWrittenBySomebody(string project, string catalogue)
     {

@@ -1,18 +1,17 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 #if !WITHOUT_TRANSFER
+using KvNode.Shards.Copy;
+using KvNode.Shards.Leaders;
+using KvNode.Shards.Members;
+using KvNode.Shards.Moves;
+using KvNode.Shards.Overview;
+using KvNode.Shards.Records;
+using KvNode.Shards.Startup;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
-using KvNode.Transfer.Shards;
-using KvNode.Transfer.Shards.Copy;
-using KvNode.Transfer.Shards.Startup;
-using KvNode.Transfer.Shards.Leaders;
-using KvNode.Transfer.Shards.Members;
-using KvNode.Transfer.Shards.Moves;
-using KvNode.Transfer.Shards.Overview;
-using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Files;
 using KvNode.Transfer.Sync.Tools;
@@ -23,7 +22,7 @@ using KvNode.Commands.Settings;
 namespace KvNode.Server.Hosting;
 
 #if !WITHOUT_TRANSFER
-/// <summary>All lines of the server that name the project Transfer. There are two lists because of the order of COMMAND's rows.</summary>
+/// <summary>All lines of the server that name the projects Transfer and Shards. There are two lists because of the order of COMMAND's rows.</summary>
 internal static class TransferFeatures
 {
     public static Feature[] Moves => [Feature.Of<CodisFeature>()];
@@ -61,7 +60,7 @@ internal static class TransferFeatures
     };
 }
 #else
-/// <summary>Stands in for the project Transfer, and refuses a state that needs it.</summary>
+/// <summary>Stands in for the projects Transfer and Shards, and refuses a state that needs them.</summary>
 internal sealed class TransferFeatures : IFeature
 {
     private const string Missing = "this program was built without Transfer";
@@ -80,7 +79,7 @@ internal sealed class TransferFeatures : IFeature
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
 
-    /// <summary>The letters are those of Transfer in the <see cref="SystemDatabase"/>. Other nodes would update these records at each write.</summary>
+    /// <summary>The letters are those of both projects in the <see cref="SystemDatabase"/>. Other nodes would update these records at each write.</summary>
     public void Load(Storage.KeyspaceView view)
     {
         using var system = new SystemDatabase(view);

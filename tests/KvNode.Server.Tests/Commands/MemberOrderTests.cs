@@ -1,9 +1,9 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
+using KvNode.Shards.Copy;
 using KvNode.Storage;
 using KvNode.Testing;
-using KvNode.Transfer.Shards.Copy;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,10 +1,10 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
-using KvNode.Transfer.Shards.Copy;
-using KvNode.Transfer.Shards.Moves;
-using KvNode.Transfer.Shards.Moves.Core;
-using KvNode.Transfer.Shards.Records;
+using KvNode.Shards.Copy;
+using KvNode.Shards.Moves;
+using KvNode.Shards.Moves.Core;
+using KvNode.Shards.Records;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -6,8 +6,8 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
-using KvNode.Transfer.Shards.Moves.Core;
-using KvNode.Transfer.Shards.Records;
+using KvNode.Shards.Moves.Core;
+using KvNode.Shards.Records;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 

@@ -10,10 +10,10 @@ using KvNode.Commands.Types.Lists;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
+using KvNode.Shards;
+using KvNode.Shards.Copy;
 using KvNode.Storage;
-using KvNode.Transfer;
 using KvNode.Transfer.Replicas;
-using KvNode.Transfer.Shards.Copy;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -66,7 +66,7 @@ internal sealed class CopyNode(string directory) : IDisposable
 
     public ChangeQueue Follow(SlotSet slots) => Node.State.Feature<CopyFeature>().Follow(slots, static () => { });
 
-    public void Step(CopyWalk walk, int keysMax = TransferLimits.CopyStretchKeysMax)
+    public void Step(CopyWalk walk, int keysMax = ShardLimits.CopyStretchKeysMax)
     {
         using var view = Store.OpenView();
         walk.Step(view, keysMax);
@@ -76,7 +76,7 @@ internal sealed class CopyNode(string directory) : IDisposable
 
     public void Import(byte[] piece, SlotSet slots)
     {
-        Assert.InRange(piece.Length, 1, TransferLimits.CopyPieceBytesMax);
+        Assert.InRange(piece.Length, 1, ShardLimits.CopyPieceBytesMax);
         Assert.Equal("+OK\r\n", TryImport(piece, slots));
     }
 

@@ -1,4 +1,4 @@
-using KvNode.Transfer.Shards.Overview;
+using KvNode.Shards.Overview;
 using Xunit;
 
 namespace KvNode.Server.Tests.Shards;

@@ -1,6 +1,6 @@
 using KvNode.Raft;
+using KvNode.Shards.Leaders;
 using KvNode.Testing;
-using KvNode.Transfer.Shards.Leaders;
 using Xunit;
 
 namespace KvNode.Server.Tests;

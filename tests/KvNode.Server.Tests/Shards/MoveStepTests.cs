@@ -1,9 +1,9 @@
 using System.Text;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
-using KvNode.Transfer;
-using KvNode.Transfer.Shards.Moves;
-using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Shards;
+using KvNode.Shards.Moves;
+using KvNode.Shards.Moves.Core;
 using Xunit;
 
 namespace KvNode.Server.Tests.Shards;
@@ -134,11 +134,11 @@ public sealed class MoveStepTests
     public void TheOldestJobsThatAreOverMakeRoom()
     {
         var steps = new MoveSteps(MoveState.Empty, SlotTable.AllServed, revision: 1, clockMs: 1);
-        Assert.Null(steps.AddJobs([.. Enumerable.Range(0, TransferLimits.MoveJobsMax).Select(static slot => (Other, Id, SlotSet.Of(slot, slot)))]));
+        Assert.Null(steps.AddJobs([.. Enumerable.Range(0, ShardLimits.MoveJobsMax).Select(static slot => (Other, Id, SlotSet.Of(slot, slot)))]));
         Assert.Equal("At most 256 migrations can wait", steps.AddJobs([(Other, Id, SlotSet.Of(999, 999))]));
         Assert.True(steps.Cancel());
         Assert.Null(steps.AddJobs([(Other, Id, Some)]));
-        Assert.Equal((2, TransferLimits.MoveJobsMax + 1), (steps.State.Jobs[0].Id, steps.State.Current!.Id));
+        Assert.Equal((2, ShardLimits.MoveJobsMax + 1), (steps.State.Jobs[0].Id, steps.State.Current!.Id));
     }
 
     [Fact]
@@ -156,8 +156,8 @@ public sealed class MoveStepTests
 
         Assert.InRange(sent, 250, 251);
         Assert.Equal((false, false, true), (pace.IsCaughtUp(0, 200_000), pace.IsCaughtUp(1_999, 200_000), pace.IsCaughtUp(2_000, 200_000)));
-        Assert.False(pace.IsCaughtUp(60_000, TransferLimits.HandOverBytesMax));
-        Assert.Equal((false, true), (pace.IsHopeless(60_000, TransferLimits.HandOverBytesMax), pace.IsHopeless(60_001, TransferLimits.HandOverBytesMax)));
+        Assert.False(pace.IsCaughtUp(60_000, ShardLimits.HandOverBytesMax));
+        Assert.Equal((false, true), (pace.IsHopeless(60_000, ShardLimits.HandOverBytesMax), pace.IsHopeless(60_001, ShardLimits.HandOverBytesMax)));
     }
 
     private static (MoveSteps Steps, long Attempt) Sealed()

@@ -1,10 +1,11 @@
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
-using KvNode.Transfer.Shards.Copy;
-using KvNode.Transfer.Shards.Moves;
-using KvNode.Transfer.Shards.Moves.Core;
-using KvNode.Transfer.Shards.Records;
+using KvNode.Shards;
+using KvNode.Shards.Copy;
+using KvNode.Shards.Moves;
+using KvNode.Shards.Moves.Core;
+using KvNode.Shards.Records;
 using Xunit;
 using static KvNode.Server.Tests.SlotNode;
 
@@ -55,7 +56,7 @@ public sealed class MovedExpiryTests : IDisposable
     {
         var (reasons, name) = (new List<string>(), new string('k', 60_000));
         _shard.Node.Services.Executor.Channels.Skipped = reasons.Add;
-        for (var key = 0; key <= Transfer.TransferLimits.MoveHeldEventsBytesMax / name.Length; key++)
+        for (var key = 0; key <= ShardLimits.MoveHeldEventsBytesMax / name.Length; key++)
         {
             _ = _shard.Write($"SET {{h}}{key}{name} 1 PXAT 2001");
         }

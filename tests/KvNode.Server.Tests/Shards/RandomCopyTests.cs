@@ -1,11 +1,11 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
+using KvNode.Shards.Copy;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using KvNode.Transfer.Replicas;
-using KvNode.Transfer.Shards.Copy;
 using Xunit;
 
 namespace KvNode.Server.Tests;

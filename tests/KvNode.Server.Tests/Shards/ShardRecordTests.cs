@@ -1,8 +1,8 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
+using KvNode.Shards.Records;
 using KvNode.Testing;
-using KvNode.Transfer.Shards.Records;
 using Xunit;
 
 namespace KvNode.Server.Tests.Shards;

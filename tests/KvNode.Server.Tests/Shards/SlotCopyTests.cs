@@ -2,10 +2,11 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Table.Shards;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Execution;
+using KvNode.Shards;
+using KvNode.Shards.Copy;
 using KvNode.Storage.Tests;
 using KvNode.Testing;
 using KvNode.Transfer;
-using KvNode.Transfer.Shards.Copy;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -284,7 +285,7 @@ public sealed class SlotCopyTests : IDisposable
             _queue.Spill();
         }
 
-        _queue.Add(100, new byte[2 * TransferLimits.CopyChangesMemoryBytes]);
+        _queue.Add(100, new byte[2 * ShardLimits.CopyChangesMemoryBytes]);
         _ = Assert.Throws<IOException>(_queue.Spill);
     }
 
@@ -318,7 +319,7 @@ public sealed class SlotCopyTests : IDisposable
     public void KeysThatAreReplacedFasterThanTheyAreSentEndTheCopy()
     {
         _ = _source.Run("SET a 1");
-        for (var i = 0; i < 2 * TransferLimits.CopyOwedStretchesMax && _queue.Problem is null; i++)
+        for (var i = 0; i < 2 * ShardLimits.CopyOwedStretchesMax && _queue.Problem is null; i++)
         {
             _source.Step(_walk, keysMax: i == 0 ? 9 : 1);
             _ = _source.Run("COPY a b REPLACE", "COPY a c REPLACE");

@@ -1,5 +1,5 @@
 using KvNode.Commands.Table.Shards;
-using KvNode.Transfer.Shards.Members;
+using KvNode.Shards.Members;
 using Xunit;
 
 namespace KvNode.Server.Tests.Shards;

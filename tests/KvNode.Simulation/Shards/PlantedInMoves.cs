@@ -1,4 +1,4 @@
-namespace KvNode.Transfer.Shards.Moves.Core;
+namespace KvNode.Shards.Moves.Core;
 
 /// <summary>Bugs that the simulation's build of the moves has on demand.</summary>
 internal enum MoveBug

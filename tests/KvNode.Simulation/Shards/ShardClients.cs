@@ -1,7 +1,7 @@
 using System.Globalization;
 using KvNode.Commands.Table.Shards;
+using KvNode.Shards.Moves.Core;
 using KvNode.Testing.Linearizability;
-using KvNode.Transfer.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;
 

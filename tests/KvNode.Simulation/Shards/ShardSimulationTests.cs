@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;
 

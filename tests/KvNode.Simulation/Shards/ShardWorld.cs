@@ -1,5 +1,5 @@
 using KvNode.Commands.Table.Shards;
-using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;
 

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands.Table.Shards;
-using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;
 

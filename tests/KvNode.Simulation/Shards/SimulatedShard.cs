@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using KvNode.Commands.Table.Shards;
-using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;
 

@@ -1,0 +1,98 @@
+using KvNode.Commands.Table.Features;
+using KvNode.Storage;
+
+namespace KvNode.Shards.Moves.Room;
+
+/// <summary>A file beside the store that holds space while the disk is short of it. A trim must flush the write buffer, and writes new pages before it
+/// frees the old ones. So a full node releases this space, and refuses its clients' writes until there is room again.</summary>
+/// <remarks>One caller at a time.</remarks>
+internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
+{
+    private const string FileName = "store.reserve";
+
+    private readonly string _directory = host.Setting("dir")!;
+    private long _releasedBytes;
+    private long _releasedAt;
+    private bool _hasTrimmed;
+    private ulong _seenIndex;
+
+    public bool IsReleased => _releasedBytes > 0;
+
+    /// <summary>The space is held or released, so <see cref="Adjust"/> is due often.</summary>
+    public bool IsActive { get; private set; }
+
+    private string FilePath => Path.Join(_directory, FileName);
+
+    public static long BytesIn(string directory) => new FileInfo(Path.Join(directory, FileName)) is { Exists: true } file ? file.Length : 0;
+
+    /// <param name="isMoving">A job waits or runs, or an import is open.</param>
+    public void Adjust(bool isMoving)
+    {
+        var (isStuck, hasFlushFailed) = (IsActive && DiskReserves.FailureOf(host) is not null, host.Store.FlushError is not null);
+        var (disk, bytes, isTrimming) = (DiskSpace.Of(_directory), BytesIn(_directory), !host.State.Moves.State.Leftovers.Slots.IsEmpty);
+        var isIdle = !isMoving && !isTrimming;
+
+        // A trim leaves room inside of pages, which no counter shows.
+        _hasTrimmed = IsReleased && (_hasTrimmed || isTrimming);
+        if (isStuck || hasFlushFailed)
+        {
+            // The log may have a disk of its own.
+            if (bytes > 0 && disk.FreeBytes < RoomLimits.StoreReserveSlackBytes)
+            {
+                Release(bytes);
+            }
+        }
+        else if (IsReleased ? (isIdle && _hasTrimmed) || HasRoomAgain(disk) : isIdle)
+        {
+            _releasedBytes = 0;
+            Resize(disk, bytes);
+        }
+
+        bytes = BytesIn(_directory);
+        IsActive = IsReleased || bytes > 0;
+        var isRetrying = IsReleased && time.GetElapsedTime(_releasedAt).TotalMilliseconds < RoomLimits.FlushWaitMilliseconds;
+        host.Store.LimitFlushes(IsActive && (!hasFlushFailed || isRetrying) ? PlanFlushes(disk, bytes) : null);
+    }
+
+    /// <summary>A buffer must not outgrow the space that its flush can get.</summary>
+    private FlushBudget PlanFlushes(DiskSpace disk, long heldBytes)
+    {
+        // Another program may take all free space at once. So a pause of the writes is used to flush more than the reserve would take.
+        var store = host.Store.Status;
+        if (heldBytes > 0 && store.AppliedIndex == _seenIndex && !new FlushBudget(heldBytes / 2, store.LiveBytes).Covers(store.BufferBytes, store.BufferKeys))
+        {
+            host.Store.RequestFlush();
+        }
+
+        // Two buffers and the log share the room, and LMDB cannot reuse the pages that the last flush has freed.
+        _seenIndex = store.AppliedIndex;
+        return new FlushBudget(Math.Max((disk.FreeBytes + store.FreeBytes) / 4, RoomLimits.StoreReserveSlackBytes), store.LiveBytes);
+    }
+
+    private bool HasRoomAgain(DiskSpace disk) =>
+        disk.FreeBytes >= _releasedBytes + RoomLimits.StoreReserveSlackBytes || disk.FreeBytes + host.Store.Status.FreeBytes >= 3 * disk.ReserveBytes;
+
+    private void Release(long bytes)
+    {
+        // The refusal comes first, so that no client takes the space.
+        (_releasedBytes, host.Store.OutsideRefusal) = (bytes, DiskReserves.Refusal);
+        _releasedAt = time.GetTimestamp();
+        File.Delete(FilePath);
+        ShardLog.StoreReserveUsed(host.Logger, bytes);
+        host.Store.RequestFlush();
+    }
+
+    private void Resize(DiskSpace disk, long bytes)
+    {
+        var wanted = Math.Min(disk.ReserveBytes / 4 * 3, bytes + disk.FreeBytes - RoomLimits.StoreReserveSlackBytes);
+        if (bytes > 0 && disk.FreeBytes > 2 * RoomLimits.ShortDiskBytes)
+        {
+            File.Delete(FilePath);
+        }
+        else if (disk.FreeBytes < RoomLimits.ShortDiskBytes && wanted >= bytes + RoomLimits.LogReservePartBytes)
+        {
+            using var file = File.OpenHandle(FilePath, FileMode.Create, FileAccess.Write, preallocationSize: wanted);
+            RandomAccess.SetLength(file, wanted);
+        }
+    }
+}
