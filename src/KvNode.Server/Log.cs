@@ -112,6 +112,9 @@ internal static partial class Log
     [LoggerMessage(1006, LogLevel.Information, "Stopped cleanly")]
     public static partial void Stopped(ILogger logger);
 
+    [LoggerMessage(1910, LogLevel.Warning, "{Count} log lines were lost here: the application's logger was too slow, or has failed")]
+    public static partial void LinesNotTaken(ILogger logger, long count);
+
     [LoggerMessage(1007, LogLevel.Warning,
         "At most {Allowed} clients instead of {Wanted}: the system allows {Files} open files (ulimit -n)")]
     public static partial void ClientsLowered(ILogger logger, int allowed, int wanted, long files);

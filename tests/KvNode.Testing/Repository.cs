@@ -24,6 +24,9 @@ public static class Repository
     /// <summary>The program as its next version might be: one cluster level higher, with one command more. KvNode.Cluster.Tests builds it.</summary>
     public static string NextNodeBinary => Find("KVNODE_NEXT_BIN", "KvNode.Server.next");
 
+    /// <summary>The service of <c>samples</c>. KvNode.Embedded.Tests builds it.</summary>
+    public static string SampleBinary => Find("KVNODE_SAMPLE_BIN", "Orders", "Orders");
+
     private static string FindRoot()
     {
         for (var at = new DirectoryInfo(AppContext.BaseDirectory); at is not null; at = at.Parent)
@@ -37,11 +40,11 @@ public static class Repository
         throw new FileNotFoundException($"no KvNode.sln above {AppContext.BaseDirectory}");
     }
 
-    private static string Find(string variable, string project)
+    private static string Find(string variable, string project, string program = "kvnode")
     {
         // Each project's output is in bin/PROJECT/CONFIGURATION.
         var tests = new DirectoryInfo(AppContext.BaseDirectory);
-        var built = Path.Combine(tests.FullName, "..", "..", project, tests.Name, "kvnode");
+        var built = Path.Combine(tests.FullName, "..", "..", project, tests.Name, program);
         var path = Path.GetFullPath(Environment.GetEnvironmentVariable(variable) ?? built);
         return File.Exists(path) ? path : throw new FileNotFoundException($"{path} is not there: run dotnet build, or set {variable}");
     }

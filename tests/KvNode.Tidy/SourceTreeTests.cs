@@ -12,7 +12,7 @@ public sealed partial class SourceTreeTests
 
     private static readonly string[] Everywhere = [];
 
-    private static readonly string[] Code = ["src", "tests", "bench"];
+    private static readonly string[] Code = ["src", "tests", "bench", "samples"];
 
     private static IEnumerable<string> TextFiles =>
         SourceTree.Under(Everywhere, ".cs", ".md", ".sh", ".c", ".csproj", ".props", ".json", ".txt", ".editorconfig", ".ci/run")

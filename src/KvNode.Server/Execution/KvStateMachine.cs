@@ -103,6 +103,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public void Apply(ReadOnlySpan<CommittedEntry> entries, ReadOnlySpan<byte> engineState)
     {
+        Culture.EnsureInvariant();
         var view = store.BeginBatch();
         var beganMs = Environment.TickCount64;
         var waiting = executor.AppliedKeys is { IsIdle: false } keys ? keys : null;

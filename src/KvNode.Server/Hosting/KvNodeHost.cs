@@ -5,7 +5,7 @@ using KvNode.Protocol;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Runs one node from start to stop: SIGTERM, SIGINT or SHUTDOWN.</summary>
+/// <summary>Runs the program's node, with all that belongs to a process: standard error, signals, systemd and the exit code.</summary>
 internal static class KvNodeHost
 {
     /// <param name="unknownVariables">See <see cref="CommandLine.UnknownVariables"/>.</param>
@@ -25,50 +25,19 @@ internal static class KvNodeHost
             Log.UnknownVariables(log, string.Join(", ", unknownVariables));
         }
 
-        string[] ignored = [.. options.IgnoredSettings.Except(options.RedisFiles.SettingsInUse(options.DataDirectory), StringComparer.Ordinal)];
-        if (ignored.Length > 0)
-        {
-            Log.IgnoredSettings(log, string.Join(", ", ignored));
-        }
-
-        foreach (var warning in options.Warnings)
-        {
-            Log.SettingWarning(log, warning);
-        }
-
         using var service = new ServiceNotifier(log);
-        var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var runner = new NodeRunner(options, log);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
-        Node? node = null, earlier = null;
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
-        while (true)
-        {
-            await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN"), stop.Task))
-            {
-                node.Succeed(earlier);
-                service.Ready();
-                Log.Stopping(log, await Task.WhenAny(stop.Task, node.Stranded) == stop.Task ? await stop.Task : "to start again as a new node");
-            }
-
-            if (stop.Task.IsCompleted)
-            {
-                break;
-            }
-
-            earlier = Interlocked.Exchange(ref node, null)!;
-            earlier.ForgetIfUnused();
-        }
-
-        Log.Stopped(log);
-        return node.IsDrained ? ExitCodes.Ok : ExitCodes.Stale;
+        return await runner.RunAsync(service.Ready) ? ExitCodes.Ok : ExitCodes.Stale;
 
         // As in Redis, it ends nothing. Programs that renew certificates send it.
         void Renew(PosixSignalContext signal)
         {
             signal.Cancel = true;
             Log.HungUp(log);
-            Volatile.Read(ref node)?.ReadSecurityFiles();
+            runner.Node?.ReadSecurityFiles();
         }
 
         void Stop(PosixSignalContext signal)
@@ -76,7 +45,7 @@ internal static class KvNodeHost
             // Cancelling the default keeps the process until the node is down.
             signal.Cancel = true;
             service.Stopping();
-            stop.TrySetResult(signal.Signal.ToString());
+            runner.Stop(signal.Signal.ToString());
         }
     }
 }

@@ -142,6 +142,8 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>The node has stopped, and no feature has work left on its log.</summary>
     public bool IsDrained { get; private set; }
 
+    public INodeControl Control => _control!;
+
     private long MemoryBoundBytes => _options.Memory.BoundBytes(_store.WriteBufferBytes);
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>

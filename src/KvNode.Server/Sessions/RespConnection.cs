@@ -33,13 +33,14 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     /// <inheritdoc cref="SessionSettings.Loops"/>
     public int Loops => services.Options.Loops;
 
-    private bool RefusesPeers => services.IsSentinelPort || services.IsBalancerPort;
+    private bool RefusesPeers => peers is null && (services.IsSentinelPort || services.IsBalancerPort);
 
     public override Task OnConnectedAsync(ConnectionContext connection) => ServeAsync(connection, earlier: null);
 
     /// <param name="earlier">The client at the process's earlier node; null for a new connection.</param>
     private async Task ServeAsync(ConnectionContext connection, ClientState? earlier)
     {
+        Culture.EnsureInvariant();
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
         if (!services.Startup.IsOpen && IsLockedOut(connection) && !await TryAwaitUsersAsync(connection))
         {

@@ -18,7 +18,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
     {
-        var connections = _connections = new RespConnection(services, clients, log, peers);
+        var connections = _connections = new RespConnection(options.AppearsAsMaster ? services with { IsBalancerPort = true } : services, clients, log, peers);
         var tls = TlsOf(servesPeers: false);
         _listener = await Listener.StartAsync(
             options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, TlsOf(servesPeers: peers is not null),

@@ -65,6 +65,9 @@ internal sealed record NodeOptions
     /// <summary><c>--balancer-addr</c>; null: none.</summary>
     public ListenAddress? Balancer { get; init; }
 
+    /// <summary>No flag sets it: clients see the data port as they see that of <see cref="Balancer"/>.</summary>
+    public bool AppearsAsMaster { get; init; }
+
     /// <summary><c>--sync-http</c>; null: none.</summary>
     public ListenAddress? SyncHttp { get; init; }
 

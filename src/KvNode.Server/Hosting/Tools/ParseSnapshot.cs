@@ -51,8 +51,7 @@ internal static class ParseSnapshot
         FileStream file;
         try
         {
-            path = Directory.Exists(path) ? Path.Combine(path, SnapshotDirectory.StateFileName) : path;
-            file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
+            file = OpenFile(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -76,14 +75,7 @@ internal static class ParseSnapshot
     {
         try
         {
-            using var spool = input.CanSeek ? null : Spool(input);
-            if (Convert(spool ?? input, output, error, dialect, slots) is { IsEmpty: false } missing)
-            {
-                return Fail(error, ExitCodes.NoInput, $"the output lacks the slots {missing}, which were being handed over. "
-                    + "Take them from their target's backup; if that lacks them too, kvnode restore --detach of this one has their keys");
-            }
-
-            return ExitCodes.Ok;
+            return Write(input, output, error, dialect, slots) is { } gap ? Fail(error, ExitCodes.NoInput, gap) : ExitCodes.Ok;
         }
         catch (SnapshotFormatException e)
         {
@@ -93,6 +85,20 @@ internal static class ParseSnapshot
         {
             return Fail(error, ExitCodes.InputOutput, e.Message);
         }
+    }
+
+    /// <param name="path">Also the directory of a backup, which contains the file.</param>
+    public static FileStream OpenFile(string path) =>
+        new(Directory.Exists(path) ? Path.Combine(path, SnapshotDirectory.StateFileName) : path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
+
+    /// <summary>As <see cref="Run"/>, but a failure is an exception.</summary>
+    /// <returns>Null, or the reason why the output lacks keys.</returns>
+    public static string? Write(Stream input, Stream output, TextWriter notes, SnapshotDialect dialect, SlotSet? slots)
+    {
+        using var spool = input.CanSeek ? null : Spool(input);
+        var missing = Convert(spool ?? input, output, notes, dialect, slots);
+        return missing.IsEmpty ? null : $"the output lacks the slots {missing}, which were being handed over. "
+            + "Take them from their target's backup; if that lacks them too, kvnode restore --detach of this one has their keys";
     }
 
     /// <summary>Reads the first bytes. True for a snapshot of the original kvnode or of bitraft.</summary>
