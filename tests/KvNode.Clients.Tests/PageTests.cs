@@ -6,6 +6,12 @@ namespace KvNode.Clients.Tests;
 public sealed class PageTests
 {
     [Fact]
+    public void APersonReadsJsonIndexesAndFeeds() => Visit("page-data.js", "{}");
+
+    [Fact]
+    public void APersonWithFewPermissionsGetsTheReasonsAndTheRest() => Visit("page-rights.js", """{"acl": [{"disabled": ["SLOWLOG", "CLIENT"]}]}""");
+
+    [Fact]
     public void APersonSeesAllShardsAndTheirMoves()
     {
         Libraries.RequireInstalled();
@@ -27,8 +33,8 @@ public sealed class PageTests
         Libraries.RequireInstalled();
         using var directory = new TempDirectory("page");
         var port = Ports.Free();
-        using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}");
-        using var joining = Nodes.Start(directory.Sub("two"), "--join", "wait");
+        using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}", "--availability-zone", "east");
+        using var joining = Nodes.Start(directory.Sub("two"), "--join", "wait", "--availability-zone", "<b>west</b>");
         using (var client = node.Connect())
         {
             string[][] commands =
@@ -49,6 +55,18 @@ public sealed class PageTests
         }
 
         using var person = Libraries.Run(port, "node", "page.js", $"127.0.0.1:{joining.Port}", $"{joining.Process.Pid}");
+        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+    }
+
+    private static void Visit(string script, string httpSettings)
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        var settings = Path.Combine(directory.Path, "webdis.json");
+        File.WriteAllText(settings, httpSettings);
+        using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}", "--http-config", settings);
+        using var person = Libraries.Run(port, "node", script);
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 }

@@ -4,21 +4,12 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page.js ADDRESS-OF-AN-EMPTY-NODE ITS-PID
 
 const assert = require('node:assert');
-const { chromium } = require('playwright-core');
+const { showValue, withBrowser } = require('./browser');
 
 const [joining, pid] = process.argv.slice(2);
 
-async function main() {
-  const browser = await chromium.launch({
-    executablePath: '/usr/bin/chromium',
-    args: ['--disable-gpu', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run'],
-  });
-  const page = await browser.newPage();
-  const problems = [];
-  page.on('pageerror', (problem) => problems.push(problem.message));
-  page.on('console', (message) => message.type() === 'error' && problems.push(message.text()));
-  page.setDefaultTimeout(60_000);
-  await page.goto(process.env.HTTP_URL);
+async function visit(open) {
+  const page = await open();
   await page.getByText('One member').waitFor();
 
   await page.locator('#facts', { hasText: /Last backup.* ago, on this node's disk/ }).waitFor();
@@ -37,12 +28,7 @@ async function main() {
   await page.waitForFunction(() => document.querySelectorAll('#keys li').length === 30);
 
   // A value of each type. Nothing in a value is taken for a part of the page.
-  const show = async (key, text) => {
-    await page.getByLabel('Keys that begin with').fill(key);
-    await page.getByRole('button', { name: 'Show' }).click();
-    await page.locator('#keys button').first().click();
-    await page.locator('#value').getByText(text).first().waitFor();
-  };
+  const show = (key, text) => showValue(page, key, text);
   await show('a string', '<img src=x onerror=document.title=1>');
   await show('a hash', 'yellow');
   await show('a list', 'last');
@@ -79,6 +65,8 @@ async function main() {
   await page.locator('#question-yes').click();
   const other = page.locator('#members tr', { hasText: joining });
   await other.getByText(/uses.*free/).waitFor();
+  await other.getByText('<b>west</b>').waitFor();
+  await page.locator('#members tr', { hasText: /east.*this\snode/ }).waitFor();
 
   // No address breaks, however narrow the window is.
   for (const width of [280, 760, 1000, 1280]) {
@@ -112,8 +100,6 @@ async function main() {
   await page.locator('#question-yes').click();
   await page.getByText('One member').waitFor();
   await page.getByText('now', { exact: false }).first().waitFor();
-  assert.deepEqual(problems, []);
-  await browser.close();
 }
 
-main();
+withBrowser(visit);

@@ -1,0 +1,45 @@
+using System.Security.Cryptography;
+using System.Text;
+
+namespace KvNode.Server.Http;
+
+/// <summary>The page that shows the cluster to people. Its figures and its buttons are commands, which it sends as any other client.</summary>
+internal static class Page
+{
+    // The files become one script, in this order. The last one starts the page.
+    private static readonly string[] ScriptFiles =
+        ["commands.js", "elements.js", "members.js", "shards.js", "node.js", "charts.js", "indexes.js", "feeds.js", "json.js", "values.js", "keys.js", "watch.js"];
+
+    private static readonly string Script = "\"use strict\";\n" + string.Join('\n', ScriptFiles.Select(Read));
+    private static readonly string Style = Read("page.css");
+
+    // A single response, because each other path is a command.
+    private static readonly byte[] Html = Encoding.UTF8.GetBytes(
+        Read("page.html").Replace("<style>", "<style>" + Style, StringComparison.Ordinal).Replace("<script>", "<script>" + Script, StringComparison.Ordinal));
+
+    // The browser runs nothing but the page's own script, whatever a value contains.
+    private static readonly string Policy =
+        $"default-src 'none'; script-src {HashOf(Script)}; style-src {HashOf(Style)}; connect-src 'self'; img-src data:; " +
+        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+    /// <summary>A browser opens the address of the port. To other clients, the empty path is a command without a name.</summary>
+    public static bool IsAskedFor(HttpRequest request) =>
+        request.Method == "GET" && request.Path == "/" && request.Headers.Accept.ToString().Contains("text/html", StringComparison.Ordinal);
+
+    public static Task AnswerAsync(HttpResponse response)
+    {
+        response.Headers.ContentSecurityPolicy = Policy;
+        response.Headers.XContentTypeOptions = "nosniff";
+        response.Headers["Referrer-Policy"] = "no-referrer";
+        response.Headers.CacheControl = "no-cache";
+        return HttpBody.WriteAsync(response, "text/html; charset=utf-8", Html);
+    }
+
+    private static string Read(string file)
+    {
+        using var reader = new StreamReader(typeof(Page).Assembly.GetManifestResourceStream($"Page/{file}")!);
+        return reader.ReadToEnd();
+    }
+
+    private static string HashOf(string content) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(content)))}'";
+}

@@ -1,0 +1,162 @@
+// Every figure and every action is a command: the page needs nothing that a client has not.
+// A word is a text or bytes. A reply has bytes, so that a key that is not UTF-8 can be named again. A refused command's reply is an Error.
+
+const OWN_NAME = "kvnode-page";
+const NOT_OVER_HTTP = /not allowed over HTTP/;
+
+// The commands that the node's settings for HTTP forbid.
+const forbidden = new Set();
+
+// The page's commands have a client name, by which it knows them in SLOWLOG. The connection may be a proxy's, so the name ends with the request.
+let mayHaveName = true;
+
+const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || NOT_OVER_HTTP.test(reply.message));
+const forbiddenError = name => new Error(`${name} is not allowed over HTTP`);
+const run = async (...commands) => decode(await runForBytes(...commands));
+const runOne = async (...command) => orThrow((await run(command))[0]);
+
+function orThrow(reply) {
+    if (reply instanceof Error) {
+        throw reply;
+    }
+    return reply;
+}
+
+async function runForBytes(...commands) {
+    if (!mayHaveName) {
+        return runAllowed(commands);
+    }
+    const replies = await runAllowed([["CLIENT", "SETNAME", OWN_NAME], ...commands, ["CLIENT", "SETNAME", ""]]);
+    mayHaveName = !isDenied(replies[0]);
+    return replies.slice(1, -1);
+}
+
+// The node runs nothing of a pipeline with a forbidden command, and does not name that command.
+async function runAllowed(commands) {
+    const allowed = commands.filter(([name]) => !forbidden.has(name));
+    try {
+        const replies = allowed.length === 0 ? [] : await postPipeline(allowed);
+        return commands.map(command => allowed.includes(command) ? replies.shift() : forbiddenError(command[0]));
+    } catch (failure) {
+        if (!NOT_OVER_HTTP.test(failure.message)) {
+            throw failure;
+        }
+    }
+    if (allowed.length === 1) {
+        forbidden.add(allowed[0][0]);
+    }
+    const replies = [];
+    for (const command of commands) {
+        // Two requests may take two connections, so one of them would keep the name.
+        replies.push(...await runAllowed([command[0] === "CLIENT" ? ["CLIENT", "SETNAME", ""] : command]));
+    }
+    return replies;
+}
+
+const post = (path, body, headers = {}) => fetch(location.origin + location.pathname + path, { method: "POST", headers, body });
+const errorOf = async response => new Error((await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`);
+
+async function postPipeline(commands) {
+    const body = JSON.stringify(commands.map(words => words.map(toBase64)));
+    const response = await post("pipeline?arguments=base64", body, { "Content-Type": "application/json", "Upstash-Encoding": "base64" });
+    if (!response.ok) {
+        throw await errorOf(response);
+    }
+    return (await response.json()).map(reply => "error" in reply ? new Error(reply.error) : fromBase64(reply.result));
+}
+
+// A pipeline runs in the default database, which is "" here. In another one each command is a request in Webdis's form.
+const runIn = (database, ...commands) => database === "" ? runForBytes(...commands) : Promise.all(commands.map(command => postPath(database, command)));
+
+async function postPath(database, [name, ...words]) {
+    const response = await post("?strict=0", `${[database, name, ...words.map(toPercents)].join("/")}.raw`);
+    if (!response.ok) {
+        return response.status === 403 ? forbiddenError(name) : errorOf(response);
+    }
+
+    // Each refusal of SELECT has this text, and the page names only databases that exist.
+    const reply = readResp(new Uint8Array(await response.arrayBuffer()));
+    return reply?.message === "ERR DB index is out of range" ? new Error(`NOPERM the node refuses SELECT ${database}`) : reply;
+}
+
+function readResp(reply) {
+    let at = 0;
+    function next() {
+        const end = reply.indexOf(13, at);
+        const kind = String.fromCharCode(reply[at]);
+        const line = decode(reply.subarray(at + 1, end));
+        const number = Number(line);
+        at = end + 2;
+        switch (kind) {
+            case "+":
+                return line;
+            case "-":
+                return new Error(line);
+            case ":":
+                return number;
+            case "*":
+                return number < 0 ? null : Array.from({ length: number }, next);
+        }
+        if (number < 0) {
+            return null;
+        }
+        at += number + 2;
+        return reply.subarray(end + 2, at - 2);
+    }
+    return next();
+}
+
+const hex = octet => octet.toString(16).padStart(2, "0");
+const toBytes = word => typeof word === "string" ? new TextEncoder().encode(word) : word;
+const toBase64 = word => btoa(Array.from(toBytes(word), octet => String.fromCharCode(octet)).join(""));
+const toPercents = word => Array.from(toBytes(word), octet => `%${hex(octet)}`).join("");
+const fromPercents = text => fromLatin1(text.replace(/%(..)/g, (_, digits) => String.fromCharCode(parseInt(digits, 16))));
+
+function fromBase64(reply) {
+    if (Array.isArray(reply)) {
+        return reply.map(fromBase64);
+    }
+    return typeof reply !== "string" || reply === "OK" ? reply : fromLatin1(atob(reply));
+}
+
+function fromLatin1(text) {
+    const octets = new Uint8Array(text.length);
+    for (let i = 0; i < text.length; i++) {
+        octets[i] = text.charCodeAt(i);
+    }
+    return octets;
+}
+
+// Bytes that are not UTF-8 are shown with escapes, and so are invisible control characters.
+function decode(reply) {
+    if (Array.isArray(reply)) {
+        return reply.map(decode);
+    }
+    if (!(reply instanceof Uint8Array)) {
+        return reply;
+    }
+    try {
+        const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(reply);
+        return text.replace(/[\0-\x08\v\f\x0e-\x1f]/g, control => `\\x${hex(control.charCodeAt(0))}`);
+    } catch {
+        return Array.from(reply, octet => octet >= 32 && octet < 127 ? String.fromCharCode(octet) : `\\x${hex(octet)}`).join("");
+    }
+}
+
+const pairs = items => items.flatMap((item, i) => i % 2 === 0 ? [[item, items[i + 1]]] : []);
+const fieldsOf = map => Object.fromEntries(pairs(map));
+
+function readInfo(text) {
+    return Object.fromEntries(text.split("\r\n").filter(line => line.includes(":")).map(line => {
+        const colon = line.indexOf(":");
+        return [line.slice(0, colon), line.slice(colon + 1)];
+    }));
+}
+
+const readFields = text => Object.fromEntries(text.split(",").map(pair => {
+    const equals = pair.indexOf("=");
+    return [pair.slice(0, equals), pair.slice(equals + 1)];
+}));
+
+// The fields of the lines name0, name1 and so on.
+const readLines = (info, name) => Object.entries(info).filter(([line]) => new RegExp(`^${name}\\d+$`).test(line)).map(([, fields]) => readFields(fields));

@@ -1,0 +1,96 @@
+// The parts of which all sections are made. Text enters the page only as text nodes, never as markup.
+
+const element = id => document.getElementById(id);
+
+function make(tag, content = "", properties = {}) {
+    const made = Object.assign(document.createElement(tag), properties);
+    [content].flat().forEach(part => made.append(part));
+    return made;
+}
+
+const count = (number, one, many = one + "s") => `${Number(number).toLocaleString("en")} ${Number(number) === 1 ? one : many}`;
+
+function bytes(number) {
+    const units = ["B", "KB", "MB", "GB", "TB"];
+    let unit = 0;
+    for (number = Number(number); number >= 1024 && unit < units.length - 1; unit++) {
+        number /= 1024;
+    }
+    return `${number >= 100 || unit === 0 ? Math.round(number) : number.toFixed(1)} ${units[unit]}`;
+}
+
+function span(ms) {
+    const units = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000], ["second", 1000]];
+    const [name, length] = units.find(([, length]) => ms >= length) ?? ["ms", 1];
+    return name === "ms" ? `${Math.round(ms)} ms` : count(Math.floor(ms / length), name);
+}
+
+function duration(microseconds) {
+    const [number, unit] = microseconds < 995 ? [microseconds, "µs"] : microseconds < 995_000 ? [microseconds / 1e3, "ms"] : [microseconds / 1e6, "s"];
+    return `${Number(number).toLocaleString("en", { maximumSignificantDigits: number < 100 ? 2 : 3 })}\u00a0${unit}`;
+}
+
+// An address moves to the next line as a whole. Only a host that is longer than a line breaks, and never the port.
+function address(text) {
+    const colon = Math.max(0, text.lastIndexOf(":"));
+    return make("span", [text.slice(0, colon), make("span", text.slice(colon), { className: "port" })], { className: "address" });
+}
+
+const withAddresses = text => text.split(/(\S+:\d+\b[.,?]?)/).map((part, i) => i % 2 === 1 ? address(part) : part);
+
+// Each part is [class, share of the whole].
+const bar = parts => make("div", parts.map(([className, share]) => {
+    const part = make("span", "", { className });
+    part.style.width = `${100 * share}%`;
+    return part;
+}), { className: "bar" });
+
+// A line breaks between these only.
+const phrases = (...parts) => parts.filter(part => part).map(part => part.replaceAll(" ", "\u00a0")).join(", ");
+
+const note = (isSo, text, className = "") => isSo ? make("p", withAddresses(text), { className }) : "";
+
+// Says why a part of the page is missing, if the reply is an error.
+function problem(subject, reply) {
+    if (!(reply instanceof Error)) {
+        return "";
+    }
+    if (isDenied(reply)) {
+        return make("p", `You may not see ${subject}: ${reply.message.replace(/^NOPERM /, "")}`, { className: "warn" });
+    }
+    const [, other] = /^(?:TRY|MOVED \d+) (\S+)$/.exec(reply.message) ?? [];
+    if (other) {
+        return note(true, `This node redirects reads to ${other}. Open that node's page to see ${subject}.`, "soft");
+    }
+    return make("p", `Cannot show ${subject}: ${reply.message}`, { className: "bad" });
+}
+
+const shorten = (text, length = 100) => text.length > length ? `${text.slice(0, length)} …` : text;
+const soft = text => make("span", text, { className: "soft" });
+const code = text => make("span", shorten(text), { className: "mono" });
+const keysAt = prefix => prefix === "" ? "all keys" : code(`${prefix}*`);
+const nameOf = key => decode(key) || "(empty)";
+
+// The generator adds a page at each step, and yields only if another one follows.
+async function showPages(panel, subject, pages, more = "More") {
+    try {
+        const { done } = await pages.next();
+        if (!done) {
+            panel.append(oneTimeButton(more, () => showPages(panel, subject, pages, more)));
+        }
+    } catch (failure) {
+        panel.append(problem(subject, failure));
+    }
+}
+
+const oneTimeButton = (label, action) => make("button", label, { className: "more", onclick: event => {
+    event.currentTarget.remove();
+    action();
+} });
+
+// Each request fills a panel of its own, so a late reply cannot get into the panel of a newer one.
+function newPanel(parent, content = "") {
+    const panel = make("div", content);
+    parent.replaceChildren(panel);
+    return panel;
+}

@@ -1,0 +1,112 @@
+// The members of this cluster, and the actions that change them.
+
+function readMembers(info) {
+    const details = [...readLines(info, "raft_probe"), ...readLines(info, "raft_place")];
+    const members = readLines(info, "raft_member").map(member => Object.assign(member, ...details.filter(each => each.id === member.id)));
+    return members.sort((first, second) => first.addr.localeCompare(second.addr, "en", { numeric: true }));
+}
+
+const isSilent = member => member.answers === "0" || member.role === "unreachable";
+
+function showState(info, members) {
+    const voters = members.filter(member => member.voter === "1").length;
+    let [kind, text] = ["good", `${count(members.length, "member")}, all in step. The leader is ${info.raft_leader}.`];
+    const behind = members.filter(member => Number(member.lag) > 1000);
+    const silent = members.filter(isSilent);
+    const silence = silent.length === 0 ? "" : `${silent.map(member => member.addr).join(" and ")} ${silent.length === 1 ? "does" : "do"} not answer.`;
+    if (!info.raft_leader) {
+        [kind, text] = ["bad", `No leader: nothing can be written, and only old values can be read. ${silence}`];
+    } else if (info.write_refusal) {
+        [kind, text] = ["bad", `Writes are refused: ${info.write_refusal}`];
+    } else if (silence) {
+        [kind, text] = [2 * silent.filter(member => member.voter === "1").length >= voters ? "bad" : "warn", silence];
+    } else if (info.shards_failed > 0) {
+        [kind, text] = ["bad", `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys.`];
+    } else if (info.archive_error) {
+        [kind, text] = ["warn", "The backup fails."];
+    } else if (info.raft_role !== "leader") {
+        text = `${count(members.length, "member")}. This node follows ${info.raft_leader}.`;
+    } else if (behind.length > 0) {
+        [kind, text] = ["warn", `${behind.map(member => member.addr).join(" and ")} ${behind.length === 1 ? "is" : "are"} behind the leader.`];
+    } else if (members.length === 1) {
+        [kind, text] = ["warn", "One member: its data is on one disk only."];
+    } else if (voters === 2) {
+        [kind, text] = ["warn", "Two voters: if one fails, the other must stop. Add a third."];
+    }
+    element("state").className = kind;
+    element("state").replaceChildren(...withAddresses(text));
+}
+
+function contactOf(info, member) {
+    if (isSilent(member)) {
+        return make("td", "does not answer", { className: "bad" });
+    }
+    const parts = member.id === info.raft_node_id ? ["this node"] : [
+        member.round_trip_usec && `round trip ${duration(member.round_trip_usec)}`,
+        member.lag && `${count(member.lag, "entry", "entries")} behind`];
+    return make("td", phrases(...parts), { className: Number(member.lag) > 1000 ? "warn" : "soft" });
+}
+
+function diskOf(member) {
+    if (!member.disk_size) {
+        return make("td", "not known", { className: "soft" });
+    }
+    const full = 1 - member.disk_free / member.disk_size;
+    return make("td", make("div", [bar([["", full]]), phrases(`uses ${bytes(member.disk_used)}`, `${bytes(member.disk_free)} free`)],
+        { className: `gauge ${full > .9 ? "bad" : "first"}`, title: `The disk has ${bytes(member.disk_size)}, and is ${Math.round(100 * full)} % full.` }));
+}
+
+function showMembers(info, members) {
+    element("zone-note").replaceChildren(note(info.raft_critical_zone, `The loss of zone ${info.raft_critical_zone} would cost the quorum.`, "warn"));
+    element("members").replaceChildren(...members.map(member => {
+        const isFollower = member.role !== "leader";
+        const actions = make("div", [], { className: "actions" });
+        if (isFollower && member.voter === "1" && !isSilent(member)) {
+            actions.append(make("button", "Make leader", { onclick: () => act(
+                `Make ${member.addr} the leader? Writes wait for a moment.`, "Make leader", `${member.addr} leads now.`, ["RAFT", "TRANSFER", member.id]) }));
+        }
+        if (members.length > 1) {
+            actions.append(make("button", "Remove", { onclick: () => act(
+                `Remove ${member.addr} from the cluster? It keeps its files, but gets no more writes.`, "Remove", `${member.addr} is no member any more.`,
+                ["RAFT", "SERVER", "REMOVE", member.id]) }));
+        }
+        return make("tr", [
+            make("td", [address(member.addr), member.zone ? make("div", `zone ${member.zone}`, { className: "soft note" }) : ""], { className: "mono" }),
+            make("td", member.role === "leader" ? "leader" : member.voter === "1" ? "follower" : "learner"),
+            contactOf(info, member),
+            diskOf(member),
+            make("td", actions)]);
+    }));
+}
+
+function ask(text, yes) {
+    const question = element("question");
+    element("question-text").replaceChildren(...withAddresses(text));
+    element("question-yes").textContent = yes;
+    question.returnValue = "";
+    question.showModal();
+    return new Promise(answer => question.addEventListener("close", () => answer(question.returnValue === "yes"), { once: true }));
+}
+
+async function act(text, yes, done, command) {
+    if (!await ask(text, yes)) {
+        return;
+    }
+    const outcome = element("outcome");
+    outcome.className = "soft";
+    outcome.textContent = "Working …";
+    try {
+        await runOne(...command);
+        outcome.replaceChildren(...withAddresses(done));
+    } catch (failure) {
+        outcome.className = "bad";
+        outcome.replaceChildren(...withAddresses(failure.message));
+    }
+    await look();
+}
+
+element("add").addEventListener("submit", async event => {
+    event.preventDefault();
+    const added = element("add-address").value.trim();
+    await act(`Add ${added}? It must be an empty node. It votes when it has all data.`, "Add", `${added} is a member.`, ["RAFT", "SERVER", "ADD", added]);
+});

@@ -1,0 +1,59 @@
+// This node's facts and slow commands.
+
+const SLOW_SHOWN = 5;
+
+const nowOf = info => info.server_time_usec / 1000 || Date.now();
+const ago = (info, unixMs) => `${span(Math.max(1000, nowOf(info) - unixMs))} ago`;
+
+// The archive's full backup if the node has --backup-to, else the newest on its own disk.
+function backupFacts(info, snapshots) {
+    if (info.archive_enabled !== "1") {
+        const times = snapshots instanceof Error ? null : snapshots.map(fields => fieldsOf(fields).unix_ms);
+        return [["Last backup", !times ? "not known" : times.length > 0 ? `${ago(info, Math.max(...times))}, on this node's disk` : "none", times?.length === 0 ? "warn" : ""]];
+    }
+    const isLate = info.archive_age_ms < 0 || info.archive_age_ms > 60_000;
+    const state = info.archive_age_ms < 0 ? "has nothing yet" : `complete until ${ago(info, nowOf(info) - info.archive_age_ms)}`;
+    return [
+        ["Last backup", info.archive_last_backup_time > 0 ? ago(info, info.archive_last_backup_time * 1000) : "none yet"],
+        ["Archive", info.archive_error ? `${state}; ${info.archive_error}` : state, info.archive_error ? "bad" : isLate ? "warn" : ""]];
+}
+
+function certificateFacts({ tls_certificate_days_left: days }) {
+    return days === undefined ? []
+        : [["Certificate", days < 0 ? "has expired" : `expires in ${span(days * 86_400_000)}`, days < 0 ? "bad" : days < 14 ? "warn" : ""]];
+}
+
+function showFacts(info, snapshots) {
+    const keys = Object.entries(info).filter(([name]) => /^db\d+$/.test(name)).map(([, text]) => Number(readFields(text).keys));
+    const facts = [
+        ["Version", `${info.kvnode_version}, speaks Redis ${info.redis_version}`],
+        ["Running for", span(info.uptime_in_seconds * 1000)],
+        ["Keys", keys.reduce((sum, each) => sum + each, 0).toLocaleString("en")],
+        ["Clients", Number(info.connected_clients).toLocaleString("en")],
+        ["Memory", bytes(info.used_memory_rss)],
+        ["On disk", `${bytes(info.store_file_bytes)} of data, ${bytes(info.raft_log_bytes)} of log`],
+        ...backupFacts(info, snapshots),
+        ...certificateFacts(info),
+        ["A sync takes", `${duration(info.raft_log_sync_usec_avg)} on average, ${duration(info.raft_log_sync_usec_max)} at most`],
+        ["Log", `term ${info.raft_term}, entry ${Number(info.raft_applied_index).toLocaleString("en")}`],
+    ];
+    element("facts").replaceChildren(...facts.flatMap(([name, value, className = ""]) => [make("dt", name), make("dd", value, { className })]));
+}
+
+// The last word of a slow commit names its cause.
+function slowCommand(words) {
+    const [, what, cause] = /^\((slow \w+), cause ([\w-]+): .*\)$/.exec(words.at(-1)) ?? [];
+    const text = (cause ? words.slice(0, -1) : words).join(" ");
+    return [shorten(text), cause ? make("div", `${what}: ${cause}`, { className: `soft key ${cause}`, title: words.at(-1) }) : ""];
+}
+
+function showSlow(info, reply) {
+    const entries = reply instanceof Error ? [] : reply;
+    // The command that ends the name is noted without it.
+    const others = entries.filter(([, , , words, , name]) => name !== OWN_NAME && words.join(" ") !== "CLIENT SETNAME ").slice(0, SLOW_SHOWN);
+    element("no-slow").replaceChildren(problem("the slow commands", reply) || note(others.length === 0, "None.", "soft"));
+    element("slow").replaceChildren(...others.map(([, second, microseconds, words]) => make("tr", [
+        make("td", slowCommand(words), { className: "mono" }),
+        make("td", duration(microseconds), { className: "number" }),
+        make("td", ago(info, second * 1000), { className: "number soft narrow-hidden" })])));
+}

@@ -1,0 +1,59 @@
+// All shards, and their moves of slots.
+
+const SLOTS = 16384;
+
+// INFO has these fields only while the cluster is one of several shards.
+function showShardNotes(info) {
+    element("shards-section").hidden = !info.shard_id;
+    element("shard-notes").replaceChildren(
+        note(info.trim_slots > 0, `This shard deletes the keys of ${count(info.trim_slots, "slot")} that it does not serve.`, "soft"),
+        note(info.move_jobs_failed > 0, `${count(info.move_jobs_failed, "move of this shard has", "moves of this shard have")} failed. CLUSTER GETSLOTMIGRATIONS says why.`, "warn"),
+        note(info.shard_slots_without_owner > 0, `${count(info.shard_slots_without_owner, "slot has", "slots have")} no shard.`, "bad"),
+        note(info.shards_with_other_users_or_functions > 0, `${count(info.shards_with_other_users_or_functions, "shard has", "shards have")} other users or functions.`, "warn"));
+}
+
+// The node waits for a silent shard, so the rest of the page does not wait for this reply.
+let isAskingShards = false;
+
+async function lookAtShards(ownId) {
+    if (!ownId || isAskingShards) {
+        return;
+    }
+    isAskingShards = true;
+    try {
+        const shards = (await runOne("CLUSTER", "OVERVIEW")).map(fieldsOf);
+        element("shards").replaceChildren(...shards.map(shard => shardRow(shard, shard.id === ownId)));
+        element("moves").replaceChildren(...shards.flatMap(shard => shard.moves.map(fieldsOf).flatMap(move => moveLines(shard, move))));
+    } catch (failure) {
+        element("shards").replaceChildren();
+        element("moves").replaceChildren(problem("the shards", failure));
+    } finally {
+        isAskingShards = false;
+    }
+}
+
+const shortRanges = slots => slots.split(" ").length > 8 ? `${slots.split(" ", 8).join(" ")} …` : slots;
+
+// A number that is not known is -1.
+const shardRow = (shard, isOwn) => make("tr", [
+    make("td", [shard.id, isOwn ? make("div", "this shard", { className: "soft note" }) : ""], { className: "mono" }),
+    make("td", shard.state === "fail" ? "down" : shard.state, { className: shard.state === "ok" ? "" : "bad" }),
+    make("td", [
+        make("div", [bar([["", shard["slot-count"] / SLOTS]]), phrases(count(shard["slot-count"], "slot"))], { className: "gauge first" }),
+        make("div", shortRanges(shard.slots), { className: "soft", title: shard.slots })]),
+    make("td", shard.keys < 0 ? "" : [
+        make("div", phrases(count(shard.keys, "key"), bytes(shard.bytes))),
+        shard["backup-age-ms"] < 0 ? make("div", "no backup", { className: "warn" })
+            : make("div", `backup ${span(Math.max(1000, shard["backup-age-ms"]))} old`, { className: "soft" })]),
+    make("td", [...shard.members.map(fieldsOf).map(shardMember), note(shard.problem, shard.problem, shard.state === "ok" ? "warn" : "bad")])]);
+
+const shardMember = member => make("div", [make("span", address(member.address), { className: "mono" }), " ", make("span", phrases(
+    member.role !== "unknown" && member.role,
+    member.role !== "leader" && member.lag >= 0 && `${count(member.lag, "entry", "entries")} behind`,
+    member["disk-free"] >= 0 && `${bytes(member["disk-free"])} free`), { className: member.role === "unreachable" || member.lag > 1000 ? "warn" : "soft" })]);
+
+const moveLines = (shard, move) => [
+    note(true, `Slots ${shortRanges(move.slots)} move from shard ${shard.id} to ${move.target}: ${move.state}.`),
+    move.percent < 0 ? "" : make("div", [bar([["", move.percent / 100]]), phrases(
+        `${move.percent} %`, `${count(move["keys-sent"], "key")} sent`, move["seconds-left"] > 0 && `${span(move["seconds-left"] * 1000)} left`)], { className: "gauge first soft" }),
+    note(move.message, move.message, "warn")];
