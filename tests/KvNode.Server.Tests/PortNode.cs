@@ -15,6 +15,7 @@ using Microsoft.Extensions.Logging;
 namespace KvNode.Server.Tests;
 
 /// <summary>A cluster of one in this process, with a real engine and log. Each test opens the port to it.</summary>
+/// <remarks>It is for tests that replace a part, or take the place of a timer. Others use a <see cref="WholeNode"/>.</remarks>
 internal sealed class PortNode : IAsyncDisposable
 {
     private readonly TempDirectory _directory = new("port");

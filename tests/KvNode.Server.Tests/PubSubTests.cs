@@ -1,10 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
-using KvNode.Commands.Table;
-using KvNode.Server.Hosting;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
-using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -14,23 +10,11 @@ public sealed class PubSubTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    private readonly PortNode _node = new(CommandTable.Default);
-    private Listener? _listener;
+    private readonly WholeNode _node = new();
 
-    private int Port => int.Parse(_listener!.Address.Split(':')[^1], System.Globalization.CultureInfo.InvariantCulture);
+    public ValueTask InitializeAsync() => _node.StartAsync();
 
-    public async ValueTask InitializeAsync()
-    {
-        var services = await _node.StartAsync(100, NullLogger.Instance);
-        _listener = await Listener.StartAsync(
-            new ListenAddress("127.0.0.1", 0), new RespConnection(services, _node.Clients, NullLogger.Instance), _node.Clients, 100);
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _listener!.StopAsync();
-        await _node.DisposeAsync();
-    }
+    public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     /// <summary>A client that subscribes and unsubscribes while others publish sees each time one unbroken stretch of messages,
     /// between the two confirmations.</summary>
@@ -227,7 +211,7 @@ public sealed class PubSubTests : IAsyncLifetime
         return message[2].Integer;
     }
 
-    private RespClient Connect() => new(Port, Patience);
+    private RespClient Connect() => new(_node.EndPoint, Patience);
 
     /// <summary>Takes nothing until it is released.</summary>
     private sealed class StuckSubscriber : ISubscriber, IDisposable

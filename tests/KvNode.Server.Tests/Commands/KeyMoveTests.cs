@@ -1,12 +1,9 @@
 using System.Net;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Hosting;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using KvNode.Transfer;
 using KvNode.Transfer.Codis;
-using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -14,23 +11,12 @@ namespace KvNode.Server.Tests;
 /// <summary>Keys that leave for a real node.</summary>
 public sealed class KeyMoveTests : IAsyncLifetime
 {
-    private readonly PortNode _node = new(CommandTable.Default);
-    private Listener? _listener;
-    private Listener? _otherListener;
+    private readonly WholeNode _node = new();
+    private readonly IPEndPoint _otherAddress = new(IPAddress.Parse("127.0.0.2"), Ports.Free());
 
-    public async ValueTask InitializeAsync()
-    {
-        var services = await _node.StartAsync(clientsMax: 10, NullLogger.Instance);
-        _listener = await StartAsync("127.0.0.1", services);
-        _otherListener = await StartAsync("127.0.0.2", services);
-    }
+    public ValueTask InitializeAsync() => _node.StartAsync("--addr", $"{_otherAddress}");
 
-    public async ValueTask DisposeAsync()
-    {
-        await _listener!.StopAsync();
-        await _otherListener!.StopAsync();
-        await _node.DisposeAsync();
-    }
+    public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     /// <summary>A name or a proxy may lead to the cluster too, and the node cannot know all of these.</summary>
     [Theory]
@@ -43,8 +29,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
     {
         using var client = Connect();
         Assert.Equal("+OK", client.Text("SET", "k", "v"));
-        var target = IPEndPoint.Parse(_otherListener!.Address);
-        var words = command.Replace("host", $"{target.Address}", StringComparison.Ordinal).Replace("port", $"{target.Port}", StringComparison.Ordinal).Split(' ');
+        var words = command.Replace("host", $"{_otherAddress.Address}", StringComparison.Ordinal).Replace("port", $"{_otherAddress.Port}", StringComparison.Ordinal).Split(' ');
         Assert.StartsWith(reply, client.Text([.. words.Select(static word => (RespArgument)word)]), StringComparison.Ordinal);
         Assert.Equal("\"v\"", client.Text("GET", "k"));
     }
@@ -115,7 +100,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
     [Fact]
     public async Task AMoveSaysThatAValueIsTooLong()
     {
-        using var target = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(_listener!.Address));
+        using var target = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require($"{_node.EndPoint}"));
         using var stop = new CancellationTokenSource();
         using var writer = new RespWriter { BytesMax = 100_000 };
         var messages = Enumerable.Range(0, 1).Select(_ =>
@@ -129,7 +114,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
     /// <param name="run">Answers the commands that MIGRATE gives to its own cluster.</param>
     private async Task<string> MigrateAsync(FakeNode node, Func<string[], string> run, string options = "")
     {
-        var target = IPEndPoint.Parse(_listener!.Address);
+        var target = _node.EndPoint;
         var client = new FakeClient();
         using var reply = new RespWriter();
         byte[][] words = [.. $"MIGRATE {target.Address} {target.Port} k 0 10000{options}".Split(' ').Select(Wire.Bytes)];
@@ -142,8 +127,5 @@ public sealed class KeyMoveTests : IAsyncLifetime
         return Wire.Text(reply.Written);
     }
 
-    private Task<Listener> StartAsync(string host, SessionServices services) => Listener.StartAsync(
-        new ListenAddress(host, 0), new RespConnection(services, _node.Clients, NullLogger.Instance), _node.Clients, 10);
-
-    private RespClient Connect() => new(IPEndPoint.Parse(_listener!.Address), TimeSpan.FromSeconds(60));
+    private RespClient Connect() => new(_node.EndPoint, TimeSpan.FromSeconds(60));
 }

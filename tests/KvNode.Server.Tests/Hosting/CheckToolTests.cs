@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using System.Text.RegularExpressions;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
@@ -8,6 +7,7 @@ using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Testing;
+using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 
@@ -258,16 +258,9 @@ public sealed partial class CheckToolTests : IDisposable
     private static async Task RunNodeAsync(string data, string log, Action<RespClient> meanwhile)
     {
         string[] arguments = ["--addr", "127.0.0.1:0", "--data", data, "--log-dir", log, "--wal-segment-size", "1mb"];
-        var options = Assert.IsType<Invocation.RunNode>(new CommandLine(static _ => null).Parse(arguments)).Options;
-        using var lines = new MemoryStream();
-        using var sink = new LogSink(lines, LogFormat.Text, TimeProvider.System);
-        await using (await Node.StartAsync(options, sink.CreateLogger("kvnode"), static () => { }))
-        {
-            sink.Dispose();
-            var port = ListeningLine().Match(Encoding.UTF8.GetString(lines.ToArray())).Groups["port"].Value;
-            using var client = new RespClient(int.Parse(port));
-            meanwhile(client);
-        }
+        await using var node = await LibraryNode.StartAsync(arguments, NullLogger.Instance, CancellationToken.None);
+        using var client = new RespClient(node.EndPoint);
+        meanwhile(client);
     }
 
     /// <summary>Every file but the lock files, with its size and content's hash.</summary>
@@ -275,7 +268,4 @@ public sealed partial class CheckToolTests : IDisposable
         .Where(static file => Path.GetFileName(file) != "LOCK")
         .Order(StringComparer.Ordinal)
         .Select(static file => $"{file} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))}"));
-
-    [GeneratedRegex(@"Listening on 127\.0\.0\.1:(?<port>\d+)", RegexOptions.ExplicitCapture)]
-    private static partial Regex ListeningLine();
 }
