@@ -3,6 +3,7 @@
 # artifacts/kvnode/kvnode. Says nothing and takes no time when nothing has changed.
 #   ./build.sh            that
 #   ./build.sh native     the native program, at artifacts/native/kvnode
+#   ./build.sh library    the NuGet package KvNode.Embedded, in artifacts/library
 #   ./build.sh release    what people install, in artifacts/release: see src/KvNode.Server/Packaging/release.sh
 #
 # run.sh and test.sh source this file for its functions.
@@ -110,6 +111,8 @@ need_dotnet() {
         die 69 "dotnet is missing: install the .NET SDK 10 (https://dotnet.microsoft.com/download), then try again"
 }
 
+nuget_cache() { dotnet nuget locals global-packages --list | sed -n 's/.*global-packages: //p'; }
+
 # The program, and every test that starts it, finds an SDK outside the usual places (such as ~/.dotnet) by this.
 export_dotnet_root() {
     local dotnet
@@ -160,7 +163,7 @@ build() {
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     case "$*" in
         "") build ;;
-        native | release) exec "$root/src/KvNode.Server/Packaging/release.sh" "$1" ;;
-        *) die 64 "usage: ./build.sh [native|release]" ;;
+        native | library | release) exec "$root/src/KvNode.Server/Packaging/release.sh" "$1" ;;
+        *) die 64 "usage: ./build.sh [native|library|release]" ;;
     esac
 fi

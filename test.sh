@@ -193,6 +193,7 @@ try_image() {
 
 try_packages() {
     ! wants release || run_script release packages tests/packages.sh
+    ! wants release || run_script release library tests/library.sh
     ! wants containers || run_script containers image try_image
     ! wants release || step release last-release tests/releases/build.sh 1.2.0 || true
 }

@@ -17,10 +17,11 @@ packages() {
     mkdir -p "$dist"
     ./build.sh release
     tests/packages.sh
+    tests/library.sh
     tests/image.sh "$@" --save "$dist/kvnode-$version-image-$(uname -m)"
     gzip "$dist"/*.tar
     cp artifacts/release/*.{deb,tar.gz} "$dist"
-    # The .NET tool and the chart are the same for all architectures.
+    # The .NET tool, the library and the chart are the same for all architectures.
     [ "$(uname -m)" = x86_64 ] || return 0
     cp artifacts/release/*.nupkg "$dist"
     need_helm || die 69 "Helm is missing: install micromamba, or set HELM to its program"
@@ -32,7 +33,7 @@ checksums() {
     changes | sed -E "s,\]\(([^):#][^):]*)\),](${GITHUB_SERVER_URL:-}/${GITHUB_REPOSITORY:-}/blob/v$version/\1),g" >artifacts/notes.md
     cd "$dist"
     sha256sum "kvnode_$version"_{amd64,arm64}.deb "kvnode-$version"-{linux,image}-{x86_64,aarch64}.tar.gz \
-        "kvnode-$version"-image-{x86_64,aarch64}-redis.tar.gz "kvnode.$version.nupkg" "kvnode-$version.tgz" |
+        "kvnode-$version"-image-{x86_64,aarch64}-redis.tar.gz {kvnode,KvNode.Embedded}".$version.nupkg" "kvnode-$version.tgz" |
         tee SHA256SUMS
 }
 

@@ -23,10 +23,6 @@ skip() {
     exit 0
 }
 
-expect() { # what expected found
-    [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
-}
-
 expect_no_dead_link() { # package directory
     local page target dead=
     [ -s "$2/README.md" ] || die 1 "$1 has no README"
@@ -37,15 +33,9 @@ expect_no_dead_link() { # package directory
     expect "dead links in $1" "" "$dead"
 }
 
-expect_lmdb() { # package file
-    expect "LMDB in $1" "LMDB 0.9.24" "$(grep -aoE 'LMDB [0-9]+\.[0-9]+\.[0-9]+' "$2" | sort -u)"
-}
-
 expect_licenses() { # package file
     local part text
-    # The lock file also has the projects, and the tools of the build.
-    for part in liblmdb-dev libssl-dev Microsoft.NETCore.App Microsoft.AspNetCore.App \
-        $(sed -n 's/^      "\([A-Z].*\)": {/\1/p' "$root/src/KvNode.Server/packages.lock.json" | grep -vE 'Analyzer|ILLink'); do
+    for part in liblmdb-dev libssl-dev Microsoft.NETCore.App Microsoft.AspNetCore.App $(packages_of_program); do
         grep -q "^==== $part" "$2" || die 1 "$1 lacks the license of $part"
     done
     for text in 'The OpenLDAP Public License' 'END OF TERMS AND CONDITIONS' 'Copyright (c) .NET Foundation'; do

@@ -104,6 +104,17 @@ unpack_debian() (
     fi
 )
 
+expect() { # what expected found
+    [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
+}
+
+expect_lmdb() { # package file
+    expect "LMDB in $1" "LMDB 0.9.24" "$(grep -aoE 'LMDB [0-9]+\.[0-9]+\.[0-9]+' "$2" | sort -u)"
+}
+
+# The lock file also has the projects, and the tools of the build.
+packages_of_program() { sed -n 's/^      "\([A-Z].*\)": {/\1/p' "$root/src/KvNode.Server/packages.lock.json" | grep -vE 'Analyzer|ILLink'; }
+
 # Names the .deb of ./build.sh release to the rehearsal.
 export_package() {
     KVNODE_DEB=${KVNODE_DEB:-$(compgen -G "$root/artifacts/release/kvnode_*.deb")}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prints the licenses of all parts of the program. It fails for a part whose license it does not know.
-#   licenses.sh FILE    FILE has the arguments of the native compiler, which name each assembly
+#   licenses.sh FILE         for the native program: FILE has the arguments of its compiler, which name each assembly
+#   licenses.sh FILE CACHE   for the library: FILE is the program's deps.json, and CACHE is NuGet's folder of packages
 set -euo pipefail
 
 own=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../../LICENSE
@@ -54,13 +55,18 @@ nuget_package() { # folder
     done < <(find "$1" -maxdepth 1 \( -iname 'license*' -o -iname '*notice*' \) | LC_ALL=C sort)
 }
 
-# An assembly of a package is in FOLDER/lib/FRAMEWORK, or in FOLDER/runtimes/SYSTEM/lib/FRAMEWORK.
-folders=$(sed -nE 's|/runtimes/[^/]+/lib/|/lib/|; s|^-r:(.*)/lib/net[^/]+/[^/]+$|\1|p' "$1" | LC_ALL=C sort -u)
-[ -n "$folders" ] || fail "$1 names no package"
 cat "$own"
-debian_package liblmdb-dev
-debian_package libssl-dev
-text "$apache"
+if [ $# = 1 ]; then
+    # An assembly of a package is in FOLDER/lib/FRAMEWORK, or in FOLDER/runtimes/SYSTEM/lib/FRAMEWORK.
+    folders=$(sed -nE 's|/runtimes/[^/]+/lib/|/lib/|; s|^-r:(.*)/lib/net[^/]+/[^/]+$|\1|p' "$1" | LC_ALL=C sort -u)
+    debian_package liblmdb-dev
+    debian_package libssl-dev
+    text "$apache"
+else
+    folders=$(awk -F '"' -v cache="$2" '$2 == "path" { print cache "/" $4 }' "$1")
+    debian_package liblmdb0
+fi
+[ -n "$folders" ] || fail "$1 names no package"
 while read -r folder; do
     nuget_package "$folder"
 done <<<"$folders"

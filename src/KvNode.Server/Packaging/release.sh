@@ -4,9 +4,10 @@
 #   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for x86-64 and arm64
+#   KvNode.Embedded.VERSION.nupkg       the library, with the same LMDB
 #   LICENSE                             the licences of all parts, which each package and image has too
 #   image/                              the context for "docker build"; the tarball and the .deb have it too
-# "./build.sh release" runs this file, and "./build.sh native" only its first step. It takes no time when nothing has changed.
+# "./build.sh release" runs this file, and takes no time when nothing has changed. "./build.sh native" and "./build.sh library" make one part.
 set -euo pipefail
 
 packaging=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)
@@ -83,16 +84,16 @@ download_lmdb() ( # architecture file
         install -D -m 644 files/usr/lib/*/liblmdb.so.0 "$2"
 )
 
-# One tool serves both architectures. The folders have .NET's names for them.
-copy_lmdb() { # directory
+# One NuGet package serves both architectures.
+copy_lmdb() { # the path before .NET's name of an architecture, and the path after it
     local architecture library
     for architecture in amd64 arm64; do
         library=$root/artifacts/lmdb/$architecture/liblmdb.so.0
         [ "$architecture" != "$(dpkg --print-architecture)" ] || library=$(gcc -print-file-name=liblmdb.so.0)
         if [ -f "$library" ] || quietly download_lmdb "$architecture" "$library"; then
-            install -D -m 644 "$library" "$1/${architecture/amd64/x64}/liblmdb.so.0" || return
+            install -D -m 644 "$library" "$1${architecture/amd64/x64}$2" || return
         else
-            say "apt has no liblmdb0 for $architecture (see above): there the .NET tool will need the system's"
+            say "apt has no liblmdb0 for $architecture (see above): there the NuGet packages will need the system's"
         fi
     done
 }
@@ -100,10 +101,30 @@ copy_lmdb() { # directory
 make_tool() {
     install -D -m 644 --target-directory "$new/tool" "$root/README.md" &&
         cp "$new/LICENSE" "$new/tool/LICENSE.txt" &&
-        copy_lmdb "$new/tool/lmdb" &&
+        copy_lmdb "$new/tool/lmdb/" /liblmdb.so.0 &&
         unlink_sources "$new/tool" &&
         quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:ToolFiles="$new/tool" &&
         rm -r "$new/tool"
+}
+
+make_library() { # directory
+    local files=$1/files project=$root/src/KvNode.Embedded
+    install -D -m 644 --target-directory "$files/docs" "$root/docs/library.md" &&
+        unlink_sources "$files" &&
+        copy_lmdb "$files/runtimes/linux-" /native/libkvnode-lmdb.so &&
+        quietly dotnet_tool build "$project" "${options[@]}" &&
+        "$packaging/licenses.sh" "$root/artifacts/bin/KvNode.Server/release/kvnode.deps.json" "$(nuget_cache)" >"$files/LICENSE.txt" &&
+        quietly dotnet_tool pack "$project" "${options[@]}" --no-restore --output "$1" -p:BuildProjectReferences=false -p:LibraryFiles="$files" &&
+        rm -r "$files"
+}
+
+make_only_library() {
+    need_dotnet
+    need_command gcc gcc libc6-dev
+    need_library liblmdb.so.0 liblmdb0
+    rm -rf "$root/artifacts/library"
+    make_library "$root/artifacts/library" || die 1 "the library failed (see above)"
+    say "done: $(cd "$root" && echo artifacts/library/*)"
 }
 
 # The README names the other pages by their place beside it.
@@ -178,6 +199,7 @@ make_release() {
     make_program
     cp -r "$native" "$new"
     "$packaging/licenses.sh" "$native_objects/native/kvnode.ilc.rsp" >"$new/LICENSE"
+    make_library "$new" || die 1 "the library failed (see above)"
     make_tool || die 1 "the .NET tool failed (see above)"
     version=$("$new/kvnode" --version)
     version=${version#kvnode }
@@ -197,12 +219,16 @@ contents() {
 
 is_released() { [ -d "$native" ] && [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
 
-main() { # native or release
+main() { # native, library or release
     local picture
     mkdir -p "$root/artifacts"
     # The lock of ./build.sh, whose assemblies this build shares.
     exec 9>"$root/artifacts/build.lock"
     flock 9
+    if [ "${1:-}" = library ]; then
+        make_only_library 9>&-
+        return
+    fi
     ! is_released || return 0
     need_tools
     if [ "${1:-}" = native ]; then
