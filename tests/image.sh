@@ -23,10 +23,6 @@ trap finish EXIT
 
 buildah() { command buildah --root "$work/images" --runroot "$work/run" --storage-driver vfs "$@"; }
 
-expect() { # what expected found
-    [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
-}
-
 inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
 
 health() { inside "$check" >/dev/null && echo healthy || echo unhealthy; }
