@@ -8,7 +8,7 @@ internal static partial class ArchiveLog
     [LoggerMessage(5000, LogLevel.Information, "Archiving to {History}, from entry {Index} on")]
     public static partial void Archiving(ILogger logger, string history, ulong index);
 
-    [LoggerMessage(5001, LogLevel.Information, "Archived a full backup of entry {Index}: {Records} records, {Bytes} bytes, {Milliseconds} ms")]
+    [LoggerMessage(5001, LogLevel.Information, "Archived a full backup of entry {Index}: {Records} keys, {Bytes} bytes, {Milliseconds} ms")]
     public static partial void BackupWritten(ILogger logger, ulong index, long records, long bytes, long milliseconds);
 
     [LoggerMessage(5002, LogLevel.Warning, "The archive is not up to date: {Problem}")]

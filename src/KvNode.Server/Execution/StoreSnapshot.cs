@@ -28,7 +28,7 @@ internal sealed class StoreSnapshot : ISnapshotReader
     }
 
     /// <summary>The number of keys is known once all bytes have been read.</summary>
-    public SnapshotMeta Meta => _meta with { Count = _stream.Count };
+    public SnapshotMeta Meta => _meta with { Count = _stream.UserKeys };
 
     public long EstimatedBytes => _stream.EstimatedBytes;
 

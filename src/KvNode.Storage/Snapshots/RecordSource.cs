@@ -143,6 +143,9 @@ internal sealed class RecordEncoder(IRecordSource source)
     /// <summary>Keys written so far.</summary>
     public long Count { get; private set; }
 
+    /// <summary>The same without the records of the system database.</summary>
+    public long UserKeys { get; private set; }
+
     /// <summary>Keys and items written so far.</summary>
     public long Records { get; private set; }
 
@@ -215,6 +218,7 @@ internal sealed class RecordEncoder(IRecordSource source)
 
         BeginKey();
         Count++;
+        UserKeys += source.Database == KeyspaceView.SystemDatabase ? 0 : 1;
         Records++;
         return true;
     }

@@ -53,6 +53,9 @@ public sealed class SnapshotStream : IDisposable
     /// <summary>Keys written so far: at the end, all of them.</summary>
     public long Count => _records.Count;
 
+    /// <summary>The same without the records of the system database, such as users and indexes.</summary>
+    public long UserKeys => _records.UserKeys;
+
     /// <summary>About how long the file will be, judged by what has been made of it. Before that: the disk that the records take.</summary>
     public long EstimatedBytes
     {

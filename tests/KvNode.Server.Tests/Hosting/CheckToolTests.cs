@@ -51,6 +51,14 @@ public sealed partial class CheckToolTests : IDisposable
     }
 
     [Fact]
+    public async Task IndexesAndSettingsAreNoKeys()
+    {
+        string[] commands = ["FT.CREATE i ON JSON SCHEMA $.a NUMERIC", "JSON.SET j $ {\"a\":1}", "CONFIG SET maxmemory 1gb", "RAFTSNAPSHOT"];
+        await RunNodeAsync(Data, Log, client => Assert.All(commands, command => Assert.Equal("+OK", client.Text([.. command.Split(' ')]))));
+        Assert.Matches("(?s)store: 1 keys.*snapshot [-0-9]+: 1 keys", Check().Text);
+    }
+
+    [Fact]
     public async Task CheckChangesNothing()
     {
         await RunNodeAsync();
