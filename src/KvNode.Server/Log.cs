@@ -203,7 +203,8 @@ internal static partial class Log
     [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]
     public static partial void OwnEntry(ILogger logger, string address, string reason);
 
-    [LoggerMessage(2506, LogLevel.Warning, "Waiting up to {Seconds} s for the names {Names} of --join to resolve: one may be this node's own. With --advertise it does not wait")]
+    [LoggerMessage(2506, LogLevel.Information,
+        "Waiting up to {Seconds} s for the names {Names} of --join to resolve: one may be this node's own. With --advertise it does not wait")]
     public static partial void WaitingForNames(ILogger logger, string names, int seconds);
 
     [LoggerMessage(2502, LogLevel.Information, "Leader of term {Term}: {Leader}")]
@@ -282,7 +283,7 @@ internal static partial class Log
         "The users of this node's flags are not stored yet, and it tries again. A leader with the same flags stores them too. The cause: {Problem}")]
     public static partial void FirstUsersNotStored(ILogger logger, string problem);
 
-    [LoggerMessage(4000, LogLevel.Warning, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
+    [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);
 
     [LoggerMessage(4001, LogLevel.Warning, "Connection from {Address} refused ({Suppressed} more before): {Reason}")]

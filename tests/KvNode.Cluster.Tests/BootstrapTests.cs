@@ -16,6 +16,21 @@ public sealed class BootstrapTests
     private static readonly ClusterOptions Quick = new() { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "300"] };
 
     [Fact]
+    public void NodesThatStartOneAfterAnotherDoNotWarnOfEachOther()
+    {
+        using var cluster = Plan(3, new ClusterOptions());
+        var clock = System.Diagnostics.Stopwatch.StartNew();
+        cluster.Nodes[0].Spawn(cluster.List);
+        _ = cluster.Nodes[0].Process.LogWith("it waits for");
+        cluster.Nodes[1].Spawn(cluster.List);
+        cluster.Nodes[2].Spawn(cluster.List);
+        var log = string.Concat(cluster.Nodes.Select(static node => node.Process.LogWith("is a voter of cluster")));
+
+        // A wait of a minute deserves its warning.
+        Assert.DoesNotMatch(clock.Elapsed < TimeSpan.FromMinutes(1) ? "warning (2501|4000)" : "warning 4000", log);
+    }
+
+    [Fact]
     public void EmptyNodesWaitForAllAndBeginWithTheUsersAndSettingsOfTheirFlags()
     {
         using var cluster = Plan(3, new ClusterOptions { Arguments = ["--requirepass", Password, "--maxmemory", "64mb", ClusterOptions.SecretFlag, "0123456789abcdef"] });
@@ -24,7 +39,7 @@ public sealed class BootstrapTests
         a.Spawn(cluster.List);
         _ = a.Process.LogWith($"it waits for {c.Advertised}: ");
         c.Spawn($"{a.Advertised},{c.Advertised},{b.Advertised}");
-        _ = a.Process.LogWith($"it waits for {c.Advertised}, which has another list");
+        _ = a.Process.LogWith($"warning 2501 this node is no voter of a working cluster yet: it waits for {c.Advertised}, which has another list");
         c.Kill9();
         c.Spawn(cluster.List);
         cluster.WaitUntil(() => cluster.Nodes.All(static node => AskLoggedIn(node, "CONFIG", "GET", "maxmemory").Contains("67108864", StringComparison.Ordinal)), "no settings");

@@ -6,7 +6,8 @@ namespace KvNode.Raft.Engine;
 internal abstract record BootstrapStep
 {
     /// <param name="Reason">For people.</param>
-    public sealed record Wait(string Reason) : BootstrapStep;
+    /// <param name="IsConflict">Only the operator can end it.</param>
+    public sealed record Wait(string Reason, bool IsConflict = false) : BootstrapStep;
 
     /// <summary>It enters the entry's cluster, and begins its log with the entry.</summary>
     public sealed record Store(FirstEntry FirstEntry) : BootstrapStep;
@@ -64,8 +65,12 @@ internal static class BootstrapRules
             return GoOn(entry, list, isFirst, mayForget: isListed && (isFirstVoter || list.Count > 1));
         }
 
-        return Objection(own, list) is { } objection ? new BootstrapStep.Wait(objection)
-            : isFirst ? new BootstrapStep.Store(FirstEntryOf(list, newCluster))
+        if (Objection(own, list) is { } objection)
+        {
+            return objection;
+        }
+
+        return isFirst ? new BootstrapStep.Store(FirstEntryOf(list, newCluster))
             : new BootstrapStep.Wait(isListed ? $"it waits for {list[0].Address} to begin the cluster" : "it is not on its list, and no node of the list has a cluster yet");
     }
 
@@ -79,7 +84,7 @@ internal static class BootstrapRules
         var (address, cluster) = (begun[0].Address, begun[0].Status!.Cluster);
         if (begun.Find(report => report.Status!.Cluster != cluster) is { } other)
         {
-            return new BootstrapStep.Wait($"{address} and {other.Address} are in different clusters. Stop the nodes of the wrong one");
+            return new BootstrapStep.Wait($"{address} and {other.Address} are in different clusters. Stop the nodes of the wrong one", IsConflict: true);
         }
 
         if (WaitsFor(unheard) is { } silent)
@@ -121,7 +126,7 @@ internal static class BootstrapRules
         string.Join("; ", silent.Select(static report => $"it waits for {report.Address}: {report.Problem}")) is { Length: > 0 } text ? text : null;
 
     /// <returns>Null: the list may begin a cluster.</returns>
-    private static string? Objection(SeedStatus own, IReadOnlyList<SeedReport> list)
+    private static BootstrapStep.Wait? Objection(SeedStatus own, IReadOnlyList<SeedReport> list)
     {
 #if PLANTED_BUGS
         if (Planted.Is(Bug.BootstrapsWithMajority) && list.Where(static report => report.Status is not null).ToList() is var most && most.Count > list.Count / 2)
@@ -131,7 +136,7 @@ internal static class BootstrapRules
 #endif
         if (WaitsFor(list.Where(static report => report.Status is null)) is { } silent)
         {
-            return silent;
+            return new(silent);
         }
 
         foreach (var (address, node) in list.Select(static report => (report.Address, report.Status!)))
@@ -145,11 +150,11 @@ internal static class BootstrapRules
         return null;
     }
 
-    private static string? ObjectionTo(string address, SeedStatus node, SeedStatus own, IReadOnlyList<SeedReport> list)
+    private static BootstrapStep.Wait? ObjectionTo(string address, SeedStatus node, SeedStatus own, IReadOnlyList<SeedReport> list)
     {
         if (node.Cluster != 0)
         {
-            return $"it waits for {address}, whose cluster has not begun yet";
+            return new($"it waits for {address}, whose cluster has not begun yet");
         }
 
         var isSameList = node.List == own.List;
@@ -158,15 +163,15 @@ internal static class BootstrapRules
 #endif
         if (!isSameList)
         {
-            return $"it waits for {address}, which has {(node.List == "" ? "no list in --join" : $"another list: --join {node.List}")}";
+            return new($"it waits for {address}, which has {(node.List == "" ? "no list in --join" : $"another list: --join {node.List}")}", IsConflict: true);
         }
 
         if (list.FirstOrDefault(other => other.Address != address && (other.Status!.Node == node.Node || other.Status.Address == node.Address)) is { } twin)
         {
-            return $"{address} and {twin.Address} are the same node, or have the same --advertise";
+            return new($"{address} and {twin.Address} are the same node, or have the same --advertise", IsConflict: true);
         }
 
-        return node.Objection == "" ? null : $"it waits for {address}: {node.Objection}";
+        return node.Objection == "" ? null : new($"it waits for {address}: {node.Objection}");
     }
 
     private static FirstEntry FirstEntryOf(IReadOnlyList<SeedReport> list, ulong cluster)

@@ -56,7 +56,7 @@ internal sealed class SeedList
             await UpdateObjectionAsync().WaitAsync(end);
         }
 
-        return _objection is { Length: > 0 } objection ? new BootstrapStep.Wait(objection) : step;
+        return _objection is { Length: > 0 } objection ? new BootstrapStep.Wait(objection, IsConflict: true) : step;
     }
 
     private async Task ListenAsync()

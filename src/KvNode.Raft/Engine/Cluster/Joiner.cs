@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Transport;
@@ -17,20 +16,17 @@ internal sealed class Joiner(
 {
     public const string RemovedReason = "this node was removed from its cluster";
 
-    private const int NoticesMax = 256;
     private const string ComesBackEmpty = "the node was removed from its cluster; it can come back with a new directory";
 
     private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan JoinPauseMax = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MemberPauseMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan JoinAskTimeout = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan SayAgain = TimeSpan.FromMinutes(1);
 
     // Under it the identity is changed: by invitations and by the keeping of the membership.
     private readonly Lock _identityGate = new();
 
-    // The last notice about each node that was asked in vain, or each reason to wait, and its time.
-    private readonly Dictionary<string, (string Text, long At)> _said = [];
+    private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
     private volatile SeedList? _list;
     private volatile string? _obstacle;
     private volatile bool _isRemoved;
@@ -133,7 +129,7 @@ internal sealed class Joiner(
         catch (IOException e) when (DiskFullException.Explains(e))
         {
             // A copy-on-write file system needs room even for the draft that is kept ready. The identity is as it was.
-            Say(NodeIdentity.FileName, $"this node cannot store a change of its membership yet and tries again: {e.Message}");
+            _notices.Say(NodeIdentity.FileName, $"this node cannot store a change of its membership yet and tries again: {e.Message}");
         }
 
         return false;
@@ -145,7 +141,7 @@ internal sealed class Joiner(
         {
             case BootstrapStep.Wait wait:
                 _obstacle = wait.Reason;
-                Say(wait.Reason, $"this node is no voter of a working cluster yet: {wait.Reason}");
+                _notices.Say(wait.Reason, $"this node is no voter of a working cluster yet: {wait.Reason}", mayPass: !wait.IsConflict);
                 break;
             case BootstrapStep.Store store when BeginBootstrap(store.FirstEntry.Cluster):
                 core.Post(raft => raft.Bootstrap(store.FirstEntry.ToChange()));
@@ -164,7 +160,7 @@ internal sealed class Joiner(
                 await AskToBeMemberAsync();
                 break;
             case BootstrapStep.Forget:
-                Say("", $"cluster {identity.ClusterId:x16} has lost a disk before its first election: this node begins again as an empty one");
+                _notices.Say("", $"cluster {identity.ClusterId:x16} has lost a disk before its first election: this node begins again as an empty one");
                 host.Stranded();
                 break;
             default:
@@ -327,21 +323,7 @@ internal sealed class Joiner(
         // The connections' own notices tell why a member does not reach the others.
         if (!driver.Membership.Contains(identity.NodeId))
         {
-            Say(target, _obstacle = $"this node does not get into the cluster of {target} yet and tries again: {reason}");
-        }
-    }
-
-    private void Say(string about, string text)
-    {
-        if (!_said.TryGetValue(about, out var said) || said.Text != text || Stopwatch.GetElapsedTime(said.At) >= SayAgain)
-        {
-            if (_said.Count >= NoticesMax)
-            {
-                _said.Clear();
-            }
-
-            _said[about] = (text, Stopwatch.GetTimestamp());
-            host.Note(true, text);
+            _notices.Say(target, _obstacle = $"this node does not get into the cluster of {target} yet and tries again: {reason}", mayPass: true);
         }
     }
 

@@ -1,0 +1,33 @@
+namespace KvNode.Raft.Engine;
+
+/// <summary>Logs why a node is no member yet: each reason once, and again when it changes or has lasted. One thread at a time.</summary>
+/// <param name="note">As <see cref="RaftEngine.Noted"/>.</param>
+internal sealed class JoinNotices(Action<bool, string> note, TimeProvider time)
+{
+    private const int NoticesMax = 256;
+
+    private static readonly TimeSpan SayAgain = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    private readonly Dictionary<string, (string Text, bool IsWarning, long At)> _said = [];
+    private readonly long _began = time.GetTimestamp();
+
+    /// <param name="about">The node that was asked in vain, or the reason to wait.</param>
+    /// <param name="mayPass">It is normal while the nodes start one after another, so it becomes a warning only later.</param>
+    public void Say(string about, string text, bool mayPass = false)
+    {
+        var isWarning = !mayPass || time.GetElapsedTime(_began) >= Patience;
+        if (_said.TryGetValue(about, out var said) && said.Text == text && said.IsWarning == isWarning && time.GetElapsedTime(said.At) < SayAgain)
+        {
+            return;
+        }
+
+        if (_said.Count >= NoticesMax)
+        {
+            _said.Clear();
+        }
+
+        _said[about] = (text, isWarning, time.GetTimestamp());
+        note(isWarning, text);
+    }
+}
