@@ -4,7 +4,7 @@ namespace KvNode.Storage;
 /// <remarks>Values match their checksums; each table has as many keys as its count says; <c>e</c> names the expiring keys;
 /// each collection has one key and as many items as that says, or is listed for removal.</remarks>
 internal sealed class ContentCheck(
-    DiskReader reader, ValueLayouts layouts, HashSet<ulong> removed, Findings findings, CancellationToken cancellation)
+    DiskReader reader, ValueLayouts layouts, HashSet<ulong> removed, Findings findings, IJobProgress? progress, CancellationToken cancellation)
 {
     // Collections by id: items that their heads count and the walk has not met yet.
     private readonly Dictionary<ulong, long> _collections = [];
@@ -17,12 +17,14 @@ internal sealed class ContentCheck(
     private readonly HashSet<ulong> _documents = [];
     private readonly TimedIndexCheck _timed = new(reader, findings.Add);
     private long _expiring;
+    private long _keysMet;
 
     /// <returns>Keys met.</returns>
     public long Run()
     {
         var counts = reader.Counts;
         var total = 0L;
+        progress?.Begin("verifying the keys", "keys", ExpectedKeys());
         for (var table = 0; table < counts.End; table = Tables.After(table))
         {
             var expiring = _expiring;
@@ -51,6 +53,18 @@ internal sealed class ContentCheck(
 
     private static bool IsSoundDocument(ReadOnlySpan<byte> item) => !CompressedText.IsItem(ValueLayout.DocumentTag, item) || CompressedText.IsSound(item);
 
+    private long ExpectedKeys()
+    {
+        var counts = reader.Counts;
+        var keys = 0L;
+        for (var table = 0; table < counts.End; table = Tables.After(table))
+        {
+            keys += counts[table].Keys;
+        }
+
+        return keys;
+    }
+
     private long CheckKeys(int table)
     {
         using var cursor = reader.OpenCursor(table);
@@ -59,6 +73,7 @@ internal sealed class ContentCheck(
         {
             cancellation.ThrowIfCancellationRequested();
             keys++;
+            progress?.Note(++_keysMet);
             if (ValueHead.Verify(cursor.Name, cursor.Value, layouts) is { } finding)
             {
                 findings.Add($"key {KeyText.Show(cursor.Key)} {finding}");
@@ -143,10 +158,13 @@ internal sealed class ContentCheck(
 
     private void CheckItems()
     {
+        var items = 0L;
+        progress?.Begin("verifying the collections", "items");
         using var cursor = reader.OpenCursor(Tables.Items);
         for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
         {
             cancellation.ThrowIfCancellationRequested();
+            progress?.Note(++items);
             if (cursor.Key.Length < Collection.PrefixBytes)
             {
                 findings.Add($"c holds the key {KeyText.Show(cursor.Key)}, too short for an item");

@@ -40,7 +40,7 @@ public static class DiskVerifier
 
     /// <summary>Reads every record.</summary>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
-    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, CancellationToken cancellation = default)
+    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, IJobProgress? progress = null, CancellationToken cancellation = default)
     {
         NativeLibraries.Require();
         var findings = new Findings();
@@ -62,7 +62,7 @@ public static class DiskVerifier
                 return Report(findings, default, 0, file.Length);
             }
 
-            if (!PageCheck.Run(file.FullName, findings, out var lostPages, cancellation))
+            if (!PageCheck.Run(file.FullName, findings, out var lostPages, cancellation, progress))
             {
                 return Report(findings, default, 0, file.Length);
             }
@@ -78,15 +78,17 @@ public static class DiskVerifier
             if (DiskDatabases.TryOpenExisting(environment, directory, out var databases))
             {
                 using var transaction = environment.BeginRead();
+                progress?.Begin("verifying the tables");
                 var structure = new StructureCheck(transaction, databases, findings, cancellation);
                 if (structure.Run())
                 {
                     // Sound links are what a walk from key to key rests on.
                     state = structure.State;
                     var reader = new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null));
-                    keys = new ContentCheck(reader, layouts, structure.Removed, findings, cancellation).Run();
+                    keys = new ContentCheck(reader, layouts, structure.Removed, findings, progress, cancellation).Run();
                     if (findings.Lines.Count == 0)
                     {
+                        progress?.Begin("verifying the sizes");
                         SizeCheck.Run(reader, findings, cancellation);
                     }
                 }

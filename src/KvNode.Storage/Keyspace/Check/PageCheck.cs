@@ -14,6 +14,7 @@ internal sealed class PageCheck
     private readonly PageFile _file;
     private readonly Findings _findings;
     private readonly CancellationToken _cancellation;
+    private readonly IJobProgress? _progress;
     private readonly BitArray _seen;
 
     // One for each level of a tree.
@@ -23,25 +24,27 @@ internal sealed class PageCheck
     private bool _isInFreeList;
     private long _seenCount = PageFile.MetaPages;
 
-    private PageCheck(PageFile file, Findings findings, CancellationToken cancellation)
+    private PageCheck(PageFile file, Findings findings, IJobProgress? progress, CancellationToken cancellation)
     {
         _file = file;
         _findings = findings;
         _cancellation = cancellation;
+        _progress = progress;
         _seen = new BitArray((int)file.Pages);
     }
 
     /// <summary>The file has all of its pages (see <see cref="CutFile"/>).</summary>
     /// <param name="lostPages">Pages that are neither used nor free. They cost only their space.</param>
     /// <returns>True when LMDB can walk through all of its trees.</returns>
-    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation)
+    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation, IJobProgress? progress = null)
     {
         lostPages = 0;
         using var file = PageFile.Open(path);
         var before = findings.Lines.Count;
         if (file.HasMeta)
         {
-            var check = new PageCheck(file, findings, cancellation);
+            progress?.Begin("verifying the store", "pages", (long)file.Pages);
+            var check = new PageCheck(file, findings, progress, cancellation);
             check.Walk(file.Main);
             while (check._trees.TryDequeue(out var tree))
             {
@@ -74,6 +77,7 @@ internal sealed class PageCheck
     private void Walk(ulong number, int depth)
     {
         _cancellation.ThrowIfCancellationRequested();
+        _progress?.Note(_seenCount);
         var page = _pages[depth] ??= new byte[_file.PageBytes];
         var isLeaf = depth == 1;
         if (!TryEnter(number, 1, page, isLeaf ? PageFile.LeafPage : PageFile.BranchPage))

@@ -64,7 +64,8 @@ public sealed partial class Store : IDisposable
     /// <summary>Reads every record of a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <param name="directory">As given to <see cref="Open"/>.</param>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
-    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts) => DiskVerifier.Verify(Path.Combine(directory, DiskFolder), layouts);
+    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, IJobProgress? progress = null) =>
+        DiskVerifier.Verify(Path.Combine(directory, DiskFolder), layouts, progress);
 
     /// <summary>Deletes a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <exception cref="IOException">It could not be deleted.</exception>
