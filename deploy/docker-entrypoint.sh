@@ -17,14 +17,19 @@ as_redis() {
     exec kvnode redis-server "$@" ${VALKEY_EXTRA_FLAGS-}
 }
 
+# Succeeds for a subcommand of kvnode, and for a flag of the node itself.
+own_names=
+is_own() {
+    [ -n "$own_names" ] || own_names=$(kvnode --list-names)
+    [[ $'\n'$own_names$'\n' == *$'\n'"$1"$'\n'* ]]
+}
+
 # Prints a word for each flag: whether only Redis has it, only KvNode, or both.
 kinds_of() {
-    own=$(kvnode --help)
     for word; do
         case $word in
             --requirepass | --protected-mode | --timeout | --tcp-keepalive) echo both ;;
-            --*) case $own in *"
-  ${word%%[= ]*} "*) echo kvnode ;; *) echo redis ;; esac ;;
+            --*) if is_own "${word%%[= ]*}"; then echo kvnode; else echo redis; fi ;;
         esac
     done
 }
@@ -48,7 +53,7 @@ take_flags() {
 }
 
 # A subcommand wins over a program of the same name, such as sync.
-is_program() { type -P "$1" >/dev/null && [[ $(kvnode --help) != *"  kvnode $1 "* ]]; }
+is_program() { type -P "$1" >/dev/null && ! is_own "$1"; }
 
 case ${0##*/} in redis-server | valkey-server) as_redis "$@" ;; esac
 case ${1-} in

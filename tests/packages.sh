@@ -104,6 +104,8 @@ try_deb() {
     expect "rights of the settings, which hold the password" "root:root 640" "$(inside stat -c '%U:%G %a' /etc/default/kvnode)"
     expect "the service" enabled "$(systemctl --root="$debian" is-enabled kvnode)"
     expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
+    expect "the completions" 3 \
+        "$(grep -l -e --complete "$debian"/usr/share/{bash-completion/completions/kvnode,zsh/vendor-completions/_kvnode,fish/vendor_completions.d/kvnode.fish} | wc -l)"
     expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
     expect_lmdb "the .deb" "$debian/usr/bin/kvnode"
     expect_licenses "the .deb" "$debian/usr/share/doc/kvnode/copyright"

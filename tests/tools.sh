@@ -153,6 +153,9 @@ need_test_tools() {
     need_basic_tools
     need_command ip iproute2
     need_command curl curl
+    need_command zsh zsh
+    need_command fish fish
+    need_command script bsdutils
     export PATH=$PATH:$tools/webdis/usr/bin
     # Without these their tests fail in continuous integration, and are skipped elsewhere.
     command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis" || true

@@ -43,6 +43,8 @@ public sealed class RedisFlagsTests : IDisposable
     [InlineData("sync a b --flush", "0.0.0.0:4920 0.0.0.0:7379 /data | sync a b --flush")]
     [InlineData("--appendonly yes --timeout 1", "redis-defaults.conf | redis-server --appendonly yes --timeout 1")]
     [InlineData("--appendonly yes --memory 1gb", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --appendonly yes --memory 1gb")]
+    [InlineData("--maxmemory 1gb --port 7", "redis-defaults.conf | redis-server --maxmemory 1gb --port 7")]
+    [InlineData("help sync", "0.0.0.0:4920 0.0.0.0:7379 /data | help sync")]
     [InlineData("valkey-server --hz 1", "redis-defaults.conf | redis-server --hz 1")]
     [InlineData("/etc/redis.conf --port 7", "redis-defaults.conf | redis-server /etc/redis.conf --port 7")]
     [InlineData("/bin/echo other", "other")]
@@ -53,7 +55,7 @@ public sealed class RedisFlagsTests : IDisposable
     {
         File.WriteAllText(_directory.Sub("kvnode"), $$"""
             #!/bin/sh
-            [ "$1" != --help ] || exec '{{Repository.UnconfinedNodeBinary}}' --help
+            [ "$1" != --list-names ] || exec '{{Repository.UnconfinedNodeBinary}}' --list-names
             echo $KVNODE_ADDR $KVNODE_HTTP $KVNODE_DATA ${KVNODE_CONFIG##*/} "| $*"
             """);
         _ = Tool.RunOk("chmod", ["+x", _directory.Sub("kvnode")]);

@@ -28,6 +28,12 @@ internal sealed record ClusterSetting(
     /// <summary>Only the flags and the file of a node can set it.</summary>
     public bool IsImmutable { get; init; }
 
+    /// <summary>The name of its value in the help.</summary>
+    public string ValueName { get; private init; } = "TEXT";
+
+    /// <summary>All values, if it has only a few.</summary>
+    public IReadOnlyList<string> Words { get; private init; } = [];
+
     /// <summary>Clients cannot see it.</summary>
     public bool IsHidden { get; init; }
 
@@ -40,7 +46,10 @@ internal sealed record ClusterSetting(
         new(name, meaning, settings => Text(get(settings)), (settings, text) =>
             !CommandNumbers.TryParse(System.Text.Encoding.Latin1.GetBytes(text), out var number) ? (null, "argument couldn't be parsed into an integer")
             : number >= min && number <= max ? (set(settings, number), "")
-            : (null, Outside(min, max)));
+            : (null, Outside(min, max)))
+        {
+            ValueName = "N",
+        };
 
     /// <summary>A number that a flag decides until CONFIG SET does. Its text is empty until then.</summary>
     public static ClusterSetting OfFlag(
@@ -58,14 +67,20 @@ internal sealed record ClusterSetting(
         new(name, meaning, settings => Text(get(settings)), (settings, text) =>
             !MemorySize.TryParse(text, out var bytes) ? (null, "argument must be a memory value")
             : bytes >= min && bytes <= max ? (set(settings, bytes), "")
-            : (null, Outside(min, max)));
+            : (null, Outside(min, max)))
+        {
+            ValueName = "SIZE",
+        };
 
     /// <summary>One of some words.</summary>
     public static ClusterSetting Word(
         string name, string[] words, string meaning, Func<ClusterSettings, string> get, Func<ClusterSettings, string, ClusterSettings> set) =>
         new(name, meaning, get, (settings, text) => words.FirstOrDefault(word => word.Equals(text, StringComparison.OrdinalIgnoreCase)) is { } known
             ? (set(settings, known), "")
-            : (null, "argument(s) must be one of the following: " + string.Join(", ", words)));
+            : (null, "argument(s) must be one of the following: " + string.Join(", ", words)))
+        {
+            Words = words,
+        };
 
     /// <summary>Any short text.</summary>
     public static ClusterSetting Line(string name, string meaning, Func<ClusterSettings, string> get, Func<ClusterSettings, string, ClusterSettings> set) =>
@@ -75,7 +90,10 @@ internal sealed record ClusterSetting(
     public static ClusterSetting YesOrNo(string name, string meaning, Func<ClusterSettings, string> get, Func<ClusterSettings, string, ClusterSettings> set) =>
         new(name, meaning, get, (settings, text) => text.ToLowerInvariant() is "yes" or "no"
             ? (set(settings, text.ToLowerInvariant()), "")
-            : (null, "argument must be 'yes' or 'no'"));
+            : (null, "argument must be 'yes' or 'no'"))
+        {
+            Words = ["yes", "no"],
+        };
 
     /// <summary>A setting that CONFIG SET cannot change.</summary>
     public static ClusterSetting Fixed(string name) => new(name, "", static _ => "", static (_, _) => (null, Immutable));

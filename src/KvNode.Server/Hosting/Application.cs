@@ -10,7 +10,7 @@ internal static class Application
         try
         {
             var line = new CommandLine(Environment.GetEnvironmentVariable);
-            return await RunAsync(arguments is [ShardsCommand.Name, .. var words] ? ShardsCommand.Parse(line, words) : line.Parse(arguments), line);
+            return await RunAsync(line, arguments);
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {
@@ -19,9 +19,12 @@ internal static class Application
         }
     }
 
-    private static async Task<int> RunAsync(Invocation invocation, CommandLine line)
+    public static Invocation Parse(CommandLine line, string[] arguments) =>
+        arguments is [CliArguments.ShardsName, .. var words] ? ShardsCommand.Parse(line, words) : line.Parse(arguments);
+
+    private static async Task<int> RunAsync(CommandLine line, string[] arguments)
     {
-        switch (invocation)
+        switch (Parse(line, arguments))
         {
             case Invocation.RunNode run:
                 return await KvNodeHost.RunAsync(run.Options, line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>()));
@@ -32,18 +35,12 @@ internal static class Application
                     return ParseSnapshot.RunFile(parse.File, input, output, Console.Error, parse.Dialect, parse.Slots);
                 }
 
-            case Invocation.Check check when ArchiveCheck.IsMeant(check):
-                using (var tool = new ArchiveCheck(check, Console.Out))
-                {
-                    return tool.Run();
-                }
-
             case Invocation.Check check:
-                return CheckTool.Run(check.DataDirectory, check.LogDirectory, Console.Out);
+                return StatusWriter.RunOnConsole(output => Check(check, output));
             case Invocation.Recover recover:
                 return RecoverTool.Run(recover.DataDirectory, recover.LogDirectory, recover.Advertise, Console.Out);
             case Invocation.Restore restore:
-                return new RestoreTool(restore.Options, Console.Out).Run();
+                return StatusWriter.RunOnConsole(output => new RestoreTool(restore.Options, output).Run());
             case Invocation.ListLog list:
                 using (var output = Console.OpenStandardOutput())
                 using (var tool = new LogTool(list.Query, output, Console.Error))
@@ -51,8 +48,10 @@ internal static class Application
                     return tool.Run();
                 }
 
+            case Invocation.Backup { IsOfAllShards: true } backup:
+                return StatusWriter.RunOnConsole(output => ShardsBackupTool.Run(backup.Server, backup.File, output));
             case Invocation.Backup backup:
-                return backup.IsOfAllShards ? ShardsBackupTool.Run(backup.Server, backup.File, Console.Out) : BackupTool.Run(backup.Server, backup.File, Console.Out);
+                return StatusWriter.RunOnConsole(output => BackupTool.Run(backup.Server, backup.File, output));
             case Invocation.Cli cli:
                 return await CliTool.RunAsync(cli, Console.OpenStandardOutput(), Console.OpenStandardError());
             case Invocation.Tool other:
@@ -67,10 +66,22 @@ internal static class Application
                 await Console.Out.WriteAsync(say.Text);
                 return ExitCodes.Ok;
             case Invocation.Refuse refuse:
-                await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}{Remedy.For(refuse.Reason)}\nTry 'kvnode --help'."));
+                var command = line.Pages.OfLine(arguments).Command;
+                await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}{Remedy.For(refuse.Reason)}\nTry '{command} --help'."));
                 return ExitCodes.Usage;
-            default:
+            case var invocation:
                 throw new InvalidOperationException($"no way to run {invocation.GetType().Name}");
         }
+    }
+
+    private static int Check(Invocation.Check check, TextWriter output)
+    {
+        if (!ArchiveCheck.IsMeant(check))
+        {
+            return CheckTool.Run(check.DataDirectory, check.LogDirectory, output);
+        }
+
+        using var tool = new ArchiveCheck(check, output);
+        return tool.Run();
     }
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes what people install, in artifacts/release:
 #   kvnode                              the native program: one file that needs glibc only
-#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, and the files of deploy/
+#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, its completions, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for x86-64 and arm64
 #   KvNode.Embedded.VERSION.nupkg       the library, with the same LMDB
@@ -153,12 +153,19 @@ copy_units() { # directory
         install -m 644 /dev/stdin "$1/kvnode@.service"
 }
 
+write_completions() { # the directories for bash, zsh and fish
+    "$new/kvnode" completion bash | install -D -m 644 /dev/stdin "$1/kvnode"
+    "$new/kvnode" completion zsh | install -D -m 644 /dev/stdin "$2/_kvnode"
+    "$new/kvnode" completion fish | install -D -m 644 /dev/stdin "$3/kvnode.fish"
+}
+
 make_tarball() { # version
     local name=kvnode-$1-linux-$(uname -m)
     local tree=$new/$name
     mkdir "$tree"
     cp "$new/kvnode" "$packaging/kvnode.default" "$tree"
     copy_units "$tree"
+    write_completions "$tree"/completions/{bash,zsh,fish}
     make_image_context "$tree/image" "$tree/kvnode"
     copy_pages "$tree"
     copy_deploy "$tree" ..
@@ -177,6 +184,7 @@ make_deb() { # version
     architecture=$(dpkg --print-architecture)
     install -D -m 755 "$new/kvnode" "$tree/usr/bin/kvnode"
     copy_units "$tree/usr/lib/systemd/system"
+    write_completions "$tree"/usr/share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
     make_image_context "$tree/usr/lib/kvnode/image" "$tree/usr/bin/kvnode"
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"

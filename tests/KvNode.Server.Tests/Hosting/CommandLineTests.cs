@@ -468,7 +468,7 @@ public sealed class CommandLineTests
     [InlineData("-help")]
     [InlineData("-h")]
     [InlineData("--help --nonsense")]
-    [InlineData("check --help")]
+    [InlineData("help")]
     public void HelpNamesEverySettingItsVariableItsDefaultAndEveryExitCode(string arguments)
     {
         var help = Assert.IsType<Invocation.Say>(Parse(arguments)).Text;
@@ -482,7 +482,7 @@ public sealed class CommandLineTests
         foreach (var (code, meaning) in ExitCodes.Table)
         {
             Assert.Contains($"{code}", help, StringComparison.Ordinal);
-            Assert.Contains(meaning, help, StringComparison.Ordinal);
+            Assert.Contains(meaning, string.Join(' ', help.Split('\n', StringSplitOptions.TrimEntries)), StringComparison.Ordinal);
         }
 
         Assert.DoesNotContain(help.Split('\n'), static line => line.Length > 120);

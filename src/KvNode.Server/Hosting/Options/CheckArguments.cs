@@ -6,23 +6,30 @@ namespace KvNode.Server.Hosting;
 /// <summary>The arguments of <c>kvnode check</c>.</summary>
 internal sealed class CheckArguments
 {
-    private readonly Argument<string> _directory = new("DIR");
-    private readonly Option<string> _history = new("--history");
-    private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
-    private readonly Option<string> _keyFile;
-    private readonly Option<S3Addressing> _addressing;
+    private readonly Argument<string> _directory =
+        ToolCommand.Operand("DIR", "A stopped node's data directory, or the archive of `--backup-to`: a directory or `s3://bucket/prefix`.");
+    private readonly Option<string> _history = ToolCommand.Flag("--history", "NAME", "Verifies only this history of the archive.");
+    private readonly Option<bool> _allowUnencrypted = ToolCommand.Switch("--allow-unencrypted", "With `--backup-key-file`: also accepts objects that are not encrypted.");
+    private readonly FlagTable _flags;
 
-    public CheckArguments(Option<string> keyFile, Option<S3Addressing> addressing)
+    public CheckArguments(FlagTable flags)
     {
-        _keyFile = keyFile;
-        _addressing = addressing;
-        Command = new Command("check") { _directory, _history, _allowUnencrypted, keyFile, addressing };
+        _flags = flags;
+        Command = new ToolCommand("check", "Verify the files of a stopped node, or each object of an archive.")
+        {
+            Arguments = { _directory },
+            Options = { _history, _allowUnencrypted, flags.BackupKey, flags.BackupAddressing },
+            Inherited = [flags.Config],
+            OtherEntries = [HelpEntry.Of(flags.LogDirectory) with { Meaning = "Directory of the node's Raft log, if it is not the data directory." }],
+            Details = "It changes no data. The exit code is 65 if it finds damage. See docs/operation.md and docs/backup.md.",
+            Examples = ["check /var/lib/kvnode", "check s3://backups/kvnode --backup-key-file backup.key"],
+            Read = (result, _) => Read(result, result.GetValue(flags.LogDirectory)),
+        };
     }
 
-    public Command Command { get; }
+    public ToolCommand Command { get; }
 
-    /// <param name="logDirectory">Of <c>--log-dir</c>.</param>
-    public Invocation Read(ParseResult result, string? logDirectory)
+    private Invocation Read(ParseResult result, string? logDirectory)
     {
         var directory = result.GetRequiredValue(_directory);
         return ObjectStore.Problem(directory) is { } problem && directory.Length > 0 && !Directory.Exists(directory)
@@ -30,8 +37,8 @@ internal sealed class CheckArguments
             : new Invocation.Check(directory, string.IsNullOrEmpty(logDirectory) ? directory : logDirectory)
             {
                 History = result.GetValue(_history),
-                KeyFile = result.GetValue(_keyFile) ?? "",
-                Addressing = result.GetValue(_addressing),
+                KeyFile = result.GetValue(_flags.BackupKey) ?? "",
+                Addressing = result.GetValue(_flags.BackupAddressing),
                 AllowsUnencrypted = result.GetValue(_allowUnencrypted),
             };
     }

@@ -10,8 +10,11 @@ namespace KvNode.Server.Hosting;
 internal sealed record CliArguments
 {
     public const string Name = "cli";
+    public const string ShardsName = "shards";
 
     public const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
+
+    private const string Login = "The node's own variables and file give the address, the password and the certificates. REDISCLI_AUTH overrides the password.";
 
     /// <summary>The words for the parser of the node's flags.</summary>
     public string[] NodeFlags { get; private init; } = [];
@@ -23,6 +26,32 @@ internal sealed record CliArguments
     private string? Address { get; init; }
 
     private string[] Command { get; init; } = [];
+
+    private static HelpEntry[] ConnectionEntries =>
+    [
+        new("ADDRESS", "", $"The path of a Unix socket, {ServerTools.AddressForms} Without it, the address of this machine's node."),
+        new("--config", "FILE", "The node's file of settings.") { Variable = "KVNODE_CONFIG" },
+        new("--user", "NAME", "The user to log in as.") { Variable = "KVNODE_CLI_USER" },
+        new("--wait", "SECONDS", "Timeout for the connection and the reply; 0 is none.") { Default = $"{Limits.CliWaitSeconds.Default}" },
+        new("-h", "HOST", "The host, in the place of ADDRESS."),
+        new("-p", "PORT", "The port, in the place of ADDRESS."),
+    ];
+
+    public static ToolCommand Describe() => new(Name, "Send one command to a node.")
+    {
+        Usage = "[flags] [ADDRESS] COMMAND [ARGUMENT ...]",
+        OtherEntries = [.. ConnectionEntries, new("COMMAND", "", "Each word after it is an argument, even one that begins with a dash.")],
+        Details = $"{Login} The exit code is 1 for an error reply. See docs/operation.md.",
+        Examples = ["cli PING", "cli 10.0.0.2:4920 RAFT SERVER LIST"],
+    };
+
+    public static ToolCommand DescribeShards() => new(ShardsName, "Show the slots, members, sizes, backups and moves of all shards.")
+    {
+        Usage = "[flags] [ADDRESS]",
+        OtherEntries = ConnectionEntries,
+        Details = $"{Login} The exit code is 1 if a shard is down. See docs/shards.md.",
+        Examples = ["shards 10.0.0.1:4920"],
+    };
 
     /// <param name="words">The words behind <see cref="Name"/>.</param>
     /// <returns>Null when sound, otherwise what is wrong.</returns>

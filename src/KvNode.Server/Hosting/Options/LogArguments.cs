@@ -9,26 +9,32 @@ namespace KvNode.Server.Hosting;
 /// <summary>The arguments of <c>kvnode log</c>.</summary>
 internal sealed class LogArguments
 {
-    private readonly Argument<string> _from = new("FROM");
-    private readonly Option<string> _history = new("--history");
-    private readonly Option<string> _since = new("--since");
-    private readonly Option<string> _until = new("--until");
-    private readonly Option<string[]> _commands = new("--command");
-    private readonly Option<string> _key = new("--key");
-    private readonly Option<bool> _values = new("--values");
-    private readonly Option<string> _keyFile;
-    private readonly Option<S3Addressing> _addressing;
+    private readonly Argument<string> _from = ToolCommand.Operand("FROM", "The archive of `--backup-to`, or a node's directory.");
+    private readonly Option<string> _history = ToolCommand.Flag("--history", "NAME", "Reads only this history of the archive.");
+    private readonly Option<string> _since = ToolCommand.Flag("--since", "TIME", "Lists entries from this time on, such as 2026-12-25T10:00:00Z.");
+    private readonly Option<string> _until = ToolCommand.Flag("--until", "TIME", "Lists entries up to this time.");
+    private readonly Option<string[]> _commands = new("--command") { HelpName = "NAME,...", Description = "Lists only these commands." };
+    private readonly Option<string> _key = ToolCommand.Flag("--key", "PATTERN", "Lists only commands that name such a key, and each FLUSHALL, FLUSHDB, SWAPDB and PDEL.");
+    private readonly Option<bool> _values = ToolCommand.Switch("--values", "Shows the values too, but never the arguments of admin commands.");
+    private readonly FlagTable _flags;
 
-    public LogArguments(Option<string> keyFile, Option<S3Addressing> addressing)
+    public LogArguments(FlagTable flags)
     {
-        _keyFile = keyFile;
-        _addressing = addressing;
-        Command = new Command("log") { _from, _history, _since, _until, _commands, _key, _values, keyFile, addressing };
+        _flags = flags;
+        Command = new ToolCommand("log", "List the writes in an archive or in a node's directory.")
+        {
+            Arguments = { _from },
+            Options = { _history, _since, _until, _commands, _key, _values, flags.BackupKey, flags.BackupAddressing },
+            Inherited = [flags.Config],
+            Details = "Use it to find the index for kvnode restore --before-entry. See docs/backup.md.",
+            Examples = ["log s3://backups/kvnode --command FLUSHALL,DEL --since 2026-12-25T10:00:00Z", "log /var/lib/kvnode --key user:42 --values"],
+            Read = (result, _) => Read(result),
+        };
     }
 
-    public Command Command { get; }
+    public ToolCommand Command { get; }
 
-    public Invocation Read(ParseResult result)
+    private Invocation Read(ParseResult result)
     {
         var from = result.GetRequiredValue(_from);
         var (sinceMs, untilMs) = (long.MinValue, long.MaxValue);
@@ -47,8 +53,8 @@ internal sealed class LogArguments
         var query = new LogQuery(from)
         {
             History = result.GetValue(_history),
-            KeyFile = result.GetValue(_keyFile) ?? "",
-            Addressing = result.GetValue(_addressing),
+            KeyFile = result.GetValue(_flags.BackupKey) ?? "",
+            Addressing = result.GetValue(_flags.BackupAddressing),
             SinceMs = sinceMs,
             UntilMs = untilMs,
             Commands = commands,

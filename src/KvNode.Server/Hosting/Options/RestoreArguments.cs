@@ -7,33 +7,35 @@ namespace KvNode.Server.Hosting;
 /// <summary>The arguments that only <c>kvnode restore</c> has. No variable and no file sets them: they choose which writes are lost.</summary>
 internal sealed class RestoreArguments
 {
-    private readonly Argument<string> _from = new("FROM");
-    private readonly Option<string> _toTime = new("--to-time");
-    private readonly Option<string> _beforeEntry = new("--before-entry");
-    private readonly Option<string> _skipEntry = new("--skip-entry");
-    private readonly Option<bool> _skippedByNodes = new("--skipped-by-nodes") { Arity = ArgumentArity.Zero };
-    private readonly Option<string> _history = new("--history");
-    private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
-    private readonly Option<bool> _allShards = new("--all-shards") { Arity = ArgumentArity.Zero };
-    private readonly Option<bool> _toEnd = new("--to-end") { Arity = ArgumentArity.Zero };
-    private readonly Option<bool> _detach = new("--detach") { Arity = ArgumentArity.Zero };
-    private readonly Option<string> _keyFile;
-    private readonly Option<S3Addressing> _addressing;
+    private readonly Argument<string> _from = ToolCommand.Operand("FROM", "The archive of `--backup-to`, a `state.bin`, or - for standard input.");
+    private readonly Option<string> _toTime = ToolCommand.Flag("--to-time", "TIME", "Stops after the last entry up to this time, such as 2026-12-25T10:00:00.5Z.");
+    private readonly Option<string> _beforeEntry = ToolCommand.Flag("--before-entry", "INDEX", "Stops before this entry. `kvnode log` shows the indexes.");
+    private readonly Option<string> _skipEntry = ToolCommand.Flag("--skip-entry", "INDEX@TERM", "Leaves out this entry, and replays the later ones.");
+    private readonly Option<bool> _skippedByNodes = ToolCommand.BareSwitch("--skipped-by-nodes", "Says that the nodes ran with the same `--skip-entry`.");
+    private readonly Option<string> _history = ToolCommand.Flag("--history", "NAME", "Chooses a history of the archive, by its name or its shard's id.");
+    private readonly Option<bool> _allowUnencrypted = ToolCommand.Switch("--allow-unencrypted", "With `--backup-key-file`: also accepts objects that are not encrypted.");
+    private readonly Option<bool> _allShards = ToolCommand.BareSwitch("--all-shards", "Restores all shards to one point in time, each into a directory in `--data`.");
+    private readonly Option<bool> _toEnd = ToolCommand.BareSwitch("--to-end", "With `--all-shards`: restores each shard to its own last entry.");
+    private readonly Option<bool> _detach = ToolCommand.BareSwitch("--detach", "Makes a shard a standalone cluster, for a drill or for staging.");
+    private readonly FlagTable _flags;
 
-    public RestoreArguments(Option<string> keyFile, Option<S3Addressing> addressing)
+    public RestoreArguments(FlagTable flags)
     {
-        _keyFile = keyFile;
-        _addressing = addressing;
-        Command = new Command("restore")
+        _flags = flags;
+        Command = new ToolCommand("restore", "Build a new cluster of one node from an archive or a backup file.")
         {
-            _from, _toTime, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach, keyFile, addressing,
+            Arguments = { _from },
+            Options = { _toTime, _beforeEntry, _skipEntry, _skippedByNodes, _history, _allowUnencrypted, _allShards, _toEnd, _detach, flags.BackupKey, flags.BackupAddressing },
+            Inherited = [flags.Config, flags.Data, flags.LogDirectory, flags.Address, flags.Advertise, flags.Memory, flags.WriteBuffer, flags.Compression],
+            Details = "It verifies the source first, and refuses a directory that has a node's data. By default it restores the newest state. See docs/backup.md.",
+            Examples = ["restore state.bin --data restored", "restore s3://backups/kvnode --data restored --to-time 2026-12-25T10:00:00Z"],
+            Read = Read,
         };
     }
 
-    public Command Command { get; }
+    public ToolCommand Command { get; }
 
-    /// <param name="withFlagsOfNode">Makes the options for a source.</param>
-    public Invocation Read(ParseResult result, Func<string, RestoreOptions> withFlagsOfNode)
+    private Invocation Read(ParseResult result, FlagValues node)
     {
         var (toTime, beforeEntry) = (result.GetValue(_toTime), result.GetValue(_beforeEntry));
         var (timeMs, index) = (0L, 0UL);
@@ -52,15 +54,22 @@ internal sealed class RestoreArguments
             problem ??= "--skipped-by-nodes needs --skip-entry";
         }
 
-        return problem is not null ? new Invocation.Refuse(problem) : new Invocation.Restore(withFlagsOfNode(result.GetRequiredValue(_from)) with
+        if (problem is not null)
         {
+            return new Invocation.Refuse(problem);
+        }
+
+        return new Invocation.Restore(new RestoreOptions(result.GetRequiredValue(_from), node.DataDirectory, node.LogDirectory, node.Advertise)
+        {
+            WriteBufferBytes = node.WriteBufferBytes,
+            Compresses = result.GetValue(_flags.Compression),
             ToTimeMs = toTime is null ? null : timeMs,
             BeforeEntry = beforeEntry is null ? null : index,
             History = result.GetValue(_history),
             SkippedEntry = skipped,
             IsSkippedByNodes = result.GetValue(_skippedByNodes),
-            KeyFile = result.GetValue(_keyFile) ?? "",
-            Addressing = result.GetValue(_addressing),
+            KeyFile = result.GetValue(_flags.BackupKey) ?? "",
+            Addressing = result.GetValue(_flags.BackupAddressing),
             AllowsUnencrypted = result.GetValue(_allowUnencrypted),
             IsOfAllShards = result.GetValue(_allShards),
             IsToEnd = result.GetValue(_toEnd),

@@ -25,6 +25,9 @@ internal interface ISetting
 
     string Meaning { get; }
 
+    /// <summary>Its heading in the help.</summary>
+    string Group { get; }
+
     /// <summary>The flag's value when it stands alone; null when it needs one.</summary>
     string? Alone { get; }
 
@@ -67,6 +70,8 @@ internal sealed class Setting<T> : Option<T>, ISetting
     public string Default { get; }
 
     public string Meaning { get; }
+
+    public required string Group { get; init; }
 
     /// <inheritdoc/>
     public bool Repeats

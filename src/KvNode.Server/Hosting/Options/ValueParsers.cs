@@ -164,7 +164,7 @@ internal static class ValueParsers
     public static string? OneOf<T>(string text, out T value, ReadOnlySpan<(string Word, T Value)> choices)
     {
         var word = text.Equals("med", StringComparison.OrdinalIgnoreCase) ? "medium" : text;
-        var words = "";
+        var words = new List<string>();
         foreach (var choice in choices)
         {
             if (word.Equals(choice.Word, StringComparison.OrdinalIgnoreCase))
@@ -173,10 +173,10 @@ internal static class ValueParsers
                 return null;
             }
 
-            words += words.Length == 0 ? choice.Word : ", " + choice.Word;
+            words.Add(choice.Word);
         }
 
         value = default!;
-        return $"'{text}' is none of {words}";
+        return $"'{text}' is none of {string.Join(", ", words)}{Typos.Hint(text, words)}";
     }
 }

@@ -30,7 +30,7 @@ internal static class BackupTool
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, DeleteDraft);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, DeleteDraft);
         using var draft = folder.Create(Path.GetFileName(path));
-        var backup = Fetch(client, server, draft);
+        var backup = Fetch(client, server, draft, output as IJobProgress);
         draft.Commit();
         backup.Report(file, output);
         if (backup.Slots.Count < ClusterSlots.Count)
@@ -44,10 +44,11 @@ internal static class BackupTool
     }
 
     /// <summary>Writes the node's state to the draft, and verifies it. The connection ends with that.</summary>
-    public static FetchedBackup Fetch(RespClient client, ServerAddress server, IObjectWriter draft)
+    public static FetchedBackup Fetch(RespClient client, ServerAddress server, IObjectWriter draft, IJobProgress? progress)
     {
+        progress?.Begin($"fetching the backup of {server}", "bytes");
         client.Send("RAFTBACKUP");
-        using var pieces = new Pieces(client, server, draft);
+        using var pieces = new Pieces(client, server, draft, progress);
         using var snapshot = new SnapshotReader(pieces, DataTypes.Layouts);
         var (keys, table) = (0L, (SlotTable?)null);
         while (snapshot.MoveNext())
@@ -62,7 +63,7 @@ internal static class BackupTool
     }
 
     /// <summary>The replies to RAFTBACKUP as one stream. Each piece also goes to the file.</summary>
-    private sealed class Pieces(RespClient client, ServerAddress server, IObjectWriter file) : InputStream
+    private sealed class Pieces(RespClient client, ServerAddress server, IObjectWriter file, IJobProgress? progress) : InputStream
     {
         private ReadOnlyMemory<byte> _rest;
         private bool _hasEnded;
@@ -82,6 +83,7 @@ internal static class BackupTool
                 _rest = _hasEnded ? default : reply.Text;
                 file.Write(_rest.Span);
                 Bytes += _rest.Length;
+                progress?.Note(Bytes);
             }
 
             var count = Math.Min(buffer.Length, _rest.Length);

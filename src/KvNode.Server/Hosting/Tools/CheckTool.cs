@@ -38,6 +38,7 @@ internal static class CheckTool
         }
 
         var isSound = isEarlier ? CheckEarlierFiles(dataDirectory, logDirectory, output) : CheckFiles(dataDirectory, logDirectory, output);
+        (output as IJobProgress)?.Begin("verifying the snapshots");
         foreach (var root in new BackupPlaces(dataDirectory, logDirectory).Roots)
         {
             isSound &= WriteSnapshots(SnapshotDirectory.VerifyAll(root), output);
@@ -49,11 +50,13 @@ internal static class CheckTool
 
     private static bool CheckFiles(string dataDirectory, string logDirectory, TextWriter output)
     {
-        var storeReport = Store.Verify(dataDirectory, DataTypes.Layouts);
+        var progress = output as IJobProgress;
+        var storeReport = Store.Verify(dataDirectory, DataTypes.Layouts, progress);
         var storeIsSound = storeReport.Findings.Count == 0;
         var applied = storeIsSound ? new EntryId(storeReport.AppliedTerm, storeReport.AppliedIndex) : (EntryId?)null;
         // After a crash right behind the install of a received snapshot the log has not heard of it yet.
         var installed = new EntryId(storeReport.InstalledTerm, storeReport.InstalledIndex);
+        progress?.Begin("verifying the log");
         var logReport = OwnLog.Inspect(dataDirectory, logDirectory, applied, installed: applied == installed);
         WriteStore(storeReport, output);
         foreach (var finding in logReport.Findings)

@@ -78,7 +78,7 @@ internal sealed class ShardsBackupTool(DirectoryStore folder, TextWriter output)
             throw new IOException($"{member} is of a shard that has answered at another address, and nothing is saved");
         }
 
-        _backups[name] = BackupTool.Fetch(client, member, _drafts[name] = folder.Create(name));
+        _backups[name] = BackupTool.Fetch(client, member, _drafts[name] = folder.Create(name), output as IJobProgress);
     }
 
     private int Commit(string directory)

@@ -11,11 +11,10 @@ namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary><c>kvnode sync SOURCE TARGET</c>: copies a running Redis, or its files, to another server, and then brings its writes
 /// there.</summary>
-/// <param name="isTerminal">One line shows the progress and changes. Otherwise a new line comes every few seconds.</param>
-internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTerminal) : IDisposable
+/// <param name="output">Gets a line of progress every few seconds, unless its terminal has a status line.</param>
+internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDisposable
 {
     private static readonly TimeSpan ReportPause = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan TerminalPause = TimeSpan.FromMilliseconds(250);
 
     private readonly Lock _lock = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -26,7 +25,6 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private TimeSpan _copyBegan;
     private SyncPhase _phase;
     private long _bytesAtBegin;
-    private bool _isLineOpen;
 
     // The timer must write no status line behind the result.
     private volatile bool _isOver;
@@ -38,16 +36,18 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
 
     /// <summary>Reports on the console.</summary>
     /// <returns>The process's exit code.</returns>
-    public static int Run(SyncOptions options)
+    public static int Run(SyncOptions options) => StatusWriter.RunOnConsole(console =>
     {
-        using var tool = new SyncTool(options, Console.Out, isTerminal: !Console.IsOutputRedirected);
+        using var tool = new SyncTool(options, console);
         return tool.Run();
-    }
+    });
 
     private int Run()
     {
         _progress = new SyncProgress(Say, _stopping.Token);
-        var pause = isTerminal ? TerminalPause : ReportPause;
+        var status = output as StatusWriter;
+        status?.Show(StatusText);
+        var pause = status is { SharesTerminal: true } ? Timeout.InfiniteTimeSpan : ReportPause;
         using var timer = new Timer(_ => Report(), state: null, pause, pause);
         var file = options.File is null ? null : new FileSync(options, Path.GetTempPath(), _progress, _refusals);
         try
@@ -150,21 +150,27 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     {
         lock (_lock)
         {
-            output.WriteLine(_isLineOpen ? $"\n{text}" : text);
-            _isLineOpen = false;
+            output.WriteLine(text);
         }
     }
 
     private void Report()
     {
+        lock (_lock)
+        {
+            if (!_isOver)
+            {
+                output.WriteLine(StatusText());
+                output.Flush();
+            }
+        }
+    }
+
+    private string StatusText()
+    {
         var progress = _progress!;
         lock (_lock)
         {
-            if (_isOver)
-            {
-                return;
-            }
-
             var now = _clock.Elapsed;
             if (progress.Phase != _phase)
             {
@@ -178,19 +184,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
                 _ => options.File is null ? "connect" : "check the file",
             };
             var skipped = _refusals.Text;
-            text += skipped.Length > 0 ? $"; left out: {skipped}" : "";
-            if (isTerminal)
-            {
-                // Back to the beginning of the line, and nothing is left of the longer text before.
-                output.Write($"\r{text}\u001b[K");
-                _isLineOpen = true;
-            }
-            else
-            {
-                output.WriteLine(text);
-            }
-
-            output.Flush();
+            return skipped.Length > 0 ? $"{text}; left out: {skipped}" : text;
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed class ConfigFile
     {
         (_lines, _arguments) = (lines, arguments);
         _listening = new RedisListening(lines, arguments.NamesRedis, _warnings);
-        _redis = new RedisSettings(lines, _listening.HasTls, _warnings);
+        _redis = new RedisSettings(lines, _listening.HasTls, _warnings, flags.Keys);
         _hasOnlyFlags = !arguments.NamesRedis && lines.All.All(line => line.Origin != ConfigOrigin.File || flags.ContainsKey(line.Name));
         if (lines.HasFile && lines.All.All(static line => line.Origin != ConfigOrigin.File))
         {

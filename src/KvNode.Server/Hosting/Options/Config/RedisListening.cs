@@ -21,7 +21,9 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
 
     private int TlsPort => lines.Last("tls-port")?.Parse(PortNumber) ?? 0;
 
-    public static bool Reads(string name) => name is "bind" or "port" or "tls-port" or "tls-auth-clients" or "tls-cluster" or "unixsocketperm";
+    public static string[] Names => ["bind", "port", "tls-port", "tls-auth-clients", "tls-cluster", "unixsocketperm"];
+
+    public static bool Reads(string name) => Names.Contains(name);
 
     /// <summary>The addresses of <c>bind</c>, <c>port</c> and <c>tls-port</c>, with Redis's defaults.</summary>
     /// <param name="own">The addresses of <c>--addr</c>; null if it is not set. Only arguments win over it, and not if it is an argument too.</param>

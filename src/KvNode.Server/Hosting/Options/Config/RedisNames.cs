@@ -50,6 +50,8 @@ internal static class RedisNames
     // The modules that come with Redis 8 have settings of their own.
     private static readonly string[] ModulePrefixes = ["search-", "bf-", "cf-", "ts-"];
 
+    public static IEnumerable<string> All => Names;
+
     public static bool Contains(string name) => Names.Contains(name) || Array.Exists(ModulePrefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal));
 
     public static bool HasSeveralValues(string name) =>

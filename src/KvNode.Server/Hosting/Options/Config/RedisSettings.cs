@@ -9,7 +9,8 @@ namespace KvNode.Server.Hosting;
 /// <summary>Decides what each line of a redis.conf or valkey.conf means for a node: a flag, a setting of the cluster, nothing, or a refusal.</summary>
 /// <param name="hasTls"><c>tls-port</c> is set. Without it Redis does not use its certificates for clients.</param>
 /// <param name="warnings">Gets a sentence for each line that has less effect than its writer expects.</param>
-internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string> warnings)
+/// <param name="flags">The names of KvNode's own, without dashes.</param>
+internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string> warnings, IEnumerable<string> flags)
 {
     // Packages of Redis 8 load these. They only add commands.
     private static readonly string[] BundledModules = ["redisbloom.so", "redisearch.so", "rejson.so", "redistimeseries.so"];
@@ -25,6 +26,11 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     private readonly ClusterLines _cluster = new(lines, warnings);
     private readonly List<UserLine> _users = [];
     private readonly List<string> _ignored = [];
+
+    /// <summary>The names that have an effect, except the choice of Redis's files and the announced address.</summary>
+    public static IEnumerable<string> UsedNames => [.. Names, .. RedisListening.Names, .. ClusterLines.Rows.Select(static row => row.Name), "replicaof"];
+
+    public static IEnumerable<string> AllNames => UsedNames.Concat(RedisNames.All);
 
     /// <summary>The names of the lines without an effect.</summary>
     public IReadOnlyList<string> Ignored => _ignored;
@@ -109,7 +115,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         "verbose" or "notice" => "info",
         "warning" => "warning",
         "nothing" => "error",
-        var other => throw line.Error($"'{other}' is none of debug, verbose, notice, warning, nothing"),
+        var other => throw line.Error($"'{other}' is none of debug, verbose, notice, warning, nothing{Typos.Hint(other, ["debug", "verbose", "notice", "warning", "nothing"])}"),
     };
 
     /// <summary>The reason why a node must not start with this line; null if it may.</summary>
@@ -180,7 +186,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             "loadmodule" when line.Values() is not [var module, ..] || !BundledModules.Contains(Path.GetFileName(module)) =>
                 "KvNode loads no modules, and this one might check logins or filter commands",
             "sentinel" => "this is the file of a Sentinel. A KvNode cluster elects its leader by itself",
-            _ when !RedisNames.Contains(line.Name) => $"there is no flag --{line.Name}, and Redis has no such setting",
+            _ when !RedisNames.Contains(line.Name) => $"there is no flag --{line.Name}, and Redis has no such setting{Typos.Hint(line.Name, flags.Concat(AllNames))}",
             _ => null,
         };
         var value = refusal is null ? ValueOfIgnored(line) : throw line.Error(refusal);

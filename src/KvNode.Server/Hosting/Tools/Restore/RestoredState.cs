@@ -88,6 +88,8 @@ internal sealed class RestoredState : IDisposable
     /// <param name="living">The history that the original shard still writes; null: none.</param>
     public string BeginCluster(RestorePlan plan, long nowMs, ulong[] forgotten, SlotSet yielded, HistoryId? living)
     {
+        (_output as IJobProgress)?.Begin("flushing the store");
+
         // A restore or a recovery of the old cluster may stand among the replayed entries. Only this one is reported.
         List<string> switchedOff = [];
         _executor.State.Feature<NewCluster>().SwitchedOff = switchedOff.Add;

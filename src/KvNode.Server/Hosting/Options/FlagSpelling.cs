@@ -1,0 +1,53 @@
+using System.CommandLine;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Rewrites the spellings that the parser does not know.</summary>
+/// <remarks>The original uses Go's flag package, where <c>-addr x</c> and <c>--addr x</c> are the same.</remarks>
+internal sealed class FlagSpelling(IReadOnlyList<ISetting> settings)
+{
+    public string[] Normalize(string[] arguments) => TrueOrFalse(Array.ConvertAll(arguments, word => IsOneDashFlag(word) ? "-" + word : word));
+
+    /// <summary>The parser takes any other word behind a switch for an unknown command.</summary>
+    public string? FindWrongSwitch(string[] arguments, ParseResult result)
+    {
+        string[] words = [.. arguments.SelectMany(static argument => argument.Split('=', 2))];
+        for (var i = 1; i < words.Length; i++)
+        {
+            if (IsSwitch(words[i - 1]) && !words[i].StartsWith('-') && result.UnmatchedTokens.Contains(words[i], StringComparer.Ordinal))
+            {
+                return $"{words[i - 1]} takes true or false, and not '{words[i]}'";
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The parser takes only <c>true</c> and <c>false</c> as the value of a switch, so <c>yes</c> and <c>no</c> become these.</summary>
+    private string[] TrueOrFalse(string[] arguments)
+    {
+        static string Word(string text) => ValueParsers.TrueOrFalse(text, out var value) is null ? value ? "true" : "false" : text;
+
+        return
+        [
+            .. arguments.Select((argument, at) =>
+                argument.Split('=', 2) is [var flag, var text] && IsSwitch(flag) ? $"{flag}={Word(text)}"
+                : at > 0 && IsSwitch(arguments[at - 1]) ? Word(argument)
+                : argument),
+        ];
+    }
+
+    private bool IsSwitch(string flag) => settings.Any(setting => setting.Flag == flag && setting.Alone is not null);
+
+    private bool IsOneDashFlag(string argument)
+    {
+        if (argument is not ['-', not '-', ..])
+        {
+            return false;
+        }
+
+        var equals = argument.IndexOf('=');
+        var name = string.Concat("-", equals < 0 ? argument : argument[..equals]);
+        return name is "--help" or "--version" || settings.Any(setting => setting.Flag == name);
+    }
+}

@@ -1,0 +1,42 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>Looks for a mistyped subcommand or flag in a line that was refused.</summary>
+/// <remarks>The parser's own error may name another word: it takes an unknown flag for a missing argument.</remarks>
+internal static class Suggestions
+{
+    public static Invocation.Refuse Refuse(string reason, string[] arguments, HelpPages pages)
+    {
+        var hint = reason.EndsWith('?') ? "" : FindHint(reason, arguments, pages);
+        return new Invocation.Refuse(hint.Length == 0 ? reason : reason.TrimEnd('.') + hint);
+    }
+
+    private static string FindHint(string reason, string[] arguments, HelpPages pages)
+    {
+        var page = pages.OfLine(arguments);
+        if (page.IsOfNode && arguments is [[not '-', ..] and not ("redis-server" or "valkey-server") and var first, ..] && !File.Exists(first))
+        {
+            return Typos.Hint(first, [.. pages.Subcommands.Select(static entry => entry.Name), "redis-server", "--version"]);
+        }
+
+        return page.WithoutValues(arguments).Where(static word => word is ['-', _, _, ..])
+            .Select(word => HintForFlag(reason, word.Split('=', ' ')[0], page, pages)).FirstOrDefault(static hint => hint.Length > 0, "");
+    }
+
+    private static string HintForFlag(string reason, string word, HelpPage page, HelpPages pages)
+    {
+        var isKnown = page.Flags.Any(flag => flag.Name == word) || pages.Node.FindFlag(word) is not null;
+        if (isKnown || (page.IsOfNode && RedisSettings.Knows(word.TrimStart('-').ToLowerInvariant())))
+        {
+            return "";
+        }
+
+        if (Array.FindAll(pages.Tools, tool => tool.Flags.Any(flag => flag.Name == word)) is [_, ..] owners)
+        {
+            return $". {word} belongs to {string.Join(", ", owners.Select(static tool => tool.Command))}";
+        }
+
+        var directives = page.IsOfNode ? RedisSettings.AllNames : [];
+        var hint = Typos.Hint(word, page.Flags.Select(static flag => flag.Name).Concat(directives.Select(static name => $"--{name}")));
+        return hint.Length == 0 || reason.Contains(word, StringComparison.Ordinal) ? hint : $". There is no flag {word}{hint}";
+    }
+}
