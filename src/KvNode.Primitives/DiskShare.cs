@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace KvNode;
 
-/// <summary>Tells the log and the background jobs of a process about each other, because they usually share a disk. Any thread.</summary>
+/// <summary>Tells the log and the background jobs of a node about each other, because they usually share a disk. Any thread.</summary>
 public static class DiskShare
 {
     /// <summary>Clients wait for the job. See <see cref="Step"/>.</summary>
@@ -11,28 +11,25 @@ public static class DiskShare
     // A job or the log counts as active for so long after its last write.
     private const int ActiveMilliseconds = 100;
 
-    private static long s_logActiveUntilMs;
-    private static long s_jobActiveUntilMs;
-    private static long s_logSyncsBegun;
-    private static long s_logSyncsEnded;
+    private static readonly PerNode<Uses> OfNode = new();
 
     /// <summary>A background job writes to the disk, so a sync of the log may take longer than usual.</summary>
-    public static bool IsBusy => Environment.TickCount64 < Volatile.Read(ref s_jobActiveUntilMs);
+    public static bool IsBusy => Environment.TickCount64 < Volatile.Read(ref OfNode.Value.JobActiveUntilMs);
 
     /// <summary>Clients wait for syncs of the log.</summary>
-    public static bool IsLogActive => Environment.TickCount64 < Volatile.Read(ref s_logActiveUntilMs);
+    public static bool IsLogActive => Environment.TickCount64 < Volatile.Read(ref OfNode.Value.LogActiveUntilMs);
 
     /// <summary><see cref="EndLogSync"/> follows, also after an error.</summary>
     public static void BeginLogSync()
     {
-        Volatile.Write(ref s_logActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
-        _ = Interlocked.Increment(ref s_logSyncsBegun);
+        Volatile.Write(ref OfNode.Value.LogActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+        _ = Interlocked.Increment(ref OfNode.Value.LogSyncsBegun);
     }
 
     public static void EndLogSync()
     {
-        Volatile.Write(ref s_logActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
-        _ = Interlocked.Increment(ref s_logSyncsEnded);
+        Volatile.Write(ref OfNode.Value.LogActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+        _ = Interlocked.Increment(ref OfNode.Value.LogSyncsEnded);
     }
 
     /// <summary>Runs one short step of a background job, and then leaves the disk to the log for a while.</summary>
@@ -42,10 +39,10 @@ public static class DiskShare
         const double RestsOfStep = 2;
         const double RestMillisecondsMax = 50;
 
-        Volatile.Write(ref s_jobActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+        Volatile.Write(ref OfNode.Value.JobActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
         var began = Stopwatch.GetTimestamp();
         var result = step(state);
-        var syncsBefore = Interlocked.Read(ref s_logSyncsBegun);
+        var syncsBefore = Interlocked.Read(ref OfNode.Value.LogSyncsBegun);
         if (IsLogActive)
         {
             var rest = Stopwatch.GetElapsedTime(began).TotalMilliseconds * RestsOfStep * (1 - Math.Clamp(urgency, 0, 1));
@@ -70,14 +67,22 @@ public static class DiskShare
         const int WaitMillisecondsMax = 200;
         for (var waited = 0; waited < WaitMillisecondsMax; waited++)
         {
-            var ended = Interlocked.Read(ref s_logSyncsEnded);
-            if (ended > syncsBefore || ended >= Interlocked.Read(ref s_logSyncsBegun))
+            var ended = Interlocked.Read(ref OfNode.Value.LogSyncsEnded);
+            if (ended > syncsBefore || ended >= Interlocked.Read(ref OfNode.Value.LogSyncsBegun))
             {
                 return;
             }
 
-            Volatile.Write(ref s_jobActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+            Volatile.Write(ref OfNode.Value.JobActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
             Thread.Sleep(1);
         }
+    }
+
+    private sealed class Uses
+    {
+        public long LogActiveUntilMs;
+        public long JobActiveUntilMs;
+        public long LogSyncsBegun;
+        public long LogSyncsEnded;
     }
 }

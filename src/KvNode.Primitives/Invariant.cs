@@ -10,7 +10,7 @@ public static class Invariant
 {
     /// <param name="holds">The fact.</param>
     /// <param name="fact">The fact in words; without it, the condition as it stands in the source.</param>
-    /// <exception cref="InvariantException">The fact does not hold. Nobody catches it to go on: the process ends.</exception>
+    /// <exception cref="InvariantException">The fact does not hold. Nobody catches it to go on: the node stops.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Check([DoesNotReturnIf(false)] bool holds, [CallerArgumentExpression(nameof(holds))] string fact = "")
     {

@@ -8,15 +8,13 @@ public static class LargeArrays
 {
     private const int LargeBytes = 2 << 20;
 
+    // Only the program counts: a guest forces no collection.
     private static long s_madeBytes;
-
-    /// <summary>Arrays of so many bytes are made between two collections; 0: memory is ample. It is set once, at the start.</summary>
-    public static long GarbageBytesMax { get; set; }
 
     /// <summary>Its elements are not cleared.</summary>
     public static T[] Make<T>(int length, long bytes)
     {
-        if (IsScarce(bytes) && Interlocked.Add(ref s_madeBytes, bytes) > GarbageBytesMax)
+        if (IsScarce(bytes) && NodeScope.Current is { IsGuest: false } scope && Interlocked.Add(ref s_madeBytes, bytes) > scope.GarbageBytesMax)
         {
             Volatile.Write(ref s_madeBytes, bytes);
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
@@ -33,11 +31,11 @@ public static class LargeArrays
 
     public static void Return(byte[] array)
     {
-        if (!IsScarce(array.Length))
+        if (!IsScarce(array.Length) && int.IsPow2(array.Length))
         {
             ArrayPool<byte>.Shared.Return(array);
         }
     }
 
-    private static bool IsScarce(long bytes) => bytes > LargeBytes && GarbageBytesMax > 0;
+    private static bool IsScarce(long bytes) => bytes > LargeBytes && NodeScope.Current.GarbageBytesMax > 0;
 }

@@ -1,5 +1,3 @@
-using KvNode.Native;
-
 namespace KvNode.Protocol;
 
 /// <summary>The bounds of the wire formats and of the client. Sizes are bytes, and times are seconds unless the name says otherwise.</summary>
@@ -12,10 +10,7 @@ internal static class ProtocolLimits
     /// The bounds that are properties are halved so often on a node with little memory (the server's <c>MemoryPlan</c>). It is set once,
     /// before the node starts. It differs between nodes, so these bounds must not decide the result of a log entry.
     /// </summary>
-    public static int Halvings { get; set; }
-
-    /// <summary>For a compressed string of a payload, which can be 88 times as long as the payload. It is set with <see cref="Halvings"/>.</summary>
-    public static MemorySpill? TextSpill { get; set; }
+    public static int Halvings => NodeScope.Current.Halvings;
 
     /// <summary>Most arguments of a command before the client has logged in, as in Redis.</summary>
     public const int StrangerArgumentsMax = 10;

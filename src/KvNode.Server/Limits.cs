@@ -370,6 +370,9 @@ internal static class Limits
     /// <summary>A node that stops flushes for so long. The chart and the unit allow 60 seconds for the whole stop.</summary>
     public static TimeSpan StopFlushTimeMax { get; } = TimeSpan.FromSeconds(25);
 
+    /// <summary>The owner of a guest waits so long for its stop after a fatal error.</summary>
+    public static TimeSpan FailedStopTimeMax { get; } = TimeSpan.FromSeconds(30);
+
     /// <summary><c>--write-buffer</c>: writes gathered in memory before they are flushed into LMDB in one commit.</summary>
     public static Bounds WriteBufferBytes { get; } = new(1 * MiB, 128 * MiB, 1024 * MiB);
 

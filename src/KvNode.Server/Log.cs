@@ -106,6 +106,12 @@ internal static partial class Log
     [LoggerMessage(1111, LogLevel.Information, "The last flush has not finished. The Raft log keeps its {Entries} entries, and the next start replays them")]
     public static partial void LeftUnflushed(ILogger logger, ulong entries);
 
+    [LoggerMessage(1140, LogLevel.Error, "A step of the stop has failed, and the node goes on with the next one")]
+    public static partial void StopStepFailed(ILogger logger, Exception error);
+
+    [LoggerMessage(1141, LogLevel.Error, "The failed node still waits for one of its threads. It keeps '{Directory}' locked until that ends")]
+    public static partial void StopIsLate(ILogger logger, string directory);
+
     [LoggerMessage(1013, LogLevel.Information, "Handing over and ending the clients took {ClientsMs} ms, the log {LogMs} ms, the store {StoreMs} ms")]
     public static partial void Ended(ILogger logger, long clientsMs, long logMs, long storeMs);
 

@@ -38,7 +38,7 @@ public sealed class DirectoryLock : IDisposable
     /// <exception cref="IOException">The lock file cannot be opened.</exception>
     public static DirectoryLock Acquire(string directory)
     {
-        _ = Directory.CreateDirectory(directory);
+        _ = PrivateFiles.CreateDirectory(directory);
         var file = Open(Path.Combine(directory, FileName));
         try
         {
@@ -102,7 +102,7 @@ public sealed class DirectoryLock : IDisposable
             NativeLibrary.GetMainProgramHandle(), "open");
         fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
         {
-            var descriptor = open(name, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
+            var descriptor = open(name, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP);
             if (descriptor >= 0)
             {
                 return new SafeFileHandle(descriptor, ownsHandle: true);

@@ -41,7 +41,7 @@ public sealed class MemoryLimitTests
     [InlineData(V2, "0::/a/b", 4096, 256, "a/memory.max=536870912", "a/memory.stat=anon 268435456\nfile 9")]
     [InlineData(V1, "4:memory:/a", 4096, 256, "memory/a/memory.limit_in_bytes=536870912", "memory/a/memory.stat=rss 5\ntotal_rss 268435456")]
     public void MemoryThatAnyProcessHoldsIsNotAvailable(string mounts, string groups, long limitMiB, long availableMiB, params string[] files) =>
-        Assert.Equal(availableMiB * MiB, Read(mounts, groups, files, new MemoryLimit(limitMiB * MiB, "flag").ReadAvailable));
+        Assert.Equal(availableMiB * MiB, Read(mounts, groups, files, root => new MemoryLimit(limitMiB * MiB, "flag").ReadAvailable(root)));
 
     [Fact]
     public void WithoutProcTheRuntimeKnowsTheMemory()

@@ -19,9 +19,10 @@ public sealed partial class ArrowTests
     {
         ["src/KvNode.Primitives"] = new(StringComparer.Ordinal)
         {
-            [""] = ["Native"],
-            ["Native"] = [],
-            ["Sockets"] = ["", "Native"],
+            [""] = ["Scopes", "Native"],
+            ["Scopes"] = [],
+            ["Native"] = ["Scopes"],
+            ["Sockets"] = ["", "Scopes", "Native"],
         },
         ["src/KvNode.Raft"] = new(StringComparer.Ordinal)
         {

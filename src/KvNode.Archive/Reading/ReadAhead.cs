@@ -115,7 +115,7 @@ internal sealed class ReadAhead : IObjectStore
             if (_threads < Math.Min(ArchiveLimits.FetchesMax, _fetching + _waiting.Count))
             {
                 _threads++;
-                new Thread(FetchAll, StackBytes) { Name = "archive-fetch", IsBackground = true }.Start();
+                NodeWork.NewThread("archive-fetch", FetchAll, StackBytes).Start();
             }
         }
     }

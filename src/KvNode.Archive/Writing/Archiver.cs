@@ -201,7 +201,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         var applied = _parts?.Engine.Status.AppliedIndex ?? 0;
         var timeout = Task.Delay(ArchiveLimits.LastUploadTimeout);
         _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
-        if (_parts is { } parts)
+        if (_parts is { } parts && !NodeScope.Current.HasFailed)
         {
             if (await ArchiveRestAsync(parts, applied, timeout) is { } problem)
             {

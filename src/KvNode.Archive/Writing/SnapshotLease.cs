@@ -29,7 +29,7 @@ internal sealed class SnapshotLease : InputStream
         (_room, _time, _freeBytesMin, _readAt) = (room, time, room.FreeBytes / 2, time.GetTimestamp());
         _snapshot = open();
         (Meta, EstimatedBytes) = (_snapshot.Meta, _snapshot.EstimatedBytes);
-        _watch = time.CreateTimer(_ => Watch(), state: null, WatchInterval, WatchInterval);
+        _watch = time.CreateTimer(NodeWork.Guard(_ => Watch()), state: null, WatchInterval, WatchInterval);
     }
 
     /// <summary>It has the number of keys once all bytes are read.</summary>

@@ -21,7 +21,7 @@ internal sealed class ProjectionAlarm
     {
         lock (_lock)
         {
-            _timer = time.CreateTimer(_ => _ = RunAsync(host), state: null, Period, Period);
+            _timer = time.CreateTimer(NodeWork.Guard(_ => _ = RunAsync(host)), state: null, Period, Period);
         }
     }
 

@@ -1,7 +1,7 @@
 namespace KvNode.Commands.PubSub;
 
 /// <summary>Messages that wait for the thread pool. It works on them in their order, one thread at a time, while there are any.</summary>
-internal abstract class MessageQueue<T> : IThreadPoolWorkItem
+internal abstract class MessageQueue<T> : INodeWorkItem
 {
     private readonly Lock _lock = new();
     private List<T> _waiting = [];
@@ -12,7 +12,9 @@ internal abstract class MessageQueue<T> : IThreadPoolWorkItem
     /// <summary>Of messages that are not delivered yet.</summary>
     public long WaitingBytes => Volatile.Read(ref _waitingBytes);
 
-    void IThreadPoolWorkItem.Execute()
+    NodeScope INodeWorkItem.Scope { get; } = NodeScope.Current;
+
+    void INodeWorkItem.Run()
     {
         while (TakeWaiting())
         {
@@ -49,7 +51,7 @@ internal abstract class MessageQueue<T> : IThreadPoolWorkItem
             _isRunning = true;
         }
 
-        _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        NodeWork.Queue(this);
     }
 
     /// <summary>Looks whether there is room for a message. False: it is left out.</summary>

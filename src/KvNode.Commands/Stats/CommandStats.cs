@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Commands.Stats;
 
@@ -30,11 +31,12 @@ internal sealed class CommandStats
     // The newest calls weigh more.
     private const int AverageOf = 16;
     private static readonly long FastTicksMax = Stopwatch.Frequency / 100_000;
+    private static readonly PerNode<StrongBox<bool>> AreAllTimed = new();
     private readonly CallHistogram _histogram = new();
     private long _averageTicks;
 
-    /// <summary>While it is set, every call of every command is timed.</summary>
-    public static bool TimesAll { get; set; }
+    /// <summary>While it is set, every call of every command of the node is timed.</summary>
+    public static bool TimesAll { get => AreAllTimed.Value.Value; set => AreAllTimed.Value.Value = value; }
 
     /// <summary>How long the calls took; null before the first.</summary>
     public CallTimes? Times { get; private set; }

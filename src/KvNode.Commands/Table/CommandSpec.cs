@@ -15,6 +15,9 @@ namespace KvNode.Commands.Table;
 internal abstract class CommandSpec(
     string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary)
 {
+    // All nodes of a process share the rows.
+    private readonly PerNode<CommandStats> _stats = new();
+
     private CommandSpec? _container;
 
     public string Name { get; } = name;
@@ -124,7 +127,7 @@ internal abstract class CommandSpec(
     public Func<CommandArgs, int, bool>? IsSecret { get; init; }
 
     /// <summary>Counters for INFO commandstats; written with Interlocked or by one thread.</summary>
-    public CommandStats Stats { get; } = new();
+    public CommandStats Stats => _stats.Value;
 
     /// <summary>Flags that follow from the row's kind here, and that Redis does not show.</summary>
     public CommandFlags HiddenFlags { get; init; }

@@ -53,7 +53,7 @@ internal sealed class CommandTable
     public IReadOnlyList<CommandSpec> All { get; }
 
     /// <summary>Names the features of <see cref="Default"/>. The program calls it before anything else; later calls change nothing.</summary>
-    public static void SetDefault(Func<Feature[]> features) => s_default ??= new(() => new CommandTable(features()));
+    public static void SetDefault(Func<Feature[]> features) => Interlocked.CompareExchange(ref s_default, new(() => new CommandTable(features())), null);
 
     /// <summary>The counters of <see cref="All"/>.</summary>
     public IEnumerable<CommandStats> Stats => All.Select(static row => row.Stats);

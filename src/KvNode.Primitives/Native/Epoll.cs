@@ -1,11 +1,12 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
 /// <summary>Events of file descriptors, each told once when it happens: epoll(7), edge triggered. Any thread.</summary>
-internal sealed unsafe class Epoll
+internal sealed unsafe class Epoll : IDisposable
 {
     /// <summary>The key of the event that <see cref="Wake"/> causes.</summary>
     public const long WakeKey = 0;
@@ -27,13 +28,13 @@ internal sealed unsafe class Epoll
 
     private static readonly delegate* unmanaged<int, ulong, int> WriteEventPointer = (delegate* unmanaged<int, ulong, int>)Libc.Export("eventfd_write");
 
-    private readonly int _file = CreatePointer(EPOLL_CLOEXEC);
+    private readonly SafeFileHandle _file = new(CreatePointer(EPOLL_CLOEXEC), ownsHandle: true);
 
     // Each write is an edge, so nobody reads it.
-    private readonly int _wakeUp = CreateEventPointer(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    private readonly SafeFileHandle _wakeUp = new(CreateEventPointer(0, EFD_CLOEXEC | EFD_NONBLOCK), ownsHandle: true);
 
     /// <exception cref="IOException">The kernel has no room for it.</exception>
-    public Epoll() => Add(_wakeUp, WakeKey);
+    public Epoll() => Add((int)_wakeUp.DangerousGetHandle(), WakeKey);
 
     [Flags]
     public enum Events : uint
@@ -54,14 +55,33 @@ internal sealed unsafe class Epoll
         var item = stackalloc byte[EventBytes];
         *(Events*)item = Events.Readable | Events.Writable | Events.PeerEnded | Events.EdgeTriggered;
         *(long*)(item + DataOffset) = key;
-        if (ControlPointer(_file, EPOLL_CTL_ADD, file, item) != 0)
+        using var poll = new Descriptor(_file);
+        if (ControlPointer(poll.Number, EPOLL_CTL_ADD, file, item) != 0)
         {
             throw new IOException("the socket cannot be polled", new Win32Exception(Marshal.GetLastSystemError()));
         }
     }
 
     /// <summary>Ends one <see cref="Wait"/>, the present one or the next.</summary>
-    public void Wake() => _ = WriteEventPointer(_wakeUp, 1);
+    public void Wake()
+    {
+        try
+        {
+            using var wakeUp = new Descriptor(_wakeUp);
+            _ = WriteEventPointer(wakeUp.Number, 1);
+        }
+        catch (ObjectDisposedException)
+        {
+            // Nobody waits any more.
+        }
+    }
+
+    /// <summary>No <see cref="Wait"/> may overlap or follow it.</summary>
+    public void Dispose()
+    {
+        _wakeUp.Dispose();
+        _file.Dispose();
+    }
 
     /// <summary>Room for what one thread waits for.</summary>
     public static byte[] NewBuffer() => new byte[EventsMax * EventBytes];
@@ -72,7 +92,7 @@ internal sealed unsafe class Epoll
     {
         fixed (byte* events = buffer)
         {
-            return Math.Max(0, WaitPointer(_file, events, EventsMax, -1));
+            return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, -1));
         }
     }
 

@@ -6,9 +6,6 @@ namespace KvNode.Native;
 /// <summary>Finds out whether anybody else can still read a file.</summary>
 internal static unsafe class FileUsers
 {
-    private static readonly delegate* unmanaged<int, int, nint, int> ControlPointer =
-        (delegate* unmanaged<int, int, nint, int>)Libc.Export("fcntl");
-
     /// <summary>The file has no name, and no process has it open or mapped except through this handle. False also if the system does not tell.</summary>
     /// <param name="file">Stays open during the call.</param>
     public static bool IsLastUser(SafeFileHandle file)
@@ -20,8 +17,8 @@ internal static unsafe class FileUsers
         }
 
         // The kernel grants a write lease only to the sole user of a file. An open during the lease sends a signal: SIGIO would end the process.
-        return ControlPointer(descriptor, F_SETSIG, SIGURG) == 0
-            && ControlPointer(descriptor, F_SETLEASE, F_WRLCK) == 0
-            && ControlPointer(descriptor, F_SETLEASE, F_UNLCK) == 0;
+        return Libc.FcntlPointer(descriptor, F_SETSIG, SIGURG) == 0
+            && Libc.FcntlPointer(descriptor, F_SETLEASE, F_WRLCK) == 0
+            && Libc.FcntlPointer(descriptor, F_SETLEASE, F_UNLCK) == 0;
     }
 }

@@ -35,7 +35,7 @@ public sealed unsafe class LargeStackThread
         var attributes = stackalloc long[AttributeWords];
         Require(InitPointer(attributes));
         Require(SetStackPointer(attributes, _stack, _stackBytes));
-        var handle = GCHandle.Alloc(run);
+        var handle = GCHandle.Alloc((NodeScope.Current, run));
         nuint thread;
         var error = CreatePointer(&thread, attributes, &Run, GCHandle.ToIntPtr(handle));
         _ = DestroyPointer(attributes);
@@ -68,8 +68,9 @@ public sealed unsafe class LargeStackThread
     private static nint Run(nint state)
     {
         var handle = GCHandle.FromIntPtr(state);
-        var run = (Action)handle.Target!;
+        var (scope, run) = ((NodeScope, Action))handle.Target!;
         handle.Free();
+        scope.Enter();
         run();
         return 0;
     }

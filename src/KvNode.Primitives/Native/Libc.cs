@@ -41,6 +41,9 @@ public static unsafe class Libc
     private static readonly delegate* unmanaged<int, int> ClosePointer =
         (delegate* unmanaged<int, int>)Export("close");
 
+    internal static readonly delegate* unmanaged<int, int, nint, int> FcntlPointer =
+        (delegate* unmanaged<int, int, nint, int>)Export("fcntl");
+
     private static readonly delegate* unmanaged<int, int, int> FlockPointer =
         (delegate* unmanaged<int, int, int>)Export("flock");
 
@@ -68,11 +71,19 @@ public static unsafe class Libc
     private static readonly delegate* unmanaged<int*> ErrnoPointer =
         (delegate* unmanaged<int*>)Export("__errno_location");
 
+    private static long s_mappedBytes;
+
+    /// <summary>The memory that this class has mapped and not unmapped yet. Only tests of leaks read it.</summary>
+    public static long MappedBytes => Interlocked.Read(ref s_mappedBytes);
+
     /// <summary>The user whose rights this process has: geteuid(2).</summary>
     public static uint UserId => GeteuidPointer();
 
     /// <summary>Files that this process makes from now on are closed to everybody but its user and its group: umask(2).</summary>
     public static void CloseFilesToOthers() => _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);
+
+    /// <summary>Programs that this process starts do not inherit the descriptor: fcntl(2).</summary>
+    public static void CloseOnExec(int file) => _ = FcntlPointer(file, F_SETFD, FD_CLOEXEC);
 
     /// <summary>Sleeps while the word has a value, until woken or the time is up; -1: no limit. Returns without a reason, too:
     /// futex(2), FUTEX_WAIT.</summary>
@@ -213,7 +224,11 @@ public static unsafe class Libc
     public static void DropMappings(byte* start, nuint bytes) => _ = MadvisePointer(start, bytes, MADV_DONTNEED);
 
     /// <summary>Gives back what <see cref="MapMemory"/> handed out; same address, same size.</summary>
-    public static void UnmapMemory(byte* memory, nuint bytes) => _ = MunmapPointer(memory, bytes);
+    public static void UnmapMemory(byte* memory, nuint bytes)
+    {
+        _ = MunmapPointer(memory, bytes);
+        _ = Interlocked.Add(ref s_mappedBytes, -(long)RoundUp(bytes, (nuint)Environment.SystemPageSize));
+    }
 
     /// <summary>Whether bytes stand within others, in linear time and without memory of its own: memmem(3).</summary>
     public static bool Contains(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> wanted)
@@ -227,7 +242,13 @@ public static unsafe class Libc
     internal static byte* TryMap(nuint bytes, int flags, int fd, long offset, byte* at = null)
     {
         var memory = MmapPointer(at, bytes, PROT_READ | PROT_WRITE, flags, fd, offset);
-        return (nint)memory == -1 ? null : (byte*)memory;
+        if ((nint)memory == -1)
+        {
+            return null;
+        }
+
+        _ = Interlocked.Add(ref s_mappedBytes, at is null ? (long)RoundUp(bytes, (nuint)Environment.SystemPageSize) : 0);
+        return (byte*)memory;
     }
 
     internal static byte* Map(nuint bytes, byte* at = null, int flags = 0)

@@ -29,6 +29,8 @@ public static class Linux
     public const int AT_FDCWD = -100;
     public const int AT_SYMLINK_NOFOLLOW = 0x100;
     public const int AT_EMPTY_PATH = 0x1000;
+    public const int F_SETFD = 2;
+    public const int FD_CLOEXEC = 1;
     public const int F_SETSIG = 10;
     public const int F_SETLEASE = 1024;
     public const int F_WRLCK = 1;
@@ -41,7 +43,6 @@ public static class Linux
     public const uint S_IRUSR = 0x100;
     public const uint S_IWUSR = 0x80;
     public const uint S_IRGRP = 0x20;
-    public const uint S_IROTH = 4;
     public const uint S_IRWXO = 7;
     public const uint S_IFMT = 0xF000;
     public const uint S_IFREG = 0x8000;

@@ -8,7 +8,7 @@ public static class NamelessFile
     public static SafeFileHandle Create(string directory)
     {
         var path = Path.Combine(directory, $"{Guid.NewGuid():n}.tmp");
-        var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        var file = PrivateFiles.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
         File.Delete(path);
         return file;
     }

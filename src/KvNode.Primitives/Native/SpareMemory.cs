@@ -79,7 +79,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
             _usedBytes += bytes;
         }
 
-        _ = ThreadPool.UnsafeQueueUserWorkItem(static order => order.Spares.AddFresh(order.Bytes), (Spares: this, Bytes: bytes), preferLocal: false);
+        NodeWork.Queue(static order => order.Spares.AddFresh(order.Bytes), (Spares: this, Bytes: bytes));
     }
 
     /// <summary>Gives all spare mappings back to the kernel.</summary>

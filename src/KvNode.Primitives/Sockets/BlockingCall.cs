@@ -10,7 +10,7 @@ internal static class BlockingCall
     public static Task<T> RunAsync<T>(string name, Func<T> call)
     {
         var result = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
-        new Thread(Run, StackBytes) { Name = name, IsBackground = true }.UnsafeStart();
+        NodeWork.NewThread(name, Run, StackBytes).UnsafeStart();
         return result.Task;
 
         void Run()

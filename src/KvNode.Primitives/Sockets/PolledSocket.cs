@@ -139,6 +139,12 @@ public sealed class PolledSocket
     /// <returns>Bytes taken; 0 when the socket has no room.</returns>
     public int TrySend(ReadOnlySpan<byte> bytes)
     {
+        // Each reply, acknowledgement and vote passes here.
+        if (Loop.Scope.HasFailed)
+        {
+            throw new IOException("the node has failed");
+        }
+
         var sent = SocketCalls.Send(_handle, bytes);
         if (_wasFull && sent > 0)
         {
@@ -169,7 +175,7 @@ public sealed class PolledSocket
         {
             _socket.Shutdown(SocketShutdown.Both);
         }
-        catch (SocketException)
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
             // The other end was faster.
         }
@@ -177,7 +183,7 @@ public sealed class PolledSocket
         _socket.Dispose();
 
         // Not here: the caller may hold what the waiting code needs.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(static socket => socket.Tell(isWritable: true, isReadable: true), this, preferLocal: false);
+        NodeWork.Queue(Loop.Scope, static socket => socket.Tell(isWritable: true, isReadable: true), this);
     }
 
     internal void OnEvents(Epoll.Events events)

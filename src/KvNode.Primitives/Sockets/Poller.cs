@@ -37,7 +37,9 @@ internal sealed class Poller(SocketLoop loop)
     /// <inheritdoc cref="SocketLoop.PassBegan"/>
     public long PassBegan => _passBegan;
 
-    public void Start() => new Thread(Run, ThreadStacks.ApplyingBytes) { Name = "sockets", IsBackground = true }.Start();
+    private bool IsOver => Volatile.Read(ref _isEnded) != 0 || loop.Scope.Ending.IsCancellationRequested;
+
+    public void Start() => NodeWork.NewThread("sockets", Run, ThreadStacks.ApplyingBytes).Start();
 
     public void RunAfterPass(Action work)
     {
@@ -76,7 +78,28 @@ internal sealed class Poller(SocketLoop loop)
     private void Run()
     {
         t_current = this;
-        while (Volatile.Read(ref _isEnded) == 0)
+        loop.AddPoller();
+        while (!IsOver)
+        {
+            try
+            {
+                Poll();
+            }
+            catch (Exception e) when (loop.Scope.Catches(e))
+            {
+                // The connections of a stopping node still need their loop. No work may run twice.
+                loop.Scope.OnUnhandled(e);
+                _posted.Clear();
+                loop.Epoll.Wake();
+            }
+        }
+
+        loop.RemovePoller();
+    }
+
+    private void Poll()
+    {
+        while (!IsOver)
         {
             var count = loop.Epoll.Wait(_events);
             Volatile.Write(ref _passBegan, _sentAt = Stopwatch.GetTimestamp());

@@ -5,17 +5,17 @@ namespace KvNode.Sockets;
 
 /// <summary>
 /// One thread polls its sockets and runs, in place, the code that waits for them: no hand-over between a byte's arrival and its
-/// command. A socket stays with its loop. The loops belong to the process, and begin when they are first asked for.
+/// command. A socket stays with its loop. The loops belong to the <see cref="NodeScope"/>, and begin when they are first asked for.
 /// </summary>
 /// <remarks>Code that waits for a socket must not block. Only the work after a pass may be held up by a disk now and then: see
 /// <see cref="ReplaceIfStuck"/>.</remarks>
+#pragma warning disable CA1001 // the last poller closes the descriptors
 public sealed class SocketLoop
+#pragma warning restore CA1001
 {
     public const int CountMax = 64;
 
-    private static readonly Lock Starting = new();
-    private static volatile SocketLoop[] s_loops = [];
-    private static uint s_chosen;
+    private static readonly PerNode<LoopSet> OfNode = new();
 
     private readonly ConcurrentDictionary<long, PolledSocket> _sockets = new();
     private readonly Lock _posting = new();
@@ -23,6 +23,7 @@ public sealed class SocketLoop
     private Poller _poller;
     private long _lastKey = Epoll.WakeKey;
     private int _socketCount;
+    private int _pollers;
 
     private SocketLoop(int index)
     {
@@ -43,30 +44,33 @@ public sealed class SocketLoop
 
     internal Epoll Epoll { get; } = new();
 
+    public NodeScope Scope { get; } = NodeScope.Current;
+
     /// <exception cref="IOException">The kernel has no room for another loop.</exception>
     public static SocketLoop At(int index)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(index, CountMax);
-        if (index >= s_loops.Length)
+        var set = OfNode.Value;
+        if (index >= set.Loops.Length)
         {
-            lock (Starting)
+            lock (set.Starting)
             {
-                while (index >= s_loops.Length)
+                while (index >= set.Loops.Length)
                 {
-                    var loop = new SocketLoop(s_loops.Length);
-                    loop._poller.Start();
-                    s_loops = [.. s_loops, loop];
+                    var loop = new SocketLoop(set.Loops.Length);
+                    loop.Start();
+                    set.Loops = [.. set.Loops, loop];
                 }
             }
         }
 
-        return s_loops[index];
+        return set.Loops[index];
     }
 
     /// <summary>Of the first <paramref name="count"/> loops, the one with the fewest sockets. Loops with as many take turns.</summary>
     public static SocketLoop LeastBusy(int count)
     {
-        var first = (int)(Interlocked.Increment(ref s_chosen) % (uint)count);
+        var first = (int)(Interlocked.Increment(ref OfNode.Value.Chosen) % (uint)count);
         var least = At(first);
         for (var i = 1; i < count; i++)
         {
@@ -100,7 +104,7 @@ public sealed class SocketLoop
     /// or by several.</summary>
     public static void ReplaceIfStuck()
     {
-        foreach (var loop in s_loops)
+        foreach (var loop in OfNode.Value.Loops)
         {
             if (Volatile.Read(ref loop._poller).TryEndIfStuck())
             {
@@ -145,6 +149,11 @@ public sealed class SocketLoop
         _ = Interlocked.Increment(ref _socketCount);
         try
         {
+            if (Scope.HasFailed || Scope.Ending.IsCancellationRequested)
+            {
+                throw new IOException("the node has stopped");
+            }
+
             Epoll.Add(file, key);
         }
         catch
@@ -164,6 +173,43 @@ public sealed class SocketLoop
 
     /// <returns>Null: it is closed.</returns>
     internal PolledSocket? Find(long key) => _sockets.TryGetValue(key, out var socket) ? socket : null;
+
+    /// <summary>A poller may wait for events only after this, and only while its scope has not ended.</summary>
+    internal void AddPoller() => Interlocked.Increment(ref _pollers);
+
+    internal void RemovePoller()
+    {
+        if (Interlocked.Decrement(ref _pollers) == 0 && Scope.Ending.IsCancellationRequested)
+        {
+            Epoll.Dispose();
+        }
+
+        // The end of the scope has woken only one of them.
+        Epoll.Wake();
+    }
+
+    private void Start()
+    {
+        _poller.Start();
+        _ = Scope.Failing.Register(CloseSockets);
+        _ = Scope.Ending.Register(CloseSockets);
+        _ = Scope.Ending.Register(Epoll.Wake);
+    }
+
+    private void CloseSockets()
+    {
+        foreach (var socket in _sockets.Values)
+        {
+            socket.Close();
+        }
+    }
+
+    private sealed class LoopSet
+    {
+        public readonly Lock Starting = new();
+        public volatile SocketLoop[] Loops = [];
+        public uint Chosen;
+    }
 }
 
 /// <summary>Work for a loop's thread, without a closure.</summary>

@@ -15,10 +15,10 @@ internal sealed class RdbScratch : IDisposable
     /// <summary>Makes room for a text. The text before it is gone.</summary>
     public unsafe Span<byte> Take(int length)
     {
-        if (ProtocolLimits.TextSpill is { } spill && length > spill.FromBytes)
+        if (NodeScope.Current.TextSpill is { } spill && length > spill.FromBytes)
         {
             Dispose();
-            _long = new SpillingMemory(spill);
+            _long = new SpillingMemory(new MemorySpill(spill.Directory, spill.FromBytes));
             return new Span<byte>(_long.Map(length), length);
         }
 

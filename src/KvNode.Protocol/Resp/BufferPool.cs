@@ -14,21 +14,23 @@ namespace KvNode.Protocol.Resp;
 /// others are kept here, up to <see cref="ProtocolLimits.PooledBytesMax"/>.</para>
 /// <para>Any thread. Each buffer goes back to the pool from which it was rented, once.</para>
 /// </remarks>
-internal static class BufferPool
+internal sealed class BufferPool
 {
     private const int SharedBytesMax = 64 * 1024;
 
-    private static readonly Lock Gate = new();
+    private static readonly PerNode<BufferPool> OfNode = new();
+
+    private readonly Lock _gate = new();
 
     // By the binary logarithm of their length.
-    private static readonly Stack<byte[]>?[] Kept = new Stack<byte[]>[BitOperations.Log2(ProtocolLimits.PooledBufferBytesMax) + 1];
-    private static long s_keptBytes;
+    private readonly Stack<byte[]>?[] _kept = new Stack<byte[]>[BitOperations.Log2(ProtocolLimits.PooledBufferBytesMax) + 1];
+    private long _keptBytes;
 
     /// <returns>An array of <paramref name="length"/> or more; its content is anything.</returns>
     public static T[] Rent<T>(int length)
         where T : unmanaged =>
         !IsPooled<T>(length) ? LargeArrays.Make<T>(length, (long)length * Unsafe.SizeOf<T>())
-        : typeof(T) == typeof(byte) && length > SharedBytesMax ? Unsafe.As<T[]>(Take(BitOperations.Log2((uint)length - 1) + 1))
+        : typeof(T) == typeof(byte) && length > SharedBytesMax ? Unsafe.As<T[]>(OfNode.Value.Take(BitOperations.Log2((uint)length - 1) + 1))
         : ArrayPool<T>.Shared.Rent(length);
 
     public static void Return<T>(T[] buffer)
@@ -41,7 +43,7 @@ internal static class BufferPool
 
         if (typeof(T) == typeof(byte) && buffer.Length > SharedBytesMax)
         {
-            Keep(Unsafe.As<byte[]>(buffer));
+            OfNode.Value.Keep(Unsafe.As<byte[]>(buffer));
         }
         else
         {
@@ -51,13 +53,13 @@ internal static class BufferPool
 
     private static bool IsPooled<T>(int length) => (long)length * Unsafe.SizeOf<T>() <= ProtocolLimits.PooledBufferBytesMax;
 
-    private static byte[] Take(int logarithm)
+    private byte[] Take(int logarithm)
     {
-        lock (Gate)
+        lock (_gate)
         {
-            if (Kept[logarithm] is { } kept && kept.TryPop(out var buffer))
+            if (_kept[logarithm] is { } kept && kept.TryPop(out var buffer))
             {
-                s_keptBytes -= buffer.Length;
+                _keptBytes -= buffer.Length;
                 return buffer;
             }
         }
@@ -65,30 +67,30 @@ internal static class BufferPool
         return GC.AllocateUninitializedArray<byte>(1 << logarithm);
     }
 
-    private static void Keep(byte[] buffer)
+    private void Keep(byte[] buffer)
     {
-        lock (Gate)
+        lock (_gate)
         {
-            (Kept[BitOperations.Log2((uint)buffer.Length)] ??= new()).Push(buffer);
-            s_keptBytes += buffer.Length;
+            (_kept[BitOperations.Log2((uint)buffer.Length)] ??= new()).Push(buffer);
+            _keptBytes += buffer.Length;
 
             // The size that has most bytes makes room, so the pool follows a load whose sizes change.
-            while (s_keptBytes > ProtocolLimits.PooledBytesMax)
+            while (_keptBytes > ProtocolLimits.PooledBytesMax)
             {
-                s_keptBytes -= Fullest().Pop().Length;
+                _keptBytes -= Fullest().Pop().Length;
             }
         }
     }
 
-    private static Stack<byte[]> Fullest()
+    private Stack<byte[]> Fullest()
     {
         var (fullest, most) = (0, 0L);
-        for (var logarithm = 0; logarithm < Kept.Length; logarithm++)
+        for (var logarithm = 0; logarithm < _kept.Length; logarithm++)
         {
-            var bytes = (long)(Kept[logarithm]?.Count ?? 0) << logarithm;
+            var bytes = (long)(_kept[logarithm]?.Count ?? 0) << logarithm;
             (fullest, most) = bytes > most ? (logarithm, bytes) : (fullest, most);
         }
 
-        return Kept[fullest]!;
+        return _kept[fullest]!;
     }
 }

@@ -252,7 +252,8 @@ public sealed partial class RaftEngine
 
         try
         {
-            return new AdminOutcome(true, await Task.Run(() => action(_machine!)));
+            // A snapshot may take minutes, and the pool has few threads.
+            return new AdminOutcome(true, await Task.Factory.StartNew(() => action(_machine!), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
         }
         catch (SyncFailedException e)
         {

@@ -18,6 +18,10 @@ public sealed partial class RaftEngine
     private Func<bool> _mustWrite = static () => false;
     private readonly Func<bool> _isStopping;
     private readonly Action _turnsAfterPass;
+    private readonly List<Thread> _stages = [];
+
+    // The turn stays taken, and no other thread is within it: it has thrown, or it is the last one.
+    private volatile bool _isTurnOver;
 
     // Until then the raft thread wakes for each tick, and so replaces a loop that a sync holds up.
     private long _watchesUntil;
@@ -40,8 +44,9 @@ public sealed partial class RaftEngine
         while (!_stopping)
         {
             SocketLoop.ReplaceIfStuck();
-            _turns.Run(_turn, _isStopping);
-            if (!_started.Task.IsCompleted && (driver.View is { ServesAlone: true, Role: RaftRole.Leader } || _persist.Refusal is not null || !driver.IsAlone))
+            RunTurns(_turn, _isStopping);
+            if (!_stopping && !_started.Task.IsCompleted
+                && (driver.View is { ServesAlone: true, Role: RaftRole.Leader } || _persist.Refusal is not null || !driver.IsAlone))
             {
                 _ = _started.TrySetResult();
             }
@@ -51,13 +56,41 @@ public sealed partial class RaftEngine
 
         if (TryTakeLastTurn())
         {
+            _isTurnOver = true;
             _persist.Close();
             wal.Join();
             driver.Turn(Now());
             _apply.Close();
             apply.Join();
-            DropRest();
+            if (Volatile.Read(ref _failed) == 0)
+            {
+                DropRest();
+            }
         }
+    }
+
+    /// <summary>Waits until no thread uses the state machine, and ends all waits. The next start may find any pending write in the log.</summary>
+    private void EndAfterFailure()
+    {
+        _ = _started.TrySetException(new NodeStoppedException("the node has failed"));
+        _ = _ending.CancelAsync();
+        _apply?.Abandon();
+        _persist?.Abandon();
+        _mailbox.Close();
+        _stages.ForEach(static stage => stage.Join());
+        while (!_isTurnOver && !_turns.TryBegin())
+        {
+            Thread.Sleep(1);
+        }
+
+        var unknown = new ProposalOutcome(ProposalStatus.Unknown);
+        _apply?.ListUnanswered().ForEach(proposal => proposal.Complete(unknown));
+        while (_pending.TryTakeAny(unknown, out var answer))
+        {
+            answer.Proposal.Complete(unknown);
+        }
+
+        DropRest();
     }
 
     /// <summary>Takes the turn for good: no other thread begins one any more.</summary>
@@ -108,6 +141,7 @@ public sealed partial class RaftEngine
         }
         catch (Exception e)
         {
+            _isTurnOver = true;
             Fail(e);
         }
     }
@@ -201,7 +235,7 @@ public sealed partial class RaftEngine
 
     private Thread StartThread(string name, Action run)
     {
-        var thread = new Thread(() =>
+        var thread = NodeWork.NewThread(name, () =>
         {
             try
             {
@@ -211,9 +245,9 @@ public sealed partial class RaftEngine
             {
                 Fail(e);
             }
-        }, ThreadStacks.ApplyingBytes)
-        { Name = name, IsBackground = true };
+        }, ThreadStacks.ApplyingBytes);
         thread.Start();
+        _stages.Add(thread);
         return thread;
     }
 
@@ -225,7 +259,17 @@ public sealed partial class RaftEngine
             answer.Proposal.Complete(answer.Outcome);
         }
 
-        _driver!.DropAhead(dropped);
+        _driver?.DropAhead(dropped);
+        List<Event> events = [];
+        _mailbox.TakeEvents(ref events);
+        foreach (var item in events)
+        {
+            if (item is { Kind: EventKind.Large, State: Proposal large })
+            {
+                large.Complete(dropped);
+            }
+        }
+
         while (_mailbox.TryTakeProposal(out var proposal))
         {
             _ = proposal!.Seal();

@@ -12,7 +12,7 @@ namespace KvNode.Raft.Engine;
 /// </summary>
 /// <remarks>
 /// A failed sync, a failed write other than "disk full", an exception out of the state machine and a broken invariant are
-/// fatal: the callback is called once, and nothing is completed any more.
+/// fatal: the callback is called once, and nothing is acknowledged any more. The engine of a guest then ends its threads and all waits.
 /// </remarks>
 public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
 {
@@ -21,6 +21,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private readonly Action<Exception> _fatal;
     private readonly Func<PeerIdentity, IPeerTransport> _connect;
     private readonly EngineDisks? _disks;
+    private readonly NodeScope _scope = NodeScope.Current;
     private readonly Mailbox _mailbox;
     private readonly HostQuestions _questions = new();
     private readonly PendingProposals _pending = new();
@@ -50,7 +51,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
 
     /// <param name="security">How peers prove that they belong.</param>
     /// <param name="notice">News of the connections between nodes, for the log. Any thread.</param>
-    /// <param name="fatal">Told why the engine cannot go on; must end the process. Any thread; called once.</param>
+    /// <param name="fatal">Told why the engine cannot go on; must end the process, or fail the <see cref="NodeScope"/>. Any thread; called once.</param>
     public RaftEngine(
         RaftOptions options,
         ISnapshotStore snapshots,
@@ -130,7 +131,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     {
         Invariant.Check(_machine is null);
         _machine = machine;
-        new Thread(() => Run(machine, cancellationToken), ThreadStacks.ApplyingBytes) { Name = "raft", IsBackground = true }.Start();
+        NodeWork.NewThread("raft", () => Run(machine, cancellationToken), ThreadStacks.ApplyingBytes).Start();
         return new ValueTask(_started.Task);
     }
 
@@ -138,18 +139,17 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     public void Propose(Proposal proposal)
     {
         _ = Interlocked.Increment(ref _proposals);
-        // After a fatal error nothing is answered: the process is about to end.
-        if (!_mailbox.TryPropose(proposal) && Volatile.Read(ref _failed) == 0)
+        // After a fatal error the program answers nothing: it is about to end.
+        if (!_mailbox.TryPropose(proposal) && (Volatile.Read(ref _failed) == 0 || _scope.IsGuest))
         {
             // Not on the caller's stack: it may hold what Complete needs.
-            _ = ThreadPool.UnsafeQueueUserWorkItem(
+            NodeWork.Queue(
                 static proposal =>
                 {
                     _ = proposal.Seal();
                     proposal.Complete(new ProposalOutcome(ProposalStatus.Dropped, Reason: "the node is shutting down"));
                 },
-                proposal,
-                preferLocal: false);
+                proposal);
         }
     }
 
@@ -175,11 +175,18 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     /// cannot go on. Any thread.</summary>
     public void Fail(Exception e)
     {
+        if (_scope.IsGuest)
+        {
+            // First, so that no client hears of the waits that end now.
+            _scope.Fail(e);
+        }
+
         _stopping = true;
         var first = Interlocked.Exchange(ref _failed, 1) == 0;
         _apply?.Abandon();
+        _persist?.Abandon();
         _mailbox.Close();
-        _turns.Wake();
+        _turns.Abandon();
         if (first)
         {
             _fatal(e);
@@ -228,7 +235,16 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         }
         catch (Exception e)
         {
+            _isTurnOver = true;
             Fail(e);
+        }
+
+        try
+        {
+            if (_scope.IsGuest && Volatile.Read(ref _failed) != 0)
+            {
+                EndAfterFailure();
+            }
         }
         finally
         {
@@ -245,6 +261,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         }
         catch (Exception e)
         {
+            _isTurnOver = true;
             _mailbox.Close();
             _apply?.Abandon();
             if (e is SyncFailedException)
@@ -427,7 +444,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         {
             var address = AddressOf(leader);
             var change = new LeaderChange(term, address, IsSelf: leader == _identity!.NodeId);
-            _ = ThreadPool.UnsafeQueueUserWorkItem(_ => changed(change), null);
+            NodeWork.Queue(changed, change);
         }
     }
 

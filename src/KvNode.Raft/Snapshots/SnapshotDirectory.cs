@@ -50,7 +50,7 @@ public sealed class SnapshotDirectory
         _room = room ?? DiskRoom.Of(_root);
         if (!Directory.Exists(_root))
         {
-            _ = Directory.CreateDirectory(_root);
+            _ = PrivateFiles.CreateDirectory(_root);
             Libc.SyncDirectory(Path.GetDirectoryName(_root) ?? _root);
         }
 
@@ -174,7 +174,7 @@ public sealed class SnapshotDirectory
     private SnapshotInfo WriteAside(string directory, SnapshotId id, ISnapshotReader reader, CancellationToken end)
     {
         Step(SaveStep.MakeDirectory);
-        _ = Directory.CreateDirectory(directory);
+        _ = PrivateFiles.CreateDirectory(directory);
         Step(SaveStep.WriteState);
         var (size, crc) = WriteState(Path.Combine(directory, StateFileName), reader, end);
         var info = new SnapshotInfo
@@ -192,7 +192,7 @@ public sealed class SnapshotDirectory
 
         Step(SaveStep.WriteMeta);
         var metaPath = Path.Combine(directory, SnapshotMetaFile.FileName);
-        using (var file = File.OpenHandle(metaPath, FileMode.CreateNew, FileAccess.Write))
+        using (var file = PrivateFiles.OpenHandle(metaPath, FileMode.CreateNew, FileAccess.Write))
         {
             RandomAccess.Write(file, SnapshotMetaFile.Encode(info), 0);
             Step(SaveStep.SyncMeta);
@@ -208,7 +208,7 @@ public sealed class SnapshotDirectory
     {
         var buffer = new byte[CopyBytes];
         var crc = Crc64Xz.Begin();
-        using var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write);
+        using var file = PrivateFiles.OpenHandle(path, FileMode.CreateNew, FileAccess.Write);
         var writer = new BulkWriter(file);
         int count;
         while ((count = reader.Read(buffer)) > 0)

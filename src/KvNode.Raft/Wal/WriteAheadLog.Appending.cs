@@ -17,6 +17,7 @@ internal sealed partial class WriteAheadLog
     /// <exception cref="InvariantException">The records cannot follow what is there. Nothing was written.</exception>
     public void Append(ReadOnlySpan<WalRecord> records)
     {
+        using var appending = _appendGate.EnterScope();
         ThrowIfFailed();
         var state = Complete(ref records);
         var payloadBytes = FrameEncoder.PayloadBytes(records);

@@ -11,6 +11,10 @@ internal sealed partial class WriteAheadLog : IDisposable
 {
     private readonly SegmentPool _pool;
     private readonly NativeBuffer _buffer = new();
+    private readonly NodeScope _scope = NodeScope.Current;
+
+    // Held during an append. After a fatal error the log may be closed while a socket loop still writes from the buffer.
+    private readonly Lock _appendGate = new();
 
     // Covers _map, _sealed, _firstSegment, _marker and _activeFirstSequence. Never held while files are used, but for
     // what the pool does in a retirement.
@@ -133,6 +137,7 @@ internal sealed partial class WriteAheadLog : IDisposable
     public void Dispose()
     {
         _pool.Dispose();
+        using var appending = _appendGate.EnterScope();
         lock (_syncGate)
         {
             _active?.Dispose();
@@ -145,6 +150,7 @@ internal sealed partial class WriteAheadLog : IDisposable
 
     private void ThrowIfFailed()
     {
+        _scope.ThrowIfFailed();
         if (Volatile.Read(ref _failure) is { } failure)
         {
             throw new IOException($"the log has failed before: {failure.Message}", failure);

@@ -88,10 +88,14 @@ internal sealed class Cursors
         return true;
     }
 
-    public void DropIdle()
+    public void DropIdle() => DropUntil(Environment.TickCount64);
+
+    public void DropAll() => DropUntil(long.MaxValue);
+
+    private void DropUntil(long timeMs)
     {
         using var locked = _lock.EnterScope();
-        foreach (var (id, _) in _open.Where(static open => !open.Value.IsBusy && open.Value.EndMs < Environment.TickCount64))
+        foreach (var (id, _) in _open.Where(open => !open.Value.IsBusy && open.Value.EndMs < timeMs))
         {
             Drop(id);
         }

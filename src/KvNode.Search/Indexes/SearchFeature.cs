@@ -77,6 +77,8 @@ internal sealed class SearchFeature : IFeature
 
     public void Start(IFeatureHost host, TimeProvider time) => _host = host;
 
+    public void Stop() => Cursors.DropAll();
+
     public void Poll(IFeatureHost host)
     {
         Cursors.DropIdle();

@@ -24,7 +24,7 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
         _engine = engine;
         _proposer = proposer;
         _channels = channels;
-        _timer = new Timer(static alarm => ((ExpiryAlarm)alarm!).Poll(), this, IdleMilliseconds, Timeout.Infinite);
+        _timer = new Timer(NodeWork.Guard(static alarm => ((ExpiryAlarm)alarm!).Poll()), this, IdleMilliseconds, Timeout.Infinite);
         store.OnEarlierExpiry(() => WaitFor(0));
     }
 

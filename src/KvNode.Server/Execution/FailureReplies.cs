@@ -55,7 +55,7 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
             if (isSentAway && batch.Runs[r].Sink.Info?.End is { } end)
             {
                 // Not here: the session may go on within the call.
-                _ = ThreadPool.UnsafeQueueUserWorkItem(static end => end(), end, preferLocal: false);
+                NodeWork.Queue(static end => end(), end);
             }
         }
     }

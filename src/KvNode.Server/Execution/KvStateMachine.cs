@@ -103,7 +103,20 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public void Apply(ReadOnlySpan<CommittedEntry> entries, ReadOnlySpan<byte> engineState)
     {
-        Culture.EnsureInvariant();
+        try
+        {
+            ApplyBatch(entries, engineState);
+        }
+        catch (Exception e) when (NodeScope.Current.IsGuest)
+        {
+            NodeScope.Current.Fail(e);
+            store.AbandonBatch();
+            throw;
+        }
+    }
+
+    private void ApplyBatch(ReadOnlySpan<CommittedEntry> entries, ReadOnlySpan<byte> engineState)
+    {
         var view = store.BeginBatch();
         var beganMs = Environment.TickCount64;
         var waiting = executor.AppliedKeys is { IsIdle: false } keys ? keys : null;

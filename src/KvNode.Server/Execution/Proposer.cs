@@ -156,7 +156,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             $"ERR a write of {bytes} bytes is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; {MemoryBound.Remedy}"));
 
         // Not here: the session may go on within the call.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(
-            static to => to.Sink.Deliver(to.Reply, operations: 1, isPart: false), (Sink: sink, Reply: reply.Written.ToArray()), preferLocal: false);
+        NodeWork.Queue(
+            static to => to.Sink.Deliver(to.Reply, operations: 1, isPart: false), (Sink: sink, Reply: reply.Written.ToArray()));
     }
 }

@@ -15,6 +15,9 @@ internal sealed partial class FatalExit
 
     private int _ended;
 
+    /// <summary>The handler of fatal errors for the current node. That of a guest returns.</summary>
+    public static Action<Exception> NewHandler() => NodeScope.Current.IsGuest ? NodeScope.Current.Fail : new FatalExit().End;
+
     /// <summary>Any thread; does not return.</summary>
     [DoesNotReturn]
     public void End(Exception cause)

@@ -12,10 +12,7 @@ internal static class KvNodeHost
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
-        ProtocolLimits.Halvings = options.Memory.Halvings;
         Malloc.KeepLessThan(ProtocolLimits.PooledBufferBytesMax);
-        LargeArrays.GarbageBytesMax = options.Memory.GarbageBytesMax;
-        ProtocolLimits.TextSpill = new MemorySpill(options.DataDirectory, options.Memory.SpillFromBytes);
         var (sink, logging) = LogSink.Open(options);
         using var sinkEnd = sink;
         using var loggingEnd = logging;

@@ -96,7 +96,7 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
 
         if (isUnconfirmed)
         {
-            File.Create(_unconfirmedFile).Dispose();
+            PrivateFiles.Create(_unconfirmedFile).Dispose();
         }
         else
         {

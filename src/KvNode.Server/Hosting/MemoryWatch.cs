@@ -46,7 +46,7 @@ internal sealed class MemoryWatch : IDisposable
     {
         (_presentNeed, _log) = (presentNeed, log);
         (_limitBytes, _boundBytes, _stepBytes, _clients) = (plan.Limit.Bytes, boundBytes, 2 * plan.QueueBytes, clients);
-        _thread = new Thread(Run) { IsBackground = true, Name = "kv-memory" };
+        _thread = NodeWork.NewThread("kv-memory", NodeScope.Current.IsGuest ? WatchClients : Run);
         _thread.Start();
     }
 
@@ -55,6 +55,15 @@ internal sealed class MemoryWatch : IDisposable
         _stop.Set();
         _thread.Join();
         _stop.Dispose();
+    }
+
+    /// <summary>The heap and the collector belong to a guest's host. So a guest bounds only what it counts itself.</summary>
+    private void WatchClients()
+    {
+        while (!_stop.Wait(IdleMilliseconds))
+        {
+            _clients.EvictLargest();
+        }
     }
 
     private void Run()

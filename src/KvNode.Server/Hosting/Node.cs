@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.ExceptionServices;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
@@ -61,7 +62,8 @@ internal sealed class Node : IAsyncDisposable
     private readonly Rejoin _rejoin;
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<Exception> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly NodeScope _scope = NodeScope.Current;
+    private readonly CancellationTokenRegistration _failing;
 
     // A node that starts hears of the leader and of its announced address at the same moment.
     private readonly Lock _leaderNews = new();
@@ -71,17 +73,21 @@ internal sealed class Node : IAsyncDisposable
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
+    private bool _wasRemoved;
 
-    private Node(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log)
+    /// <param name="opened">Gets the parts that the caller must close if this throws.</param>
+    private Node(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Stack<IDisposable?> opened)
     {
         _options = options;
         _log = log;
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, options, log) : null;
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
-        Action<Exception> fatal = options.IsGuest ? cause => _failed.TrySetResult(cause) : new FatalExit().End;
+        var fatal = FatalExit.NewHandler();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
+        opened.Push(_logLock);
         _store = Store.Open(options.DataDirectory, StoreOptionsOf(options, fatal));
+        opened.Push(_store);
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
             _store, () => _store.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
@@ -129,26 +135,49 @@ internal sealed class Node : IAsyncDisposable
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
         _lostDisk = new LostDiskWatch(options, _engine, _store, _gate, log, Strand) { MayHaveRemotePeers = !security.LoopbackOnly };
-        _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
+        _watch = new Timer(NodeWork.Guard(_ => Watch()), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
+        _failing = _scope.Failing.Register(() => _engine.Fail(_scope.Cause!));
     }
 
     /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
     public Task Stranded => _stranded.Task;
 
     /// <summary>Completes when a guest has met a fatal error. Its owner then disposes it.</summary>
-    public Task<Exception> Failed => _failed.Task;
+    public Task<Exception> Failed => _scope.Failed;
 
     /// <summary>The node has stopped, and no feature has work left on its log.</summary>
     public bool IsDrained { get; private set; }
 
     public INodeControl Control => _control!;
 
+    /// <summary>A guest cannot tell its part of the heap, so it counts its queues as full. The flush thread may ask while the store opens.</summary>
+    private long GuestBytes => _options.Memory.BoundBytes(writeBufferBytes: 0) + (_store?.Status.BufferBytes ?? 0);
+
     private long MemoryBoundBytes => _options.Memory.BoundBytes(_store.WriteBufferBytes);
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     /// <param name="stop">Its completion ends a load of Redis's files.</param>
     public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop = null)
+    {
+        var scope = NodeScope.Current;
+        Invariant.Check(options.IsGuest == scope.IsGuest, "a guest runs in a scope of its own");
+        scope.Halvings = options.Memory.Halvings;
+        scope.GarbageBytesMax = options.Memory.GarbageBytesMax;
+        scope.TextSpill = (options.DataDirectory, options.Memory.SpillFromBytes);
+        try
+        {
+            return await PrepareAndStartAsync(options, log, requestStop, stop);
+        }
+        catch when (scope.Cause is { } cause)
+        {
+            // Other exceptions only follow from this one.
+            ExceptionDispatchInfo.Throw(cause);
+            throw;
+        }
+    }
+
+    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop)
     {
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
@@ -179,22 +208,43 @@ internal sealed class Node : IAsyncDisposable
             Log.Rejoining(log);
         }
 
+        NodeScope.Current.ThrowIfFailed();
         options.DeleteState();
         return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, log, requestStop);
     }
 
     private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Action requestStop)
     {
-        var node = new Node(options, security, users, log);
+        Node node = null!;
+        await NodeWork.BlockAsync(() => node = Open(options, security, users, log));
         try
         {
             await node.RecoverAsync();
             await node.ListenAsync(requestStop);
+            node._scope.ThrowIfFailed();
             return node;
         }
         catch
         {
             await node.DisposeAsync();
+            throw;
+        }
+    }
+
+    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log)
+    {
+        var opened = new Stack<IDisposable?>([security.Tls]);
+        try
+        {
+            return new Node(options, security, users, log, opened);
+        }
+        catch when (options.IsGuest)
+        {
+            foreach (var part in opened)
+            {
+                part?.Dispose();
+            }
+
             throw;
         }
     }
@@ -208,7 +258,7 @@ internal sealed class Node : IAsyncDisposable
         LogDirectory = options.LogDirectory,
         StopTime = Limits.StopFlushTimeMax,
         BatchBytesInMemory = options.Memory.SpillFromBytes,
-        AvailableMemory = () => options.Memory.Limit.ReadAvailable(),
+        AvailableMemory = () => options.Memory.Limit.ReadAvailable(ownBytes: options.IsGuest ? GuestBytes : null),
         FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
         Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
         EnsureLogDurable = index => _engine.EnsureLogDurable(index),
@@ -266,7 +316,7 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>After the node has stopped, because a leader may have sent it a write until then. The next start deletes a removed member.</summary>
     public void ForgetIfUnused()
     {
-        if (_engine.IsUnused)
+        if (!_scope.HasFailed && _engine.IsUnused)
         {
             _options.DeleteState();
         }
@@ -275,38 +325,119 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>Takes the connections that the process's earlier node has left open.</summary>
     public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners, _startup.Opened);
 
+    /// <summary>For a guest it throws nothing: an error of the stop completes <see cref="Failed"/>.</summary>
     public async ValueTask DisposeAsync()
+    {
+        var stopping = StopAsync();
+        if (await Task.WhenAny(stopping, Failed) == stopping)
+        {
+            await stopping;
+            return;
+        }
+
+        try
+        {
+            await stopping.WaitAsync(Limits.FailedStopTimeMax, CancellationToken.None);
+        }
+        catch (TimeoutException)
+        {
+            // A thread may hang in the broken disk. Its memory and the directory must stay until it returns.
+            Log.StopIsLate(_log, _options.DataDirectory);
+        }
+    }
+
+    private async Task StopAsync()
     {
         var clock = Stopwatch.StartNew();
         _gate.Abandon();
-        await _lostDisk.DisposeAsync();
+        if (_scope.HasFailed)
+        {
+            _ = _listeners.StopAsync();
+        }
+
+        await StopJobsAsync();
+        await AttemptAsync(() => _engine.HandOverAsync().AsTask());
+        await AttemptAsync(_listeners.StopAsync);
+        var clients = clock.ElapsedMilliseconds;
+        await AttemptAsync(async () => IsDrained = !(await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()))).Contains(false));
+        await AttemptAsync(_engine);
+        await _failing.DisposeAsync();
+        var log = clock.ElapsedMilliseconds;
+        await AttemptBlockingAsync(() => UnlessFailed(() => _lostDisk.OrderIfUnused(_rejoin)), _machine.Dispose, _store.Dispose);
+        await AttemptBlockingAsync(LogEnd, () => UnlessFailed(() => EachFeature(feature => feature.Close(_options.DataDirectory))));
+        _logLock?.Dispose();
+        _security.Tls?.Dispose();
+
+        void LogEnd()
+        {
+            if (_store.AppliedIndex > _store.DurableIndex && !_scope.HasFailed)
+            {
+                Log.LeftUnflushed(_log, _store.AppliedIndex - _store.DurableIndex);
+            }
+
+            Log.Ended(_log, clients, log - clients, clock.ElapsedMilliseconds - log);
+        }
+    }
+
+    private async Task StopJobsAsync()
+    {
+        await AttemptAsync(_lostDisk);
         await _featuresServing;
         await _watch.DisposeAsync();
         _memory.Dispose();
-        await _startup.DisposeAsync();
-        await _users.DisposeAsync();
-        await _settings.DisposeAsync();
-        await _founding;
+        await AttemptAsync(_startup);
+        await AttemptAsync(_users);
+        await AttemptAsync(_settings);
+        await AttemptAsync(() => _founding);
         _alarm?.Dispose();
-        EachFeature(static feature => feature.Stop());
-        await _engine.HandOverAsync();
-        await _listeners.StopAsync();
-        var clients = clock.ElapsedMilliseconds;
-        IsDrained = !(await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()))).Contains(false);
-        await _engine.DisposeAsync();
-        var log = clock.ElapsedMilliseconds;
-        _lostDisk.OrderIfUnused(_rejoin);
-        _machine.Dispose();
-        _store.Dispose();
-        if (_store.AppliedIndex > _store.DurableIndex)
-        {
-            Log.LeftUnflushed(_log, _store.AppliedIndex - _store.DurableIndex);
-        }
+        await AttemptBlockingAsync([.. _executor.State.Features.Select(static feature => (Action)feature.Stop)]);
+    }
 
-        Log.Ended(_log, clients, log - clients, clock.ElapsedMilliseconds - log);
-        EachFeature(feature => feature.Close(_options.DataDirectory));
-        _logLock?.Dispose();
-        _security.Tls?.Dispose();
+    private Task AttemptAsync(IAsyncDisposable part) => AttemptAsync(() => part.DisposeAsync().AsTask());
+
+    /// <summary>A guest goes on with its stop after an error, because no exit frees what it holds.</summary>
+    private async Task AttemptAsync(Func<Task> step)
+    {
+        try
+        {
+            await step();
+        }
+        catch (Exception e) when (_scope.IsGuest)
+        {
+            OnStopError(e);
+        }
+    }
+
+    private Task AttemptBlockingAsync(params Action[] steps) => AttemptAsync(() => NodeWork.BlockAsync(() =>
+    {
+        foreach (var step in steps)
+        {
+            try
+            {
+                step();
+            }
+            catch (Exception e) when (_scope.IsGuest)
+            {
+                OnStopError(e);
+            }
+        }
+    }));
+
+    private void OnStopError(Exception error)
+    {
+        _scope.Fail(error);
+        if (error is not (OperationCanceledException or NodeStoppedException))
+        {
+            Log.StopStepFailed(_log, error);
+        }
+    }
+
+    private void UnlessFailed(Action write)
+    {
+        if (!_scope.HasFailed)
+        {
+            write();
+        }
     }
 
     private async Task RecoverAsync()
@@ -389,7 +520,7 @@ internal sealed class Node : IAsyncDisposable
             ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _probes, _addresses, _condition, _rejoin, _gate, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls,
+            Parts = [_log, _probes, _addresses, _condition, _rejoin, _gate, _engine, _engine.Acceptor, FatalExit.NewHandler(), _security.Tls,
                 .. _nodeFeatures.SelectMany(static feature => feature.Parts)],
         };
         var services = new SessionServices(
@@ -420,8 +551,8 @@ internal sealed class Node : IAsyncDisposable
 
     private async Task ServeAsync(SessionServices services, NodeControl control)
     {
-        await _users.BeginAsync(_engine, services.Proposer);
-        await _settings.BeginAsync(_engine, services.Proposer);
+        await _users.BeginAsync(_engine, services.Proposer).WaitAsync(_scope.Failing);
+        await _settings.BeginAsync(_engine, services.Proposer).WaitAsync(_scope.Failing);
         _startup.Begin(_users, _settings);
         _lostDisk.Begin(_listening.Task);
         _founding = EndFoundingAsync();
@@ -586,5 +717,17 @@ internal sealed class Node : IAsyncDisposable
         _probes.Poll(status, store.FileBytes);
         _outages.Poll(status);
         _staleRoles.Poll(status);
+        StopGuestIfRemoved(status);
+    }
+
+    /// <summary>It waits for the second look, so the reply to its own removal has left. In cluster mode, CLUSTER RESET may follow.</summary>
+    private void StopGuestIfRemoved(NodeStatus status)
+    {
+        if (_wasRemoved && _options is { IsGuest: true, IsClusterMode: false } && !_stranded.Task.IsCompleted)
+        {
+            _scope.Fail(new NodeRemovedException("this node was removed from its cluster"));
+        }
+
+        _wasRemoved = status.IsRemoved;
     }
 }

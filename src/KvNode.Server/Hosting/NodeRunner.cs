@@ -19,7 +19,9 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
     /// <summary>Throws the cause of a failed start, or of a guest's fatal error. The node has released its ports and files by then.</summary>
     /// <param name="listening">Runs whenever a node has read its files and listens.</param>
     /// <returns>As <see cref="Node.IsDrained"/>.</returns>
-    public async Task<bool> RunAsync(Action listening)
+    public Task<bool> RunAsync(Action listening) => options.IsGuest ? NodeScope.RunGuestAsync(() => RunAllAsync(listening)) : RunAllAsync(listening);
+
+    private async Task<bool> RunAllAsync(Action listening)
     {
         WarnOfSettings();
         var node = await RunOneAsync(earlier: null, listening);

@@ -76,7 +76,7 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
     private static void Write(string directory, ulong left, ulong node, string member)
     {
         var draft = Path.Combine(directory, $"{FileName}.draft");
-        using (var file = new FileStream(draft, FileMode.Create))
+        using (var file = PrivateFiles.Create(draft))
         {
             file.Write(Encoding.UTF8.GetBytes($"{left:x16} {node:x16} {member}\n"));
             file.Flush(flushToDisk: true);

@@ -57,7 +57,7 @@ internal sealed class SettingNotes
         string[] lines = [Version, .. _notes.Select(static note => $"{(note.Value.IsOfFile ? "" : "--")}{note.Key} {note.Value.Hash}")];
         if ((evenIfEmpty || _notes.Count > 0 || _saved.Length > 0) && !lines.SequenceEqual(_saved, StringComparer.Ordinal))
         {
-            using (var file = File.Create(_path + ".new"))
+            using (var file = PrivateFiles.Create(_path + ".new"))
             {
                 file.Write(Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
                 file.Flush(flushToDisk: true);

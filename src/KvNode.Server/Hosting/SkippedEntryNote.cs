@@ -16,7 +16,7 @@ internal static class SkippedEntryNote
         var note = Path.Combine(options.DataDirectory, "skipped-" + entry);
         if (options.SkippedEntry.Index > storedIndex)
         {
-            File.WriteAllBytes(note, []);
+            PrivateFiles.Create(note).Dispose();
         }
 
         if (File.Exists(note))

@@ -203,5 +203,5 @@ internal sealed class UserWatch : IAsyncDisposable
     }
 
     /// <summary>There may be many clients, and the apply thread has no time for them.</summary>
-    private void OnChanged(User user) => _ = ThreadPool.UnsafeQueueUserWorkItem(_clients.NoteChange, user, preferLocal: false);
+    private void OnChanged(User user) => NodeWork.Queue(_clients.NoteChange, user);
 }

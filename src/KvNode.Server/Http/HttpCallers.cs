@@ -20,7 +20,6 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
     /// node has too many clients.</summary>
     public async Task OnConnectedAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        Culture.EnsureInvariant();
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
         var caller = new HttpCaller(_memory)
         {

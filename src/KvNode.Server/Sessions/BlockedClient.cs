@@ -209,7 +209,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         client.EndForbiddenWait();
         var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
-            : new Timer(_ => _ = TimeOutAsync(waiter, hasLooked), state: null, milliseconds, Timeout.Infinite);
+            : new Timer(NodeWork.Guard(_ => _ = TimeOutAsync(waiter, hasLooked)), state: null, milliseconds, Timeout.Infinite);
         var reply = await waiter.Reply;
         _waiter = null;
         connection.Backlog?.NoteBlocked(false);

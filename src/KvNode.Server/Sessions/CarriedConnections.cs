@@ -22,7 +22,7 @@ internal sealed class CarriedConnections
     public async Task<RespConnection> CarryAsync(ConnectionContext connection)
     {
         _ = Interlocked.Increment(ref _count);
-        var (next, knowsUsers) = await _next.Task;
+        var (next, knowsUsers) = await _next.Task.WaitAsync(NodeScope.Current.Ending);
         using var reply = new RespWriter();
         var reason = await WhyNotJoinedAsync(next.Engine);
         if (reason is not null)

@@ -41,6 +41,7 @@ internal sealed class PageFetchers
     private readonly List<Signal> _sleepers = [];
     private readonly Action _wake;
     private readonly Timer _watch;
+    private readonly CancellationToken _ending = NodeScope.Current.Ending;
     private int _threads;
     private int _lent;
 
@@ -56,7 +57,8 @@ internal sealed class PageFetchers
     public PageFetchers()
     {
         _wake = WakeIfNeeded;
-        _watch = new Timer(_ => Watch());
+        _watch = new Timer(NodeWork.Guard(_ => Watch()));
+        _ = _ending.Register(WakeAll);
     }
 
     // Under the lock.
@@ -120,16 +122,24 @@ internal sealed class PageFetchers
         sleeper?.Set();
     }
 
+    private void WakeAll()
+    {
+        lock (_lock)
+        {
+            _sleepers.ForEach(static sleeper => sleeper.Set());
+        }
+    }
+
     private void StartThread()
     {
         try
         {
-            new Thread(() => Run(IdleMilliseconds), StackBytes) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
+            NodeWork.NewThread("page-fetch", () => Run(IdleMilliseconds), StackBytes).UnsafeStart();
         }
         catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
         {
             // The process may have no more threads.
-            _ = ThreadPool.UnsafeQueueUserWorkItem(static fetchers => fetchers.Run(idleMilliseconds: 0), this, preferLocal: false);
+            NodeWork.Queue(static fetchers => fetchers.Run(idleMilliseconds: 0), this);
         }
     }
 
@@ -280,7 +290,7 @@ internal sealed class PageFetchers
         var endMs = Environment.TickCount64 + idleMilliseconds;
         while (true)
         {
-            signal.Wait(idleMilliseconds);
+            signal.Wait(_ending.IsCancellationRequested ? 0 : idleMilliseconds);
             lock (_lock)
             {
                 if (!_sleepers.Contains(signal))
@@ -288,7 +298,7 @@ internal sealed class PageFetchers
                     return true;
                 }
 
-                if (Environment.TickCount64 >= endMs)
+                if (Environment.TickCount64 >= endMs || _ending.IsCancellationRequested)
                 {
                     _ = _sleepers.Remove(signal);
                     _threads--;

@@ -40,7 +40,6 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     /// <param name="earlier">The client at the process's earlier node; null for a new connection.</param>
     private async Task ServeAsync(ConnectionContext connection, ClientState? earlier)
     {
-        Culture.EnsureInvariant();
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
         if (!services.Startup.IsOpen && IsLockedOut(connection) && !await TryAwaitUsersAsync(connection))
         {

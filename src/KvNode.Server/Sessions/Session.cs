@@ -106,7 +106,7 @@ internal sealed class Session : IDisposable
             if (Info.Subscriptions is { } subscriptions)
             {
                 // There may be many.
-                _ = ThreadPool.UnsafeQueueUserWorkItem(static subscriptions => subscriptions.Clear(), subscriptions, preferLocal: false);
+                NodeWork.Queue(static subscriptions => subscriptions.Clear(), subscriptions);
             }
         }
     }

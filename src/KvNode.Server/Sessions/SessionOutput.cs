@@ -212,7 +212,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
 
         UnsentBytes = bytes;
         Volatile.Write(ref _flushing, true);
-        _flush.GetAwaiter().UnsafeOnCompleted(_onFlushed ??= OnFlushed);
+        _flush.GetAwaiter().UnsafeOnCompleted(_onFlushed ??= NodeWork.Guard(OnFlushed));
     }
 
     // False when the connection is over: the pipe throws at once what its reader failed with, see FlushEnded.

@@ -35,6 +35,8 @@ internal sealed class SlowCommandPool(ServerStats stats, long sharedBytesMax)
 
     public ServerStats Stats => stats;
 
+    public SlowThreads Threads { get; } = new();
+
     public static int ThreadsOf(SlowQueue queue) => queue switch
     {
         SlowQueue.Large or SlowQueue.LongStatus => 1,
@@ -51,7 +53,7 @@ internal sealed class SlowCommandPool(ServerStats stats, long sharedBytesMax)
         await EnterAsync(queue, gone);
         try
         {
-            return await SlowThreads.RunAsync(work);
+            return await Threads.RunAsync(work);
         }
         finally
         {

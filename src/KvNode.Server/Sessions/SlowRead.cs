@@ -29,7 +29,7 @@ internal sealed class SlowRead(SlowCommandPool pool, ClientConnection connection
         {
             Release();
             await EnterAsync(gone);
-            if (await SlowThreads.RunAsync(() => TryRun(read)) is (true, var result))
+            if (await pool.Threads.RunAsync(() => TryRun(read)) is (true, var result))
             {
                 return result;
             }

@@ -4,35 +4,38 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>The threads of the <see cref="SlowCommandPool"/>. An idle one stays for a moment: the start of a thread blocks its caller until that
 /// thread has got a CPU.</summary>
-internal static class SlowThreads
+internal sealed class SlowThreads
 {
     private const int IdleMilliseconds = 1000;
 
     // It is also the lock. Invariant: it has no more tasks than there are idle threads.
-    private static readonly Queue<Task> Tasks = new();
-    private static int s_idle;
+    private readonly Queue<Task> _tasks = new();
+    private readonly CancellationToken _ending = NodeScope.Current.Ending;
+    private int _idle;
+
+    public SlowThreads() => _ = _ending.Register(WakeAll);
 
     /// <summary>Runs work at once, on a thread that does nothing else meanwhile. The caller has its turn in a queue.</summary>
-    public static Task<T> RunAsync<T>(Func<T> work)
+    public Task<T> RunAsync<T>(Func<T> work)
     {
         var task = new Task<T>(work);
-        lock (Tasks)
+        lock (_tasks)
         {
-            if (Tasks.Count < s_idle)
+            if (_tasks.Count < _idle)
             {
-                Tasks.Enqueue(task);
-                Monitor.Pulse(Tasks);
+                _tasks.Enqueue(task);
+                Monitor.Pulse(_tasks);
                 return task;
             }
         }
 
-        new Thread(Serve, Limits.SlowCommandStackBytes) { IsBackground = true, Name = "kv-slow" }.UnsafeStart(task);
+        NodeWork.NewThread("kv-slow", () => Serve(task), Limits.SlowCommandStackBytes).UnsafeStart();
         return task;
     }
 
-    private static void Serve(object? first)
+    private void Serve(Task first)
     {
-        var task = (Task)first!;
+        var task = first;
         do
         {
             task.RunSynchronously(TaskScheduler.Default);
@@ -40,14 +43,22 @@ internal static class SlowThreads
         while (TryTakeNext(out task));
     }
 
-    private static bool TryTakeNext([NotNullWhen(true)] out Task? task)
+    private void WakeAll()
     {
-        lock (Tasks)
+        lock (_tasks)
         {
-            s_idle++;
-            _ = Monitor.Wait(Tasks, IdleMilliseconds);
-            s_idle--;
-            return Tasks.TryDequeue(out task);
+            Monitor.PulseAll(_tasks);
+        }
+    }
+
+    private bool TryTakeNext([NotNullWhen(true)] out Task? task)
+    {
+        lock (_tasks)
+        {
+            _idle++;
+            _ = Monitor.Wait(_tasks, _ending.IsCancellationRequested ? 0 : IdleMilliseconds);
+            _idle--;
+            return _tasks.TryDequeue(out task);
         }
     }
 }

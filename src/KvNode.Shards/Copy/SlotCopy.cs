@@ -34,7 +34,7 @@ internal sealed class SlotCopy : IDisposable
         _store = store;
         _changes = state.Feature<CopyFeature>().Follow(slots, _news.Set, changesBytesMax);
         _walk = new CopyWalk(_changes, Send);
-        _thread = new Thread(Run) { IsBackground = true, Name = "kv-slot-copy" };
+        _thread = NodeWork.NewThread("kv-slot-copy", Run);
     }
 
     /// <summary>Completes at the next piece, or when a property has changed. Read it before them.</summary>

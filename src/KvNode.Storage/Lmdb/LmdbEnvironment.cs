@@ -39,6 +39,12 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         MapBytes = environment.Info.MapSize;
         var flags = (uint*)(Handle + FlagsAt);
         _flags = (*flags & (FatalError | Active | PublicFlags)) == (Active | (uint)environment.Flags) ? flags : null;
+        if (_flags != null)
+        {
+            // The first field is "me_fd". LMDB would leave it to each program that a guest's host starts.
+            Libc.CloseOnExec(*(int*)Handle);
+        }
+
         using var transaction = environment.BeginTransaction(TransactionBeginFlags.ReadOnly);
         MainDatabase = transaction.OpenDatabase().WithoutFinalizer();
         FreePagesDatabase = transaction.OpenFreePages();

@@ -102,7 +102,7 @@ internal sealed unsafe class LockTable : IDisposable
     {
         try
         {
-            using var file = File.OpenHandle(Path.Combine(folder, LockFile), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
+            using var file = PrivateFiles.OpenHandle(Path.Combine(folder, LockFile), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
             RandomAccess.Write(file, new byte[(HeadRecords + readersMax) * RecordBytes], 0);
             return true;
         }

@@ -93,7 +93,7 @@ public sealed class StoreInstall : IDisposable
             Damaged = store.Fatal,
             Pages = store.Disk.Options.Pages,
         };
-        _loader = new Thread(RunLoader) { IsBackground = true, Name = "kv-install" };
+        _loader = NodeWork.NewThread("kv-install", RunLoader);
         _loader.Start();
     }
 

@@ -44,7 +44,7 @@ internal sealed class SlotMoves
             _idle.Add(connection);
         }
 
-        CloseUnusedLater();
+        _ = CloseUnusedLaterAsync();
     }
 
     /// <summary>Begins an asynchronous move, unless there is one.</summary>
@@ -64,14 +64,14 @@ internal sealed class SlotMoves
     {
         connection.LastUsedMs = Environment.TickCount64;
         _ofDatabase[database] = connection;
-        CloseUnusedLater();
+        _ = CloseUnusedLaterAsync();
     }
 
     /// <summary>The connection that <see cref="Keep"/> keeps.</summary>
     public MoveConnection? Kept(int database) => _ofDatabase.GetValueOrDefault(database);
 
     /// <summary>Looks at the connections once a second while there are any.</summary>
-    private async void CloseUnusedLater()
+    private async Task CloseUnusedLaterAsync()
     {
         lock (_lock)
         {
@@ -85,7 +85,7 @@ internal sealed class SlotMoves
 
         do
         {
-            await Task.Delay(TransferLimits.MoveLookMilliseconds);
+            await Task.Delay(TransferLimits.MoveLookMilliseconds, NodeScope.Current.Ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         while (CloseUnused());
     }
@@ -93,7 +93,7 @@ internal sealed class SlotMoves
     /// <returns>False when there are no more connections.</returns>
     private bool CloseUnused()
     {
-        var now = Environment.TickCount64;
+        var now = NodeScope.Current.Ending.IsCancellationRequested ? long.MaxValue : Environment.TickCount64;
         lock (_lock)
         {
             foreach (var old in _idle.Where(connection => now - connection.LastUsedMs >= TransferLimits.MoveIdleMilliseconds).ToArray())

@@ -126,7 +126,7 @@ internal sealed class PsyncConnection : IDisposable
     /// <exception cref="PsyncForbiddenException">It will accept none later either.</exception>
     public (bool IsFullSync, string Id, long Offset) Follow(string? id, long offset)
     {
-        new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
+        NodeWork.NewThread("kv-source-in", Receive).Start();
         Send("PSYNC", id ?? "?", id is null ? "-1" : (offset + 1).ToString(CultureInfo.InvariantCulture));
         var answer = ReadLine();
         IsInHandshake = false;

@@ -36,8 +36,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     public SourceLink(IFeatureHost host, TimeProvider time, SourceOrder order, string directory)
     {
         (_host, _state, _order, _directory, _log) = (host, host.State.Source, order, directory, host.Logger);
-        _timer = time.CreateTimer(_ => Acknowledge(), state: null, Second, Second);
-        _thread = new Thread(Run) { IsBackground = true, Name = "kv-source" };
+        _timer = time.CreateTimer(NodeWork.Guard(_ => Acknowledge()), state: null, Second, Second);
+        _thread = NodeWork.NewThread("kv-source", Run);
         _thread.Start();
     }
 

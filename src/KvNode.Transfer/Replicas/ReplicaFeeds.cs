@@ -35,7 +35,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
         var replica = connection.Info.Replica ??= new ReplicaInfo(connection.Info.RemoteAddress);
         replica.IsReplica = true;
         using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.Info.Ended);
-        using var timeout = new Timer(_ => CutOffIfSilent(connection, replica), state: null, PollPeriod, PollPeriod);
+        using var timeout = new Timer(NodeWork.Guard(_ => CutOffIfSilent(connection, replica)), state: null, PollPeriod, PollPeriod);
         var feed = new ReplicaFeed(this, connection, replica, end.Token);
         host.Replicas.Add(replica);
         var feeding = Task.Run(() => feed.RunAsync(request));

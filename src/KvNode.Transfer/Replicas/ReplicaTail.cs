@@ -82,7 +82,7 @@ internal static class ReplicaTail
 
     private static void Write(string path, List<byte[]> pieces)
     {
-        using var file = File.Create(path);
+        using var file = PrivateFiles.Create(path);
         var checksum = new Crc64();
         foreach (var piece in pieces)
         {

@@ -119,7 +119,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         progress.Offset = isFullSync ? 0 : offset;
         progress.FullSyncs += isFullSync ? 1 : 0;
         progress.PartialResyncs += isFullSync ? 0 : 1;
-        using var timer = new Timer(_ => Acknowledge(connection), state: null, 1000, 1000);
+        using var timer = new Timer(NodeWork.Guard(_ => Acknowledge(connection)), state: null, 1000, 1000);
         checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
             : checkpoint! with { Id = id };
         Follow(connection, target, checkpoint, isFullSync);

@@ -33,7 +33,7 @@ internal sealed class SyncRun : ILeaderJob<WantedSync>
         Progress = new SyncProgress(say, _stopping.Token);
         _refusals = new SyncRefusals(pair.SkipsUnknown);
         _job = new SyncJob(options, directory, Progress, _refusals);
-        _thread = new Thread(Run) { IsBackground = true, Name = "kv-sync" };
+        _thread = NodeWork.NewThread("kv-sync", Run);
         _thread.Start();
     }
 

@@ -179,7 +179,7 @@ public sealed class DiskReaderTests
         Assert.True(reader.TryGet("k"u8, out _));
         disk.ReturnReader(reader);
         disk.Dispose();
-        Assert.Throws<ObjectDisposedException>(() => disk.RentReader());
+        Assert.Throws<NodeStoppedException>(() => disk.RentReader());
         Assert.Throws<ObjectDisposedException>(() => disk.BeginWrite());
     }
 

@@ -37,7 +37,7 @@ internal sealed class LeaderJobs<TOrder, TJob>
     public LeaderJobs(IFeatureHost host, TimeProvider time, TimeSpan period, Func<Dictionary<string, TOrder>> wanted, Func<TOrder, TJob> start)
     {
         (_host, _wanted, _start) = (host, wanted, start);
-        _timer = time.CreateTimer(_ => Poll(), state: null, period, period);
+        _timer = time.CreateTimer(NodeWork.Guard(_ => Poll()), state: null, period, period);
     }
 
     /// <returns>Null: this node has no such job.</returns>

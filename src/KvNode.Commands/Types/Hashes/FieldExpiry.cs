@@ -42,7 +42,7 @@ internal sealed class FieldExpiry : IFeature
 
     public void Start(IFeatureHost host, TimeProvider time)
     {
-        _timer = time.CreateTimer(_ => _ = RunAsync(host), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = time.CreateTimer(NodeWork.Guard(_ => _ = RunAsync(host)), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         WaitFor(CommandLimits.DueFieldsPollMilliseconds);
     }
 

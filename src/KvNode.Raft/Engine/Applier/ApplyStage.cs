@@ -29,6 +29,7 @@ internal sealed class ApplyStage
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private EngineState _state;
     private bool _poked;
+    private int _answered;
 
     // The waiting work takes too long for other threads than the stage's own.
     private bool _isLong;
@@ -249,8 +250,11 @@ internal sealed class ApplyStage
     public void Abandon()
     {
         _isAbandoned = true;
-        _worker.Wake();
+        _worker.Abandon();
     }
+
+    /// <summary>After <see cref="Abandon"/>, when nobody applies any more: the proposals that an exception has left without an answer.</summary>
+    public List<Proposal> ListUnanswered() => _answers[_answered..].ConvertAll(static answer => answer.Proposal);
 
     /// <summary>Proposals inside an installed state were executed elsewhere, so they have no results here.</summary>
     private void GiveUpExecuted() =>
@@ -391,12 +395,14 @@ internal sealed class ApplyStage
 
     private void AnswerAll()
     {
-        foreach (var answer in _answers)
+        while (_answered < _answers.Count)
         {
+            var answer = _answers[_answered++];
             answer.Proposal.Complete(answer.Outcome);
         }
 
         _answers.Clear();
+        _answered = 0;
     }
 
     private void ServeReady()

@@ -50,13 +50,13 @@ internal sealed class HostQuestions
 
     /// <summary>Answers another member's host. The caller reads from a connection, so it does not wait for that.</summary>
     public static void Answer(IPeerTransport links, IReplicatedStateMachine machine, ulong member, ulong number, byte[] question) =>
-        _ = ThreadPool.UnsafeQueueUserWorkItem(
-            _ =>
+        NodeWork.Queue(
+            asker =>
             {
-                if (links.SendNote(member, new NoteTag(NoteKind.Answer, number), machine.AnswerHost(question)))
+                if (links.SendNote(asker, new NoteTag(NoteKind.Answer, number), machine.AnswerHost(question)))
                 {
                     links.Flush();
                 }
             },
-            state: null);
+            member);
 }

@@ -37,7 +37,7 @@ internal sealed class LogFetcher(WriteAheadLog log, Mailbox mailbox, Action<Exce
             _running = true;
         }
 
-        new Thread(Run) { Name = "log-read", IsBackground = true }.Start();
+        NodeWork.NewThread("log-read", Run).Start();
     }
 
     private void Run()

@@ -177,7 +177,7 @@ internal sealed class PersistStage
     /// <summary>The thread's work, until <see cref="Close"/>; then it has written and synced everything that the disk took.</summary>
     public void Run()
     {
-        while (!_isClosed || HasWork || _worker.IsTaken)
+        while (!_worker.IsAbandoned && (!_isClosed || HasWork || _worker.IsTaken))
         {
             if (TryBegin() && !TryFinishPatiently())
             {
@@ -188,7 +188,10 @@ internal sealed class PersistStage
             _worker.Sleep(_syncWait);
         }
 
-        _log.Sync();
+        if (!_worker.IsAbandoned)
+        {
+            _log.Sync();
+        }
     }
 
     /// <summary>Takes what waits, without waiting for it; <see cref="TryFinish"/> writes it. The thread's work in two
@@ -245,6 +248,13 @@ internal sealed class PersistStage
     {
         _isClosed = true;
         _worker.Wake();
+    }
+
+    /// <summary>Lets the thread end without another write. Any thread.</summary>
+    public void Abandon()
+    {
+        _worker.Abandon();
+        _isClosed = true;
     }
 
     private bool TryTake()

@@ -289,7 +289,7 @@ internal sealed class OutgoingSnapshot
     {
         try
         {
-            var copy = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite);
+            var copy = PrivateFiles.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite);
             Change(() => _copy = copy);
             return new BulkWriter(copy, CachedBytes) { Urgency = CopyUrgency };
         }

@@ -17,9 +17,19 @@ internal sealed class Worker(Func<bool> hasWork, Signal? signal = null)
 {
     private readonly Signal _signal = signal ?? new Signal();
     private int _isTaken;
+    private volatile bool _isAbandoned;
 
     /// <summary>Whether somebody works now.</summary>
     public bool IsTaken => Volatile.Read(ref _isTaken) != 0;
+
+    public bool IsAbandoned => _isAbandoned;
+
+    /// <summary>The own thread sleeps no more, also if an exception has left the work taken.</summary>
+    public void Abandon()
+    {
+        _isAbandoned = true;
+        _signal.Set();
+    }
 
     /// <summary>Begins, unless somebody works, who will look again.</summary>
     public bool TryBegin()
@@ -101,6 +111,11 @@ internal sealed class Worker(Func<bool> hasWork, Signal? signal = null)
 #endif
         _signal.Reset();
         Interleaving.Step();
+        if (_isAbandoned)
+        {
+            return;
+        }
+
         if (IsTaken)
         {
             // The guest may be about to do what is due.

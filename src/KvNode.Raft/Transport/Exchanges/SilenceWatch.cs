@@ -24,7 +24,7 @@ internal sealed class SilenceWatch : IDisposable
         _livesElsewhere = livesElsewhere;
         _over = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Token = _over.Token;
-        _ticks = options.Time.CreateTimer(_ => Tick(), state: null, options.PingInterval, options.PingInterval);
+        _ticks = options.Time.CreateTimer(NodeWork.Guard(_ => Tick()), state: null, options.PingInterval, options.PingInterval);
     }
 
     /// <summary>For all that is awaited of the other end.</summary>

@@ -84,7 +84,7 @@ internal sealed class FileDisk : IDisk
             CreateDurably(parent);
         }
 
-        _ = Directory.CreateDirectory(directory);
+        _ = PrivateFiles.CreateDirectory(directory);
         if (!string.IsNullOrEmpty(parent))
         {
             Libc.SyncDirectory(parent);
@@ -102,7 +102,7 @@ internal sealed class FileDisk : IDisk
         {
             _path = path;
             // FileShare.ReadWrite: no advisory lock of .NET's on top; the host holds the directory's lock.
-            _handle = File.OpenHandle(path, mode, access, FileShare.ReadWrite | FileShare.Delete);
+            _handle = PrivateFiles.OpenHandle(path, mode, access, FileShare.ReadWrite | FileShare.Delete);
         }
 
         public long Length => RandomAccess.GetLength(_handle);

@@ -49,12 +49,8 @@ internal sealed class SegmentPool : IDisposable
         _options = options;
         if (options.Background)
         {
-            _worker = new Thread(Run)
-            {
-                Name = "wal-prepare",
-                IsBackground = true,
-                Priority = ThreadPriority.BelowNormal,
-            };
+            _worker = NodeWork.NewThread("wal-prepare", Run);
+            _worker.Priority = ThreadPriority.BelowNormal;
             _worker.Start();
         }
     }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
@@ -14,7 +15,7 @@ internal static class BackupCommand
 {
     private const int PieceBytes = 256 * 1024;
 
-    private static int s_running;
+    private static readonly PerNode<StrongBox<int>> Running = new();
 
     public static CommandSpec Row { get; } = new LocalCommand(
         "RAFTBACKUP", 1, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoMulti | CommandFlags.Stale, "raft",
@@ -36,7 +37,7 @@ internal static class BackupCommand
         using var reply = new RespWriter();
         try
         {
-            if (Interlocked.Increment(ref s_running) > Limits.SentBackupsMax)
+            if (Interlocked.Increment(ref Running.Value.Value) > Limits.SentBackupsMax)
             {
                 reply.Error(Encoding.ASCII.GetBytes($"BUSY this node is sending {Limits.SentBackupsMax} backups already"));
             }
@@ -52,7 +53,7 @@ internal static class BackupCommand
         }
         finally
         {
-            _ = Interlocked.Decrement(ref s_running);
+            _ = Interlocked.Decrement(ref Running.Value.Value);
         }
 
         await connection.SendAsync(reply.Written);

@@ -115,7 +115,7 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IOtherNo
 
     // The transport calls while it holds locks of its own.
     private static void Later(Action action) =>
-        _ = ThreadPool.UnsafeQueueUserWorkItem(static action => action(), action, preferLocal: false);
+        NodeWork.Queue(static action => action(), action);
 
     // Under the lock.
     private bool TrySend(ulong node, Recipient recipient)

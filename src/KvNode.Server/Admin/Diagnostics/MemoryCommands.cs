@@ -116,7 +116,11 @@ internal static class MemoryCommands
     /// one before it has ended.</summary>
     private static void Purge(ref LocalContext cx)
     {
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Optimized, blocking: false, compacting: false);
+        if (!NodeScope.Current.IsGuest)
+        {
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Optimized, blocking: false, compacting: false);
+        }
+
         cx.Reply.Ok();
     }
 }

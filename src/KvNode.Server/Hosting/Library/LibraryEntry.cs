@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Pipelines;
 using System.Net;
 using KvNode.Storage.Snapshots;
@@ -12,7 +13,7 @@ internal static class LibraryEntry
     public static async Task<(IPEndPoint EndPoint, Task Completion, Func<string?> Problem, Func<ValueTask> Stop)> StartAsync(
         string[] flags, ILogger log, CancellationToken cancellation)
     {
-        Culture.UseInvariant();
+        CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         var node = await LibraryNode.StartAsync(flags, log, cancellation);
         return (node.EndPoint, node.Completion, node.Problem, node.DisposeAsync);
     }
@@ -43,7 +44,7 @@ internal static class LibraryEntry
 
     private static void WriteCommands(FileStream file, PipeWriter writer)
     {
-        Culture.UseInvariant();
+        CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         using var output = writer.AsStream();
         try
         {

@@ -53,11 +53,11 @@ internal sealed class PortChoice : IDisposable
 
         try
         {
-            using var file = new FileStream(FilePath, FileMode.Create, FileAccess.Write);
+            using var file = PrivateFiles.Create(FilePath);
             file.Write(System.Text.Encoding.UTF8.GetBytes($"{EndPoint.Port} {Directory}"));
             file.Flush(flushToDisk: true);
         }
-        catch (IOException e)
+        catch (Exception e) when (e is IOException or NodeStoppedException)
         {
             // A node on a full disk still serves reads.
             Log.SettingWarning(log, $"The next start will take another port: {e.Message}");

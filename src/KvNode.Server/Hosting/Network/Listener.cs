@@ -170,6 +170,7 @@ internal sealed class Listener : IAsyncDisposable
         {
             options.Listen(endPoint, listen =>
             {
+                _ = listen.Use(SocketTransport.KeepScope);
                 if (tls is not null && endPoint is not UnixDomainSocketEndPoint)
                 {
                     _ = listen.Use(next => connection => tls.OnConnectedAsync(connection, next));

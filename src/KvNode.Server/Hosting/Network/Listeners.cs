@@ -15,6 +15,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     private Listener? _listener;
     private Listener? _balancer;
     private Listener? _sentinel;
+    private Task? _stopping;
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
     {
@@ -70,7 +71,9 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
     public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
 
-    public async Task StopAsync()
+    public Task StopAsync() => _stopping ??= StopAllAsync();
+
+    private async Task StopAllAsync()
     {
         foreach (var web in _webs)
         {

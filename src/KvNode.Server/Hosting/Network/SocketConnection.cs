@@ -50,13 +50,15 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
     /// <summary>Sends what is unsent, closes, and makes room for another connection. Kestrel calls it once.</summary>
     public override async ValueTask DisposeAsync()
     {
+        _socket.Loop.Scope.Enter();
         try
         {
             await _input.CompleteAsync();
             await _output.CompleteAsync();
 
             // The session is over, so nobody else cuts off a client that does not take its last replies.
-            await using var patience = new Timer(static socket => ((PolledSocket)socket!).Close(), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
+            await using var patience = new Timer(
+                NodeWork.Guard(static socket => ((PolledSocket)socket!).Close()), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
             await _output.Ended;
             await _receiving;
             _closed.Dispose();

@@ -12,6 +12,19 @@ internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFil
 {
     private const int BacklogMax = 1024;
 
+    /// <summary>The first middleware of each port. Kestrel begins a connection without an execution context.</summary>
+    public static ConnectionDelegate KeepScope(ConnectionDelegate next)
+    {
+        var scope = NodeScope.Current;
+        return scope.IsGuest ? ServeAsync : next;
+
+        async Task ServeAsync(ConnectionContext connection)
+        {
+            scope.Enter();
+            await next(connection);
+        }
+    }
+
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
         try
@@ -36,11 +49,13 @@ internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFil
     private sealed class SocketListener(Socket listener, ConnectionLimiter room, int loops) : IConnectionListener
     {
         private readonly CancellationTokenSource _unbound = new();
+        private readonly NodeScope _scope = NodeScope.Current;
 
         public EndPoint EndPoint { get; } = listener.LocalEndPoint!;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
         {
+            _scope.Enter();
             try
             {
                 await room.TakeAsync(_unbound.Token);

@@ -58,7 +58,8 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
         finally
         {
             await output.Writer.CompleteAsync();
-            await using var patience = new Timer(static connection => ((ConnectionContext)connection!).Abort(), connection, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
+            await using var patience = new Timer(
+            NodeWork.Guard(static connection => ((ConnectionContext)connection!).Abort()), connection, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
             await pump;
             await input.CompleteAsync();
             connection.Transport = plain;

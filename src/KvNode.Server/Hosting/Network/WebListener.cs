@@ -122,6 +122,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
         options.Listen(endPoint, listen =>
         {
             listen.Protocols = HttpProtocols.Http1;
+            _ = listen.Use(SocketTransport.KeepScope);
             if (tls is not null)
             {
                 _ = listen.Use(next => connection => tls.OnConnectedAsync(connection, next));

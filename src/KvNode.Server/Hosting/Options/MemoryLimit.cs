@@ -24,10 +24,11 @@ internal sealed record MemoryLimit(long Bytes, string Source)
 
     /// <summary>The memory that no process holds now: within this limit, in each control group, and on the machine. The page cache counts as available.</summary>
     /// <param name="root">As for <see cref="Read"/>.</param>
-    public long ReadAvailable(string root = "/")
+    /// <param name="ownBytes">The node's part of the process's memory; null: all of it.</param>
+    public long ReadAvailable(string root = "/", long? ownBytes = null)
     {
         var own = (ValueOf("RssAnon:", Path.Join(root, "proc/self/status")) ?? 0) * 1024;
-        var available = Math.Min(Bytes - own, (ValueOf("MemAvailable:", Path.Join(root, "proc/meminfo")) ?? 0) * 1024);
+        var available = Math.Min(Bytes - (ownBytes ?? own), (ValueOf("MemAvailable:", Path.Join(root, "proc/meminfo")) ?? 0) * 1024);
         foreach (var directory in GroupDirectories(root))
         {
             var statistics = Path.Join(directory, "memory.stat");

@@ -60,7 +60,7 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>An LRU or LFU policy may take so much for the uses of keys.</summary>
     public long KeyUsesBytes => Math.Min(Limit.Bytes / 8, 1024 * MiB);
 
-    /// <inheritdoc cref="LargeArrays.GarbageBytesMax"/>
+    /// <inheritdoc cref="NodeScope.GarbageBytesMax"/>
     public long GarbageBytesMax => Halvings == 0 ? 0 : 2 * QueueBytes;
 
     /// <summary>Long replies that are streamed at one time.</summary>

@@ -250,7 +250,7 @@ internal sealed record NodeOptions
         {
             try
             {
-                _ = Directory.CreateDirectory(directory);
+                _ = PrivateFiles.CreateDirectory(directory);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {

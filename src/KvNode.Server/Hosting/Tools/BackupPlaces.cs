@@ -42,7 +42,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
             throw new IOException($"'{link}' is a link to another folder than '{target}'");
         }
 
-        _ = Directory.CreateDirectory(target);
+        _ = PrivateFiles.CreateDirectory(target);
         if (Directory.Exists(link))
         {
             MoveAll(link, target);
@@ -95,7 +95,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
 
     private static void Copy(string backup, string copy)
     {
-        var draft = Directory.CreateDirectory(copy + Unfinished).FullName;
+        var draft = PrivateFiles.CreateDirectory(copy + Unfinished).FullName;
         foreach (var file in Directory.GetFiles(backup))
         {
             var path = Path.Combine(draft, Path.GetFileName(file));

@@ -50,7 +50,7 @@ internal static class DumpFile
             throw new IOException("the log and the store need the rest of the disk");
         }
 
-        using var file = File.OpenHandle(draft, FileMode.CreateNew, FileAccess.Write);
+        using var file = PrivateFiles.OpenHandle(draft, FileMode.CreateNew, FileAccess.Write);
         var writer = new BulkWriter(file);
         var piece = new byte[1024 * 1024];
         for (int count; (count = source.Read(piece)) > 0;)

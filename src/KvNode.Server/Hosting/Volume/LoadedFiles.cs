@@ -49,7 +49,7 @@ internal sealed class LoadedFiles(string directory)
 
     public void Save(string[] lines)
     {
-        using var file = File.Create(NotePath);
+        using var file = PrivateFiles.Create(NotePath);
         file.Write(Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
         file.Flush(flushToDisk: true);
         Libc.SyncDirectory(directory);

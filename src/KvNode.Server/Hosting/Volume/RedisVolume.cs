@@ -169,7 +169,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
                 WriteBufferBytes = options.WriteBufferBytes,
                 Pages = options.Pages,
                 BatchBytesInMemory = options.Memory.SpillFromBytes,
-                Fatal = new FatalExit().End,
+                Fatal = FatalExit.NewHandler(),
             });
             TransferFeatures.LoadFiles(order, store);
             if (_loaded.FindChanged(lines) is { } changed)

@@ -7,7 +7,7 @@ namespace KvNode.Server.Sessions;
 /// <summary>Decides by a view whose commands find something. The lock of <see cref="WaitingClients"/> guards it.</summary>
 /// <param name="finish">Ends a wait with a reply.</param>
 /// <param name="ring">Gets a queue whose alarm has rung.</param>
-internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]> finish, TimerCallback ring)
+internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]> finish, Action<object?> ring)
 {
     // A node's clock may be ahead of the log's. Its alarm then rings again, but not sooner than this.
     private const int AlarmMillisecondsMin = 5;
@@ -217,7 +217,7 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, Action<Waiter, byte[]>
             return;
         }
 
-        queue.Alarm ??= new Timer(ring, queue, Timeout.Infinite, Timeout.Infinite);
+        queue.Alarm ??= new Timer(NodeWork.Guard(ring), queue, Timeout.Infinite, Timeout.Infinite);
         _ = queue.Alarm.Change(Math.Clamp(leftMs, AlarmMillisecondsMin, int.MaxValue), Timeout.Infinite);
     }
 

@@ -26,7 +26,7 @@ internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, 
 /// engine may answer at once.</summary>
 /// <remarks>One entry of a stream can wake all clients. Their commands go in waves, so the replies need bounded memory and other clients get their turn.</remarks>
 /// <param name="refuse">Gets the reply to a command that does not run.</param>
-internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refuse) : IThreadPoolWorkItem
+internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refuse) : INodeWorkItem
 {
     private readonly Lock _lock = new();
     private readonly Queue<WaiterRun> _waiting = new();
@@ -63,9 +63,13 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
         if (_waveBytes == 0 && _waiting.Count > 0)
         {
             // Behind the work items that send the replies of this wave.
-            _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+            NodeWork.Queue(this);
         }
     }
+
+    NodeScope INodeWorkItem.Scope { get; } = NodeScope.Current;
+
+    void INodeWorkItem.Run() => Execute();
 
     /// <summary>Proposes the commands that have room.</summary>
     public void Execute()
@@ -109,7 +113,7 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
         else
         {
             // This thread may be a socket loop, and would run wave after wave.
-            _ = ThreadPool.UnsafeQueueUserWorkItem(static work => work.Runs.Read(work.Run), (Runs: this, Run: run), preferLocal: false);
+            NodeWork.Queue(static work => work.Runs.Read(work.Run), (Runs: this, Run: run));
         }
     }
 

@@ -15,7 +15,7 @@ namespace KvNode.Server.Sessions;
 /// <para>A push that is only logged wakes clients too: see <see cref="LoggedPushes"/>.</para>
 /// <para>The apply thread notes keys, and only while somebody waits. Everything else: any thread.</para>
 /// </remarks>
-internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDisposable
+internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
 {
     private const int RetryMilliseconds = 100;
     private const int ShortNameBytes = 256;
@@ -70,7 +70,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         _pushes = new LoggedPushes(executor.Table, Find);
         _readRuns = new WaiterRuns(proposer, Take);
         _writeRuns = new WaiterRuns(proposer, Take);
-        _retry = new Timer(static waiting => ((WaitingClients)waiting!).LookAtAll(), this, Timeout.Infinite, Timeout.Infinite);
+        _retry = new Timer(NodeWork.Guard(static waiting => ((WaitingClients)waiting!).LookAtAll()), this, Timeout.Infinite, Timeout.Infinite);
         executor.AppliedKeys = this;
         executor.Stats.CountWaitedKeys = CountKeys;
     }
@@ -175,7 +175,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             _isRunning = true;
         }
 
-        ((IThreadPoolWorkItem)this).Execute();
+        ((INodeWorkItem)this).Run();
     }
 
     /// <summary>Ends the wait with this reply, once its keys have been looked at. A command that runs already decides by itself, if it finds
@@ -328,7 +328,9 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
 
     public void Dispose() => _retry.Dispose();
 
-    void IThreadPoolWorkItem.Execute()
+    NodeScope INodeWorkItem.Scope { get; } = NodeScope.Current;
+
+    void INodeWorkItem.Run()
     {
         Choose();
         foreach (var run in _chosen)
@@ -347,7 +349,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         }
 
         // This thread may be a socket loop, and the writes may never pause.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        NodeWork.Queue(this);
     }
 
     /// <summary>Everything but "there was nothing": a null at the top of the reply.</summary>
@@ -480,7 +482,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             _isRunning = true;
         }
 
-        _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        NodeWork.Queue(this);
     }
 
     // Under the lock.

@@ -58,7 +58,7 @@ internal sealed class LogReserve(IFeatureHost host, TimeProvider time)
     private void Fill()
     {
         var block = new byte[64 << 10];
-        using var file = File.OpenHandle(FilePath, FileMode.OpenOrCreate, FileAccess.Write);
+        using var file = PrivateFiles.OpenHandle(FilePath, FileMode.OpenOrCreate, FileAccess.Write);
         for (var at = RandomAccess.GetLength(file); at < BytesMax; at += block.Length)
         {
             Random.Shared.NextBytes(block);

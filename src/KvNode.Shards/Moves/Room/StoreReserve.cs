@@ -91,7 +91,7 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         }
         else if (disk.FreeBytes < RoomLimits.ShortDiskBytes && wanted >= bytes + RoomLimits.LogReservePartBytes)
         {
-            using var file = File.OpenHandle(FilePath, FileMode.Create, FileAccess.Write, preallocationSize: wanted);
+            using var file = PrivateFiles.OpenHandle(FilePath, FileMode.Create, FileAccess.Write, preallocationSize: wanted);
             RandomAccess.SetLength(file, wanted);
         }
     }

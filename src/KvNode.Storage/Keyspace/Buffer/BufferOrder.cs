@@ -10,7 +10,7 @@ namespace KvNode.Storage;
 /// <para>Walks that lose much time on deleted keys sort all keys into one run. A step or a seek in one run is several times as fast.</para>
 /// </remarks>
 /// <param name="pins">The thread pool holds one while it sorts.</param>
-internal sealed unsafe class BufferOrder(Arena arena, BufferPins pins) : IThreadPoolWorkItem
+internal sealed unsafe class BufferOrder(Arena arena, BufferPins pins) : INodeWorkItem
 {
     public const int LargeRun = 8 * MediumRun;
     private const int MediumRun = 8 * SmallRun;
@@ -93,8 +93,10 @@ internal sealed unsafe class BufferOrder(Arena arena, BufferPins pins) : IThread
     /// <summary>All keys so far, in order.</summary>
     public nint[] SortAll() => Sort(0, Count);
 
+    NodeScope INodeWorkItem.Scope { get; } = NodeScope.Current;
+
     /// <summary>Sorts the next large run.</summary>
-    void IThreadPoolWorkItem.Execute()
+    void INodeWorkItem.Run()
     {
         var pin = BufferPins.ForJob;
         if (!pins.TryTake(pin))
@@ -124,7 +126,7 @@ internal sealed unsafe class BufferOrder(Arena arena, BufferPins pins) : IThread
         }
 
         _rooms = [.. _rooms, (nint)arena.Allocate(LargeRun * sizeof(nint))];
-        _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        NodeWork.Queue(this);
     }
 
     /// <summary>Runs of all keys but the last few.</summary>

@@ -103,7 +103,7 @@ internal sealed class DiskKeyspace : IDisposable
     public static DiskKeyspace Open(string directory, DiskOptions options)
     {
         NativeLibraries.Require();
-        _ = Directory.CreateDirectory(directory);
+        _ = PrivateFiles.CreateDirectory(directory);
         CreateIfMissing(directory, options);
 
         // Before LMDB maps the file: a page behind its end is a SIGBUS, and once the file is long enough again, zeros.
@@ -262,6 +262,19 @@ internal sealed class DiskKeyspace : IDisposable
         _dataFile.Dispose();
     }
 
+    /// <summary>After <see cref="Dispose"/> has given up: lets no new reader in, and closes the files when the last one has been returned.</summary>
+    public void CloseAfterReaders(Action closed)
+    {
+        ThrowIfWriting();
+        _disposed = true;
+        _pool.Retire(NodeWork.NewThread("kv-retire", () =>
+        {
+            _environment.Dispose();
+            _dataFile.Dispose();
+            closed();
+        }).Start);
+    }
+
     private void ThrowIfWriting()
     {
         if (_writer.IsActive)
@@ -288,14 +301,13 @@ internal sealed class DiskKeyspace : IDisposable
         ThrowIfWriting();
         _disposed = true;
         var closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var closing = new Thread(() =>
+        var closing = NodeWork.NewThread("kv-retire", () =>
         {
             _map.DropMappings(_environment.UsedBytes);
             _environment.Dispose();
             LargeFile.Close(_dataFile, isUrgent);
             closed.SetResult();
-        })
-        { IsBackground = true, Name = "kv-retire" };
+        });
         _pool.Retire(closing.Start);
         return closed.Task;
     }
@@ -391,7 +403,7 @@ internal sealed class DiskKeyspace : IDisposable
             return;
         }
 
-        _ = Directory.CreateDirectory(aside);
+        _ = PrivateFiles.CreateDirectory(aside);
         using (var environment = OpenEnvironment(aside, options, options.MapBytes))
         {
             _ = DiskDatabases.Open(environment, aside);

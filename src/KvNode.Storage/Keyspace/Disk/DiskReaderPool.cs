@@ -246,7 +246,7 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
 
                 if (_closedForEver is not null)
                 {
-                    throw new ObjectDisposedException(nameof(DiskKeyspace), _closedForEver);
+                    throw new NodeStoppedException(_closedForEver);
                 }
 
                 _ = Monitor.Wait(_gate);

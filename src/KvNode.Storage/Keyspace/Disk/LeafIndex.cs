@@ -191,7 +191,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         // Threads may overwrite each other's count. One of them meets the number a little later.
         if (++_missed == (_mask / SlotsOfRead) + 1)
         {
-            _ = ThreadPool.UnsafeQueueUserWorkItem(static index => index.MakeSlots(), this, preferLocal: false);
+            NodeWork.Queue(static index => index.MakeSlots(), this);
         }
     }
 

@@ -100,10 +100,10 @@ public sealed partial class Store
     /// <summary>The greatest size of a buffer for which there is memory and disk space now.</summary>
     internal long ReadAffordableBuffer() => _budget is null ? BufferMeans.Read(_directory, _options, Status, SpareBytes).BufferBytes : 0;
 
-    /// <summary>Ends the flush in progress after <see cref="StoreOptions.StopTime"/>. The flush thread.</summary>
+    /// <summary>Ends the flush in progress after <see cref="StoreOptions.StopTime"/>, or at once after a fatal error. The flush thread.</summary>
     internal void ThrowIfStopIsLate()
     {
-        if (Volatile.Read(ref _stopping) && Stopwatch.GetElapsedTime(_stopBeganAt) >= _options.StopTime)
+        if (_scope.HasFailed || (Volatile.Read(ref _stopping) && Stopwatch.GetElapsedTime(_stopBeganAt) >= _options.StopTime))
         {
             throw new FlushAbandonedException();
         }
@@ -125,7 +125,7 @@ public sealed partial class Store
         lock (_gate)
         {
             _isBatchWaiting = true;
-            while (!_flushThreadEnded && PlanWait() is > 0 and var milliseconds)
+            while (!_flushThreadEnded && !_scope.HasFailed && PlanWait() is > 0 and var milliseconds)
             {
                 var began = Stopwatch.GetTimestamp();
                 _ = Monitor.Wait(_gate, milliseconds);
@@ -270,12 +270,13 @@ public sealed partial class Store
                 _sealRequested = false;
                 while (_swapping)
                 {
-                    if (_stopping)
+                    // A swap that has failed never ends.
+                    if (_stopping || _scope.HasFailed)
                     {
                         return false;
                     }
 
-                    _ = Monitor.Wait(_gate);
+                    _ = Monitor.Wait(_gate, BatchWaitMilliseconds);
                 }
 
                 _flushing = true;
@@ -351,6 +352,11 @@ public sealed partial class Store
     // Under _batchLock.
     private WriteBuffer? Seal()
     {
+        if (_hasBatchFailed)
+        {
+            throw new FlushAbandonedException();
+        }
+
         if (_layers.Sealed is { } left)
         {
             // Its flush was given up for a swap that then did not take place.
@@ -463,6 +469,7 @@ public sealed partial class Store
     {
         try
         {
+            _scope.ThrowIfFailed();
             FlushFailpoint?.Invoke();
             using var attempt = _attempt.EnterScope();
             while (!TryWriteToDisk(buffer))
@@ -530,6 +537,7 @@ public sealed partial class Store
                     InstalledTerm = sealedState.InstalledTerm,
                 },
                 sealedState.EngineState.Span);
+            _scope.ThrowIfFailed();
             writer.Commit();
             Size.Flushed(pass.Sizes, hadBuffer: buffer is not null, dueMs);
             _ = Interlocked.Add(ref _expiredKeys, pass.Expired);

@@ -303,6 +303,7 @@ public sealed partial class Store
     private void SwapOnDisk(DiskKeyspace disk, string aside)
     {
         var target = Path.Combine(_directory, DiskFolder);
+        _scope.ThrowIfFailed();
         Step(InstallStep.RenameData);
         File.Move(Path.Combine(aside, DataFile), Path.Combine(target, DataFile), overwrite: true);
         Step(InstallStep.SyncDirectory);

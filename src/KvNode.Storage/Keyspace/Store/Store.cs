@@ -22,6 +22,7 @@ public sealed partial class Store : IDisposable
     private const string DiskFolder = "lmdb";
 
     private readonly StoreOptions _options;
+    private readonly NodeScope _scope = NodeScope.Current;
     private readonly string _directory;
     private readonly DirectoryLock _lock;
     private readonly SpareMemory _spares = new(bytesMax: 0);
@@ -30,6 +31,7 @@ public sealed partial class Store : IDisposable
     // ever sealed between batches.
     private readonly Lock _batchLock = new();
     private bool _isBatchOpen;
+    private bool _hasBatchFailed;
     private long _bytesBeforeBatch;
     private ReplayWarmer? _replayWarmer;
 
@@ -48,6 +50,7 @@ public sealed partial class Store : IDisposable
     private readonly Thread _flushThread;
 
     private volatile Layers _layers;
+    private volatile bool _isClosed;
     private volatile PinnedRecord? _pinned;
     private volatile Func<long>? _viewTime;
 
@@ -79,15 +82,17 @@ public sealed partial class Store : IDisposable
     {
         NativeLibraries.Require();
         var directoryLock = DirectoryLock.Acquire(directory);
+        DiskKeyspace? disk = null;
         try
         {
             DeleteUnfinished(directory);
-            var disk = DiskKeyspace.Open(
+            disk = DiskKeyspace.Open(
                 Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true, Pages = options.Pages });
             return new Store(directory, options, directoryLock, disk);
         }
         catch
         {
+            disk?.Dispose();
             directoryLock.Dispose();
             throw;
         }
@@ -112,7 +117,7 @@ public sealed partial class Store : IDisposable
         _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
         _writer = new WriteView(_notes, Layouts) { Compresses = Compresses };
         Compactor = new StoreCompactor(this);
-        _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
+        _flushThread = NodeWork.NewThread("kv-flush", RunFlushes);
         _flushThread.Start();
     }
 
@@ -218,6 +223,7 @@ public sealed partial class Store : IDisposable
     {
         _replayWarmer?.Look(_layers.Disk);
         WaitForRoom();
+        _scope.ThrowIfFailed();
         _batchLock.Enter();
         _isBatchOpen = true;
         var tablesTaken = _tables.Taken;
@@ -227,6 +233,16 @@ public sealed partial class Store : IDisposable
         Size.Begin(layers.Active, _published.Sequence);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;
+    }
+
+    /// <summary>After an exception, on the batch's thread: frees those who wait for the batch. The store flushes nothing more.</summary>
+    public void AbandonBatch()
+    {
+        if (_batchLock.IsHeldByCurrentThread)
+        {
+            _hasBatchFailed = true;
+            _batchLock.Exit();
+        }
     }
 
     /// <summary>Makes the batch visible, atomically, as the state at <paramref name="index"/>.</summary>
@@ -332,6 +348,7 @@ public sealed partial class Store : IDisposable
             }
 
             layers.Unpin(pin);
+            ThrowIfClosed();
             spin.SpinOnce();
         }
     }
@@ -404,7 +421,7 @@ public sealed partial class Store : IDisposable
     }
 
     /// <summary>Flushes for up to <see cref="StoreOptions.StopTime"/>, and closes. The views must be gone, and an install that was begun disposed.</summary>
-    /// <exception cref="InvalidOperationException">They are not. The files then stay open.</exception>
+    /// <exception cref="InvalidOperationException">They are not. The files then stay open, for a guest until its last view ends.</exception>
     public void Dispose()
     {
         RefuseWhileInstalling();
@@ -416,16 +433,26 @@ public sealed partial class Store : IDisposable
 
         if (_isBatchOpen)
         {
-            // It has failed in the middle, and that error is about to end the program.
+            // It has failed in the middle, and that error is about to stop the node.
             _writer.Abandon();
         }
 
+        _isClosed = true;
         _spares.Dispose();
         var layers = _layers;
         layers.Active.Pins.Retire();
         layers.Sealed?.Pins.Retire();
-        CloseReplaced();
-        layers.Disk.Dispose();
+        try
+        {
+            CloseReplaced();
+            layers.Disk.Dispose();
+        }
+        catch (InvalidOperationException) when (_scope.IsGuest)
+        {
+            layers.Disk.CloseAfterReaders(_lock.Dispose);
+            throw;
+        }
+
         _lock.Dispose();
     }
 
@@ -449,6 +476,15 @@ public sealed partial class Store : IDisposable
             }
 
             // Taken out of the layers between the two lines: there is a newer set already.
+            ThrowIfClosed();
+        }
+    }
+
+    private void ThrowIfClosed()
+    {
+        if (_isClosed)
+        {
+            throw new NodeStoppedException("the store is closed");
         }
     }
 

@@ -48,7 +48,7 @@ public sealed class StoreCompactor
 
             _run = run;
             _status = _status with { Phase = CompactionPhase.Preparing, OldFileBytes = _store.Disk.FileBytes };
-            _thread = new Thread(() => Run(run)) { IsBackground = true, Name = "kv-compact" };
+            _thread = NodeWork.NewThread("kv-compact", () => Run(run));
             _thread.Start();
             return null;
         }

@@ -57,7 +57,7 @@ public sealed record StoreOptions
     /// </summary>
     public Action<ulong>? EnsureLogDurable { get; set; }
 
-    /// <summary>Told when the flush thread cannot go on, and when a reader finds a damaged record. The process must end. Any
-    /// thread, and perhaps several times.</summary>
+    /// <summary>Told when the flush thread cannot go on, and when a reader finds a damaged record. It must end the process, or fail the
+    /// <see cref="NodeScope"/>. Any thread, and perhaps several times.</summary>
     public required Action<Exception> Fatal { get; init; }
 }

@@ -62,7 +62,7 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory, s
         _logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
         RequireUnused();
         NodeId = MarkedNode(dataDirectory, markPrefix) is not 0 and var earlier ? earlier : ClusterRestore.NewNodeId();
-        File.WriteAllBytes(Mark, []);
+        PrivateFiles.Create(Mark).Dispose();
         Libc.SyncDirectory(dataDirectory);
         DeleteFiles();
     }

@@ -1,0 +1,52 @@
+using Microsoft.Win32.SafeHandles;
+
+namespace KvNode;
+
+/// <summary>Makes files and directories that are closed to everybody but the user and its group, whatever the umask allows.</summary>
+/// <remarks>The log and the backups hold all values, and the hashes of passwords. A guest that has failed makes no file.</remarks>
+public static class PrivateFiles
+{
+    private const UnixFileMode OfFile = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite;
+    private const UnixFileMode OfDirectory = OfFile | UnixFileMode.UserExecute | UnixFileMode.GroupExecute;
+
+    /// <summary>A directory that exists keeps its mode.</summary>
+    public static DirectoryInfo CreateDirectory(string path)
+    {
+        // .NET gives the mode only to the last one.
+        if (Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Path.Exists(parent))
+        {
+            _ = CreateDirectory(parent);
+        }
+
+        return OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OfDirectory);
+    }
+
+    /// <summary>As <see cref="File.Create(string)"/>.</summary>
+    public static FileStream Create(string path) => Open(path, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.ReadWrite });
+
+    /// <summary>As <see cref="File.OpenHandle"/>, which takes no mode.</summary>
+    public static SafeFileHandle OpenHandle(string path, FileMode mode, FileAccess access, FileShare share = FileShare.Read, long preallocationSize = 0)
+    {
+        if (mode == FileMode.Open)
+        {
+            return File.OpenHandle(path, mode, access, share);
+        }
+
+        var stream = Open(path, new FileStreamOptions { Mode = mode, Access = access, Share = share, PreallocationSize = preallocationSize, BufferSize = 0 });
+#pragma warning disable CA1816 // the handle outlives its stream
+        GC.SuppressFinalize(stream);
+#pragma warning restore CA1816
+        return stream.SafeFileHandle;
+    }
+
+    private static FileStream Open(string path, FileStreamOptions options)
+    {
+        NodeScope.Current.ThrowIfFailed();
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = OfFile;
+        }
+
+        return new FileStream(path, options);
+    }
+}
