@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Buffers.Text;
 using KvNode.Scripts.Execution;
 using KvNode.Scripts.Values;
@@ -172,7 +173,7 @@ internal static class StringFormat
                 var exponent = NumberFormatter.GetDigits(value, digits);
                 return NumberFormatter.WriteScientific(digits, exponent, target);
             default:
-                _ = value.TryFormat(target, out var length, NumberFormatter.FixedFormat(precision), null);
+                _ = value.TryFormat(target, out var length, NumberFormatter.FixedFormat(precision), CultureInfo.InvariantCulture);
                 if (precision == 0 && directive.IsAlternative)
                 {
                     target[length++] = (byte)'.';
