@@ -2,7 +2,7 @@ using KvNode.Testing;
 
 namespace KvNode.Clients.Tests;
 
-/// <summary>The recipes of <c>docs/feed.md</c>, as they stand. Each has its own cluster, because it flushes and ends all connections.</summary>
+/// <summary>The recipes of <c>docs/reference/feed.md</c>, as they stand. Each has its own cluster, because it flushes and ends all connections.</summary>
 public sealed class FeedRecipeTests
 {
     [Theory]
@@ -14,7 +14,7 @@ public sealed class FeedRecipeTests
         Libraries.RequireInstalled();
         using var directory = new TempDirectory("feed");
         using var cluster = new ClusterOfThree(directory.Path, "--leader-wait", "60000");
-        var page = Path.Combine(Repository.Root, "docs", "feed.md");
+        var page = Path.Combine(Repository.Root, "docs", "reference", "feed.md");
         using var program = Libraries.Run(0, "/usr/bin/python3", "feed_recipes.py", page, recipe, $"{cluster.Ports[1]}", $"{cluster.Ports[2]}");
         await Libraries.WaitUntilReadyAsync([program]);
         cluster.KillLeader();

@@ -16,7 +16,7 @@ public sealed class ReadmeTests : IDisposable
     /// <summary>The pages that have transcripts, except the one whose transcripts need other servers.</summary>
     public static TheoryData<string> Documents =>
     [
-        .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md")
+        .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
             .Where(static file => ReadTranscripts(file).Count > 0 && file != RecipeTests.Page)
             .Select(static file => Path.GetRelativePath(Repository.Root, file))
             .Order(StringComparer.Ordinal),
@@ -29,10 +29,10 @@ public sealed class ReadmeTests : IDisposable
     }
 
     [Fact]
-    public void TheReadmeAndSixPagesHaveTranscripts()
+    public void TheReadmeAndThesePagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
+        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/json.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
     }

@@ -191,7 +191,7 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
                 "p" => $"p{random.Next(2)}",
                 "id" => $"{Ms}-{Math.Max(0, last + 1 - random.Next(12))}",
 
-                // One message for each entry, in their order, as XADD makes them. Otherwise another one is evicted than in Redis: see docs/differences.md.
+                // One message for each entry, in their order, as XADD makes them. Otherwise another one is evicted than in Redis: see docs/reference/differences.md.
                 "record" => $"m{last % 5} {Ms}-{last}",
                 "nack" => ((string[])["SILENT", "FAIL", "FATAL"])[random.Next(3)],
                 _ => ((string[])["KEEPREF", "DELREF", "ACKED"])[random.Next(3)],

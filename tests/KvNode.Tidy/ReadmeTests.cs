@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
@@ -16,28 +15,16 @@ namespace KvNode.Tidy;
 public sealed partial class ReadmeTests
 {
     private const string Readme = "README.md";
+    private const string Index = "docs/README.md";
     private const string Performance = "docs/performance.md";
 
-    /// <summary>Three screens and a half.</summary>
-    private const int ReadmeLinesMax = 168;
+    /// <summary>As <c>wc -w</c> counts them, with the transcripts and the bars of tables.</summary>
+    private const int ReadmeWordsMax = 780;
 
     private static IEnumerable<string> Pages => SourceTree.Under(["docs"], ".md");
 
     [Fact]
-    public void CommandTableIsTheCodes()
-    {
-        var table = new StringBuilder("| command | arguments | what it does |\n| --- | --- | --- |\n");
-        foreach (var row in CommandTable.Default.Rows)
-        {
-            AppendCommand(table, row);
-            foreach (var subcommand in row.Subcommands)
-            {
-                AppendCommand(table, subcommand);
-            }
-        }
-
-        ExpectTable("docs/commands.md", "commands", table);
-    }
+    public void CommandTableIsTheCodes() => ExpectTable("docs/reference/commands.md", "commands", CommandList.Write());
 
     [Fact]
     public void FlagTableIsTheCodes()
@@ -98,17 +85,23 @@ public sealed partial class ReadmeTests
     }
 
     [Fact]
-    public void ReadmeIsShort() => Assert.InRange(SourceTree.Read(Readme).Count(static c => c == '\n'), 1, ReadmeLinesMax);
+    public void ReadmeIsShort() => Assert.InRange(SourceTree.Read(Readme).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).Length, 1, ReadmeWordsMax);
 
     [Fact]
-    public void TableOfTheReadmeHasEveryPage()
+    public void IndexHasEveryPage()
     {
-        var listed = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["pages"].Single())
-            .SelectMany(static row => Link().Matches(row[1])).Select(static link => link.Groups["target"].Value);
-        var besideTheReadme = SourceTree.Under([], ".md").Where(static file => !file.Contains('/', StringComparison.Ordinal) && file != Readme);
-        Assert.NotEmpty(Pages);
-        Assert.Equal(Pages.Concat(besideTheReadme).Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));
+        var besideTheReadme = SourceTree.Under([], ".md").Where(static file => !file.Contains('/', StringComparison.Ordinal));
+        Assert.Contains(Index, LinksOf(Readme), StringComparer.Ordinal);
+        Assert.Contains("docs/reference/commands.md", Pages, StringComparer.Ordinal);
+        SourceTree.ExpectNone(Pages.Concat(besideTheReadme).Except(LinksOf(Index).Append(Index), StringComparer.Ordinal));
     }
+
+    [Fact]
+    public void EachGuideLinksToItsReference() => SourceTree.ExpectNone(
+        from reference in SourceTree.Under(["docs/reference"], ".md")
+        let guide = $"docs/{Path.GetFileName(reference)}"
+        where Pages.Contains(guide, StringComparer.Ordinal) && !LinksOf(guide).Contains(reference, StringComparer.Ordinal)
+        select guide);
 
     [Fact]
     public void HeadlineFiguresAreCellsOfThePerformancePage()
@@ -174,8 +167,9 @@ public sealed partial class ReadmeTests
         }
     }
 
-    private static void AppendCommand(StringBuilder table, CommandSpec row) =>
-        AppendRow(table, $"`{row.Name.Replace('|', ' ')}`", row.Syntax.Length == 0 ? "" : $"`{row.Syntax}`", row.Summary);
+    /// <summary>The files that a page links to, as paths from the root.</summary>
+    private static IEnumerable<string> LinksOf(string page) => Link().Matches(SourceTree.Read(page)).Select(link =>
+        Path.GetRelativePath(Repository.Root, Path.Combine(Repository.Root, Path.GetDirectoryName(page)!, link.Groups["target"].Value)));
 
     private static void AppendRow(StringBuilder table, params string[] cells) =>
         table.Append("| ").AppendJoin(" | ", cells.Select(static cell => cell.Replace("|", "\\|", StringComparison.Ordinal))).Append(" |\n");

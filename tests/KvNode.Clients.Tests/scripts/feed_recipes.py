@@ -1,4 +1,4 @@
-"""Runs the Python blocks of docs/feed.md through a failover, and through each event that costs a reader entries."""
+"""Runs the Python blocks of docs/reference/feed.md through a failover, and through each event that costs a reader entries."""
 
 import contextlib
 import faulthandler

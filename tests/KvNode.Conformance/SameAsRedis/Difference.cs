@@ -1,6 +1,6 @@
 namespace KvNode.Conformance.SameAsRedis;
 
-/// <summary>A script that KvNode answers otherwise than Redis does, on purpose. docs/differences.md tells it to users.</summary>
+/// <summary>A script that KvNode answers otherwise than Redis does, on purpose. docs/reference/differences.md tells it to users.</summary>
 public sealed record Difference(string Script, string Redis, string KvNode, string Reason)
 {
     public static Difference[] All { get; } =
