@@ -33,6 +33,11 @@ expect_no_dead_link() { # package directory
     expect "dead links in $1" "" "$dead"
 }
 
+# A link to a page that a package lacks becomes plain text, so it is not dead.
+expect_manual() { # package directory
+    expect "the manual in $1" "$(cd "$root" && find docs -type f | sort)" "$(cd "$2" && find docs -type f -size +0 | sort)"
+}
+
 expect_licenses() { # package file
     local part text
     for part in liblmdb-dev libssl-dev Microsoft.NETCore.App Microsoft.AspNetCore.App $(packages_of_program); do
@@ -103,9 +108,9 @@ try_deb() {
     expect "owner of the data" "kvnode:kvnode 750" "$(inside stat -c '%U:%G %a' /var/lib/kvnode)"
     expect "rights of the settings, which hold the password" "root:root 640" "$(inside stat -c '%U:%G %a' /etc/default/kvnode)"
     expect "the service" enabled "$(systemctl --root="$debian" is-enabled kvnode)"
-    expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
     expect "the completions" 3 \
         "$(grep -l -e --complete "$debian"/usr/share/{bash-completion/completions/kvnode,zsh/vendor-completions/_kvnode,fish/vendor_completions.d/kvnode.fish} | wc -l)"
+    expect_manual "the .deb" "$debian/usr/share/doc/kvnode"
     expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
     expect_lmdb "the .deb" "$debian/usr/bin/kvnode"
     expect_licenses "the .deb" "$debian/usr/share/doc/kvnode/copyright"
@@ -168,6 +173,7 @@ try_lmdb_of_tool() { # directory
 try_tarball() {
     tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=tarball --strip-components=1
     expect "the tarball's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tarball/kvnode" --version)"
+    expect_manual "the tarball" "$work/tarball"
     expect_no_dead_link "the tarball" "$work/tarball"
     expect_lmdb "the tarball" "$work/tarball/kvnode"
     expect_licenses "the tarball" "$work/tarball/LICENSE"

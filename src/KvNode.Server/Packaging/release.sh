@@ -130,7 +130,8 @@ make_only_library() {
 # The README names the other pages by their place beside it.
 copy_pages() { # directory
     install -D -m 644 --target-directory "$1" "$root"/*.md
-    install -D -m 644 --target-directory "$1/docs" "$root"/docs/*
+    install -D -m 644 --target-directory "$1/docs" "$root"/docs/*.*
+    install -D -m 644 --target-directory "$1/docs/reference" "$root"/docs/reference/*
 }
 
 # A file .env has the password of somebody's Compose project.
@@ -222,7 +223,7 @@ make_release() {
 contents() {
     sources
     linked_libraries
-    (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE docs/* && find deploy -type f -printf '%p %s %T@\n' | LC_ALL=C sort)
+    (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE && find docs deploy -type f -printf '%p %s %T@\n' | LC_ALL=C sort)
 }
 
 is_released() { [ -d "$native" ] && [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
