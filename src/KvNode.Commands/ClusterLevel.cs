@@ -18,10 +18,10 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.0.0.</summary>
     public const int First = 1;
 
-    /// <summary>PERSISTED. The level of release 1.1.0. docs/upgrade.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
+    /// <summary>PERSISTED. The level of release 1.1.0. docs/reference/upgrade.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
     public const int Second = 2;
 
-    /// <summary>PERSISTED. The level of release 1.2.0. docs/upgrade.md lists the writes whose meaning differs from <see cref="Second"/>.</summary>
+    /// <summary>PERSISTED. The level of release 1.2.0. docs/reference/upgrade.md lists the writes whose meaning differs from <see cref="Second"/>.</summary>
     public const int Third = 3;
 
     /// <summary>PERSISTED. The level of version 1.3.0. Below it, release 1.2.0 must be able to read all that a node stores.</summary>

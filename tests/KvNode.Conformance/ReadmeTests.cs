@@ -13,11 +13,11 @@ public sealed class ReadmeTests : IDisposable
 
     private string _path = Environment.GetEnvironmentVariable("PATH") ?? "";
 
-    /// <summary>The pages that have transcripts, except the one whose transcripts need other servers.</summary>
+    /// <summary>The pages that have transcripts, except those whose transcripts need other servers.</summary>
     public static TheoryData<string> Documents =>
     [
         .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Where(static file => ReadTranscripts(file).Count > 0 && file != RecipeTests.Page)
+            .Where(static file => ReadTranscripts(file).Count > 0 && !RecipeTests.Pages.Contains(file, StringComparer.Ordinal))
             .Select(static file => Path.GetRelativePath(Repository.Root, file))
             .Order(StringComparer.Ordinal),
     ];
@@ -32,7 +32,7 @@ public sealed class ReadmeTests : IDisposable
     public void TheReadmeAndThesePagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/json.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
+        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/json.md", "docs/operation.md", "docs/reference/shards.md", "docs/search.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
     }

@@ -55,7 +55,7 @@ internal sealed record ClusterSettings
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Word(
             "script-slots", ScriptSlotWords,
-            "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. "
+            "In a shard, `strict` gives a function or a script with a shebang [one slot](reference/shards.md#scripts), as Redis does. "
             + "`loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
             static settings => ScriptSlotWords[(int)settings.ScriptSlots],
             static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },

@@ -12,7 +12,7 @@ internal sealed class ServerTools(Func<string, string?> environment)
     {
         Arguments = { ToolCommand.Operand("A", $"One server: {AddressForms}"), ToolCommand.Operand("B", "The other server.") },
         Options = { ToolCommand.Switch("--one-master", "A node of a Redis Cluster stands for itself, and not for the whole cluster.") },
-        Details = "The exit code is 1 if they differ. See docs/sync.md.",
+        Details = "The exit code is 1 if they differ. See docs/reference/sync.md.",
         Examples = ["compare 10.0.0.9:6379 10.0.0.1:4920"],
         Read = static (result, _) =>
             TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue<bool>("--one-master")),
@@ -30,7 +30,7 @@ internal sealed class ServerTools(Func<string, string?> environment)
     public ToolCommand MoveSlots() => new("move-slots", "Move all keys of a codis-server or a node to another one, while clients use them.")
     {
         Arguments = { ToolCommand.Operand("SOURCE", "HOST:PORT of the server that has the keys."), ToolCommand.Operand("TARGET", "HOST:PORT, as the source reaches it.") },
-        Details = "REDISCLI_AUTH is the password of the source. See docs/codis.md.",
+        Details = "REDISCLI_AUTH is the password of the source. See docs/reference/codis.md.",
         Examples = ["move-slots 10.0.0.9:6379 10.0.0.1:4920"],
         Read = (result, _) => ReadMoveSlots(result),
     };
