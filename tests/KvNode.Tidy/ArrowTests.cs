@@ -115,6 +115,32 @@ public sealed partial class ArrowTests
         Assert.All(names, static name => Assert.Matches(OfTheFramework(), name));
     }
 
+    [Fact]
+    public void PictureHasEachProjectReferenceThatNoOtherImplies()
+    {
+        var references = (
+            from file in SourceTree.Under(["src"], ".csproj")
+            from match in ProjectReference().Matches(SourceTree.Read(file))
+            select (Source: Path.GetFileName(file).Split('.')[1], Target: match.Groups["name"].Value)).ToList();
+        var expected =
+            from arrow in references
+            where !UsedBy(arrow.Source).Any(other => Reaches(other, arrow.Target))
+            select $"{arrow.Source} --> {arrow.Target}";
+        var drawn =
+            from line in SourceTree.Read("docs/architecture.md").Split('\n')
+            let ends = line.Trim().Split(" --> ")
+            where ends.Length == 2
+            from source in ends[0].Split(" & ")
+            from target in ends[1].Split(" & ")
+            select $"{source} --> {target}";
+        Assert.NotEmpty(references);
+        Assert.Equal(expected.Order(StringComparer.Ordinal), drawn.Order(StringComparer.Ordinal));
+
+        IEnumerable<string> UsedBy(string project) => references.Where(arrow => arrow.Source == project).Select(static arrow => arrow.Target);
+
+        bool Reaches(string source, string target) => UsedBy(source).Any(next => next == target || Reaches(next, target));
+    }
+
     [Theory]
     [InlineData("src/KvNode.Primitives")]
     [InlineData("src/KvNode.Raft")]
@@ -154,4 +180,7 @@ public sealed partial class ArrowTests
 
     [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Search|Transfer|Shards|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
     private static partial Regex OfTheFramework();
+
+    [GeneratedRegex(@"<ProjectReference Include=""\.\./KvNode\.(?<name>\w+)/", RegexOptions.ExplicitCapture)]
+    private static partial Regex ProjectReference();
 }
