@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Buffers.Text;
+using System.Globalization;
 using KvNode.Scripts.Execution;
 using KvNode.Scripts.Values;
 
