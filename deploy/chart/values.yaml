@@ -1,4 +1,4 @@
-# docs/containers.md says how to install, resize, upgrade and restore.
+# docs/containers.md says how to install, and docs/reference/containers.md how to resize, upgrade and restore.
 
 # Voters of each shard. Three survive the loss of one, and five the loss of two.
 members: 3

@@ -63,7 +63,7 @@ internal static class ExitCodes
     /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c>, or the archive of a node that has stopped, may lack acknowledged writes.</summary>
     public const int Stale = 80;
 
-    /// <summary>Code, and what to tell people, in the order of the numbers; --help and docs/configuration.md are made of this.</summary>
+    /// <summary>Code, and what to tell people, in the order of the numbers; --help and docs/reference/configuration.md are made of this.</summary>
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
         (Ok, "done, or stopped cleanly (SHUTDOWN, SIGTERM, SIGINT)"),

@@ -36,7 +36,7 @@ public sealed partial class ReadmeTests
             AppendRow(table, $"`{setting.Flag} {setting.Value}`", otherwise, $"`{setting.Variable}`", setting.Meaning);
         }
 
-        ExpectTable("docs/configuration.md", "flags", table);
+        ExpectTable("docs/reference/configuration.md", "flags", table);
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed partial class ReadmeTests
             AppendRow(table, $"`{row.Name}`", $"`{row.TextOf(ClusterSettings.Default)}`", row.Meaning);
         }
 
-        ExpectTable("docs/configuration.md", "settings of the cluster", table);
+        ExpectTable("docs/reference/configuration.md", "settings of the cluster", table);
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed partial class ReadmeTests
             AppendRow(table, $"{code}", meaning);
         }
 
-        ExpectTable("docs/configuration.md", "exit codes", table);
+        ExpectTable("docs/reference/configuration.md", "exit codes", table);
     }
 
     [Fact]

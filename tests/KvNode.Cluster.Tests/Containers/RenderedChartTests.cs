@@ -2,14 +2,14 @@ using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests.Containers;
 
-/// <summary>The commands of docs/containers.md for <c>helm template</c>, applied in the order of Argo CD.</summary>
+/// <summary>The commands of docs/reference/containers.md for <c>helm template</c>, applied in the order of Argo CD.</summary>
 [Collection<Timing>]
 public sealed class RenderedChartTests
 {
     [Fact]
     public void TheManifestsNeverChangeAndFormAClusterOfThreeZones()
     {
-        var commands = File.ReadLines(Path.Combine(Repository.Root, "docs", "containers.md"))
+        var commands = File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "containers.md"))
             .Where(static line => line.StartsWith("helm template ", StringComparison.Ordinal)).ToArray();
         Assert.Equal(Render(commands[1]), Render(commands[1]));
 

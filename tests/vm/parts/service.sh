@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The .deb under systemd: readiness, the journal, restarts, the shards of docs/machines.md, an upgrade and a purge.
+# The .deb under systemd: readiness, the journal, restarts, the shards of docs/reference/machines.md, an upgrade and a purge.
 set -euo pipefail
 
 # shellcheck source=tests/vm/checks.sh
@@ -61,7 +61,7 @@ try_shards() {
     local port
     ip address replace 10.0.0.2/32 dev lo
     eval "$(lines_of docs/machines.md '^openssl rand' '^chown')"
-    eval "$(lines_of docs/machines.md '^systemctl disable --now kvnode' '^done')"
+    eval "$(lines_of docs/reference/machines.md '^systemctl disable --now kvnode' '^done')"
     for port in 4921 4922 4923; do
         expect "kvnode@$port without a quorum" active "$(property kvnode@$port ActiveState)"
         expect "its own directory" kvnode "$(stat --format %U /var/lib/kvnode-$port/lmdb)"

@@ -7,7 +7,7 @@ namespace KvNode.Commands.Table.Features;
 /// <remarks>It stands in the log, so members that join later and restores from the new cluster's archive run it too.</remarks>
 internal sealed class NewCluster : IFeature
 {
-    // PERSISTED: an entry means the revision that these three give. docs/backup.md states them.
+    // PERSISTED: an entry means the revision that these three give. docs/reference/backup.md states them.
     private const long FirstMs = 1_735_689_600_000;
     private const long RevisionsPerMs = 4000;
     private const long RevisionBoundMax = (1L << 53) - (1L << 47);

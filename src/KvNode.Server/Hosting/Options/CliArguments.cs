@@ -41,7 +41,7 @@ internal sealed record CliArguments
     {
         Usage = "[flags] [ADDRESS] COMMAND [ARGUMENT ...]",
         OtherEntries = [.. ConnectionEntries, new("COMMAND", "", "Each word after it is an argument, even one that begins with a dash.")],
-        Details = $"{Login} The exit code is 1 for an error reply. See docs/operation.md.",
+        Details = $"{Login} The exit code is 1 for an error reply. See docs/reference/operation.md.",
         Examples = ["cli PING", "cli 10.0.0.2:4920 RAFT SERVER LIST"],
     };
 

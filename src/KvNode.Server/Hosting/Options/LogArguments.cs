@@ -26,7 +26,7 @@ internal sealed class LogArguments
             Arguments = { _from },
             Options = { _history, _since, _until, _commands, _key, _values, flags.BackupKey, flags.BackupAddressing },
             Inherited = [flags.Config],
-            Details = "Use it to find the index for kvnode restore --before-entry. See docs/backup.md.",
+            Details = "Use it to find the index for kvnode restore --before-entry. See docs/reference/backup.md.",
             Examples = ["log s3://backups/kvnode --command FLUSHALL,DEL --since 2026-12-25T10:00:00Z", "log /var/lib/kvnode --key user:42 --values"],
             Read = (result, _) => Read(result),
         };

@@ -1,6 +1,6 @@
 namespace KvNode.Server.Hosting;
 
-/// <summary>How a node divides its memory. docs/operation.md has the formula.</summary>
+/// <summary>How a node divides its memory. docs/reference/operation.md has the formula.</summary>
 /// <remarks>The plan differs between nodes, so no result of a log entry may depend on it. An entry carries the least <see cref="WriteMiB"/>.</remarks>
 internal sealed record MemoryPlan(MemoryLimit Limit)
 {

@@ -22,7 +22,7 @@ internal sealed class ServerTools(Func<string, string?> environment)
     {
         Arguments = { ToolCommand.Operand("SERVER", AddressForms), ToolCommand.Operand("FILE", "It gets this name when it is complete and verified.") },
         Options = { ToolCommand.BareSwitch("--all-shards", "Fetches each shard of the server's cluster. FILE is then an existing directory.") },
-        Details = "REDISCLI_AUTH is the password. The exit code is 80 if the node may lack the newest writes. See docs/backup.md.",
+        Details = "REDISCLI_AUTH is the password. The exit code is 80 if the node may lack the newest writes. See docs/reference/backup.md.",
         Examples = ["backup 127.0.0.1:4920 state.bin", "backup 10.0.0.1:4920 /mnt/backups --all-shards"],
         Read = (result, _) => ReadBackup(result),
     };

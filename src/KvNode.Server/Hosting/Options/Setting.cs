@@ -8,7 +8,7 @@ namespace KvNode.Server.Hosting;
 /// <returns>Null when sound, otherwise what is wrong with it.</returns>
 internal delegate string? ValueParser<T>(string text, out T value);
 
-/// <summary>A setting as the help text and the table in docs/configuration.md show it.</summary>
+/// <summary>A setting as the help text and the table in docs/reference/configuration.md show it.</summary>
 internal interface ISetting
 {
     /// <summary>The flag, with its two dashes.</summary>

@@ -6,7 +6,7 @@ internal static class RedisDirectives
     public static HelpGroup Describe() => new("Redis directives", Entries)
     {
         Note = "FILE is a `redis.conf`, and each directive is a flag too. After the word `redis-server` the default port is 6379. "
-            + "docs/configuration.md has the rarer ones. The node logs those that it ignores.",
+            + "docs/reference/configuration.md has the rarer ones. The node logs those that it ignores.",
     };
 
     private static HelpEntry[] Entries =>
