@@ -32,7 +32,11 @@ public sealed class ReadmeTests : IDisposable
     public void TheReadmeAndThesePagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/json.md", "docs/operation.md", "docs/reference/shards.md", "docs/search.md"];
+        string[] expected =
+        [
+            "docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/json.md",
+            "docs/reference/backup.md", "docs/reference/operation.md", "docs/reference/shards.md", "docs/search.md",
+        ];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
         Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
     }

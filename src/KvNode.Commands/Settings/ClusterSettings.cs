@@ -55,13 +55,13 @@ internal sealed record ClusterSettings
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Word(
             "script-slots", ScriptSlotWords,
-            "In a shard, `strict` gives a function or a script with a shebang [one slot](reference/shards.md#scripts), as Redis does. "
+            "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. "
             + "`loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
             static settings => ScriptSlotWords[(int)settings.ScriptSlots],
             static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Number(
             DatabasesName, StoreLimits.Databases, StoreLimits.DatabasesMax,
-            "The number of [databases](reference/commands.md#types-and-databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
+            "The number of [databases](commands.md#types-and-databases), 16 to 16,384. It never shrinks. As in Redis, `CONFIG SET` cannot change it.",
             static settings => settings.Databases,
             static (settings, value) => settings with { Databases = Math.Max(settings.Databases, (int)value) }) with { Level = ClusterLevel.Fourth, IsImmutable = true },
         ClusterSetting.Memory(
@@ -148,11 +148,11 @@ internal sealed record ClusterSettings
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Word(
             CollectionOrderName, ["redis", "bytes"],
-            "The [order](reference/commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
+            "The [order](commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
             static settings => settings.HasRedisOrder ? "redis" : "bytes",
             static (settings, value) => settings with { HasRedisOrder = value == "redis" }) with { Level = ClusterLevel.Fourth },
         ClusterSetting.Word(
-            "search-default-language", SearchLanguages, "The [language](reference/search.md#languages) of a new search index whose `FT.CREATE` names none.",
+            "search-default-language", SearchLanguages, "The [language](search.md#languages) of a new search index whose `FT.CREATE` names none.",
             static settings => settings.SearchLanguage, static (settings, value) => settings with { SearchLanguage = value }) with { Level = ClusterLevel.Fourth },
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",

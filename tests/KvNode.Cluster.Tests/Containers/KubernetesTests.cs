@@ -198,7 +198,7 @@ public sealed partial class KubernetesTests
         Assert.Equal($"{writes + 1}", release.Cli(2, "DBSIZE"));
     }
 
-    /// <summary>The steps of docs/containers.md, on the example and the program of that release.</summary>
+    /// <summary>The steps of docs/reference/upgrade.md, on the example and the program of that release.</summary>
     [Fact(Explicit = true)]
     public void TheChartTakesOverTheExampleOfRelease110UnderLoad()
     {
