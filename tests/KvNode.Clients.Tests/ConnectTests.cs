@@ -77,9 +77,9 @@ public sealed partial class ConnectTests : IDisposable
 
     private string WithOurPorts(string text) => WrittenPort().Replace(text, port => $"{_ports[port.Value[^1] - '0']}");
 
-    [GeneratedRegex("492[0-2]", RegexOptions.None, 5000)]
+    [GeneratedRegex("492[0-2]")]
     private static partial Regex WrittenPort();
 
-    [GeneratedRegex(@"WithOurPorts\((?<literal>""[^""]*"")\)", RegexOptions.ExplicitCapture, 5000)]
+    [GeneratedRegex(@"WithOurPorts\((?<literal>""[^""]*"")\)", RegexOptions.ExplicitCapture)]
     private static partial Regex WrappedLiteral();
 }
