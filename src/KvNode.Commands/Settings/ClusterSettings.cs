@@ -143,7 +143,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "xinfo-fields", XInfoWords,
             "With `used`, `XINFO` has the fields of Redis 7.4, and those of `IDMP` and `XNACK` where they were used. "
-            + "`all` is the form of Redis 8.8 and release 1.1.0, and `oldest` that of Redis 7.0 and release 1.0.0.",
+            + "`all` is the form of Redis 8.8, and `oldest` that of Redis 7.0.",
             static settings => XInfoWords[(int)settings.XInfoFields],
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Word(
