@@ -24,8 +24,15 @@ random_pages() { # server requests pipeline members command key
     "$work/pages" "${port[$leader]}" "$2" 50 "${@:3}"
 }
 
+# Some virtual machines evict the pages that were idle during the other rows. A short load would then measure the disk.
+warm_strings() {
+    local server
+    for server in $SERVERS; do checked_load "$server" $((KEYS / 2)) -P 64 -r "$KEYS" GET key:__rand_int__ >/dev/null; done
+}
+
 workload() { # name requests pipeline keys command...
     local server
+    [[ $* != *"GET key:"* ]] || warm_strings
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
             if [[ $1 = *_random ]]; then
