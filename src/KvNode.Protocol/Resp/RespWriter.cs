@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace KvNode.Protocol.Resp;
@@ -18,7 +19,10 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
 
     private const int InitialBytes = 4096;
     private const int NumberBytesMax = 24;
-    private const int ShortBulkBytes = 100;
+    private const int ShortNumberEnd = 1000;
+
+    // CR and LF, little-endian.
+    private const ushort LineEnd = '\r' | ('\n' << 8);
 
     private byte[] _buffer = [];
     private int _length;
@@ -124,18 +128,19 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary><c>$len\r\npayload\r\n</c></summary>
     public void Bulk(ReadOnlySpan<byte> payload)
     {
-        if (payload.Length < ShortBulkBytes && _buffer.Length - _length >= ShortBulkBytes + NumberBytesMax)
+        var at = _length;
+        if (payload.Length >= ShortNumberEnd || _buffer.Length - at < payload.Length + NumberBytesMax)
         {
-            ShortBulk(payload);
+            BulkThatMayGrow(payload);
             return;
         }
 
-        BulkHeader(payload.Length);
-        var span = Reserve(payload.Length + 2);
-        payload.CopyTo(span);
-        span[payload.Length] = (byte)'\r';
-        span[payload.Length + 1] = (byte)'\n';
-        _length += payload.Length + 2;
+        // The room is checked above. Bounds checks would take more time than the copy.
+        ref var start = ref Unsafe.Add(ref MemoryMarshal.GetArrayDataReference(_buffer), at);
+        var headerBytes = WriteShortNumber(ref start, (byte)'$', (uint)payload.Length);
+        Unsafe.WriteUnaligned(ref Unsafe.Add(ref start, headerBytes + payload.Length), LineEnd);
+        _length = at + headerBytes + payload.Length + sizeof(ushort);
+        payload.CopyTo(MemoryMarshal.CreateSpan(ref Unsafe.Add(ref start, headerBytes), payload.Length));
     }
 
     /// <summary>The digits of a number as a bulk string: an argument of a command.</summary>
@@ -319,34 +324,51 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         _length += text.Length + 3;
     }
 
-    /// <summary>Most fields and members have a length of one or two digits. The buffer has room.</summary>
-    private void ShortBulk(ReadOnlySpan<byte> payload)
+    /// <summary>Writes the line of a number below <see cref="ShortNumberEnd"/>, and no byte behind it.</summary>
+    /// <returns>The line's length.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static int WriteShortNumber(ref byte line, byte type, uint number)
     {
-        var span = _buffer.AsSpan(_length);
-        var (tens, ones) = Math.DivRem((uint)payload.Length, 10);
-        var at = tens == 0 ? 1 : 2;
-        span[0] = (byte)'$';
-        span[1] = (byte)('0' + tens);
-        span[at] = (byte)('0' + ones);
-        "\r\n"u8.CopyTo(span[(at + 1)..]);
-        payload.CopyTo(span[(at + 3)..]);
-        "\r\n"u8.CopyTo(span[(at + 3 + payload.Length)..]);
-        _length += at + payload.Length + 5;
+        line = type;
+        var at = 1;
+        if (number >= 10)
+        {
+            if (number >= 100)
+            {
+                Unsafe.Add(ref line, at++) = (byte)('0' + (number / 100));
+                number %= 100;
+            }
+
+            Unsafe.Add(ref line, at++) = (byte)('0' + (number / 10));
+            number %= 10;
+        }
+
+        Unsafe.Add(ref line, at) = (byte)('0' + number);
+        Unsafe.WriteUnaligned(ref Unsafe.Add(ref line, at + 1), LineEnd);
+        return at + 1 + sizeof(ushort);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void BulkThatMayGrow(ReadOnlySpan<byte> payload)
+    {
+        BulkHeader(payload.Length);
+        var span = Reserve(payload.Length + 2);
+        payload.CopyTo(span);
+        span[payload.Length] = (byte)'\r';
+        span[payload.Length + 1] = (byte)'\n';
+        _length += payload.Length + 2;
     }
 
     private void Number(byte type, long value)
     {
         var span = Reserve(NumberBytesMax);
-        span[0] = type;
-        if ((ulong)value < 10)
+        if ((ulong)value < ShortNumberEnd)
         {
-            span[1] = (byte)('0' + value);
-            span[2] = (byte)'\r';
-            span[3] = (byte)'\n';
-            _length += 4;
+            _length += WriteShortNumber(ref span[0], type, (uint)value);
             return;
         }
 
+        span[0] = type;
         Utf8Formatter.TryFormat(value, span[1..], out var digits);
         span[digits + 1] = (byte)'\r';
         span[digits + 2] = (byte)'\n';

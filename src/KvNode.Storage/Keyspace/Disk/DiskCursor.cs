@@ -136,6 +136,10 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
     }
 
+    /// <summary>The key at the position has expired by this time.</summary>
+    /// <inheritdoc cref="VerifyShort"/>
+    public bool IsDue(long clockMs) => ValueHead.IsDue(IsPlain && _keys.TryGetInlineValue(out var record) ? VerifyInline(record) : StoredHead, clockMs);
+
     /// <inheritdoc cref="TreeCursor.VerifyEnd"/>
     public void VerifyEnd(int direction)
     {
@@ -293,6 +297,19 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         {
             (_key, _path) = ([], []);
         }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private ReadOnlySpan<byte> VerifyInline(ReadOnlySpan<byte> record)
+    {
+        if (record.Length <= TreeCursor.HeadBytes && RecordChecksum.Matches(PlainKey, record))
+        {
+            _verified = Verified.All;
+        }
+
+        // For a longer record, and to report damage.
+        VerifyShort();
+        return record;
     }
 
     private void VerifyUnlessLong()

@@ -119,8 +119,7 @@ internal sealed class MergedCursor(
 
         layers.Steps++;
         var isFound = Advance();
-        var isSurelyLive = Ranges is null && _dead.ClockMs == 0 && (_current == Layer.Disk || (_current == Layer.Top && !_top!.IsTombstone));
-        if (!isSurelyLive || _dead.IsOpen)
+        if (_dead.IsOpen || Ranges is not null || !IsSurelyLive())
         {
             Classify(isFound);
         }
@@ -143,6 +142,17 @@ internal sealed class MergedCursor(
         _stepsLost = 0;
         _dead.Close();
         _disk?.Dispose();
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool IsSurelyLive()
+    {
+        if (_current == Layer.Disk)
+        {
+            return _dead.ClockMs == 0 || !_disk!.IsDue(_dead.ClockMs);
+        }
+
+        return _current == Layer.Top && _dead.ClockMs == 0 && !_top!.IsTombstone;
     }
 
     /// <summary>Finds out whether the record is live, and tells the run of dead ones.</summary>

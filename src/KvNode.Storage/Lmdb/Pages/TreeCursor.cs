@@ -42,6 +42,14 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     /// <summary>The walk reads long values to their ends, so it reads that much ahead. A seek clears it.</summary>
     public bool ReadsWholeValues { get; set; }
 
+    /// <returns>False: the value is not in the leaf.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryGetInlineValue(out ReadOnlySpan<byte> value)
+    {
+        value = _node.HasOwnPages ? default : _node.InlineValue;
+        return !_node.HasOwnPages;
+    }
+
     public bool SeekFirst() => SeekEnd(1);
 
     public bool SeekLast() => SeekEnd(-1);
