@@ -20,9 +20,9 @@ internal static class StoredStrings
     /// <param name="expireAtMs">When the key expires; 0 = never.</param>
     public static bool TryGet(ref WriteContext cx, out bool exists, out StringValue text, out long expireAtMs)
     {
-        var isString = TryGet(ref cx, out exists, out text);
-        expireAtMs = exists && cx.Db.TryGetInfo(cx.Args[1], out var info) ? info.ExpireAtMs : 0;
-        return isString;
+        exists = cx.Db.TryGetWithInfo(cx.Args[1], out text, out var info);
+        expireAtMs = info.ExpireAtMs;
+        return !exists || IsString(info.Kind, cx.Reply);
     }
 
     /// <summary>Counts the lookup too.</summary>

@@ -346,6 +346,22 @@ public abstract class KeyspaceView
         return true;
     }
 
+    /// <summary>The same with the key's <see cref="KeyInfo"/>. The meter counts a second lookup for it, as the frozen cluster levels demand.</summary>
+    public bool TryGetWithInfo(ReadOnlySpan<byte> key, out StringValue value, out KeyInfo info)
+    {
+        if (!TryGetStored(key, out var stored))
+        {
+            value = default;
+            info = default;
+            return false;
+        }
+
+        value = StringValue.Of(Layers, stored);
+        Meter.Lookup(key.Length);
+        info = ValueHead.Info(stored);
+        return true;
+    }
+
     /// <summary>Reads a string of the <see cref="SystemDatabase"/>. These are never in chunks.</summary>
     public bool TryGetRecord(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> record)
     {
