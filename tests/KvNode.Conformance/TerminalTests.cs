@@ -1,5 +1,4 @@
 using KvNode.Testing;
-using Xunit;
 
 namespace KvNode.Conformance;
 

@@ -64,7 +64,7 @@ internal sealed class LibraryNode : IAsyncDisposable
         var options = NodeFlags.Parse(flags);
         if (!options.HasTcp)
         {
-            throw new ArgumentException("a node in a library needs a TCP port; the address 127.0.0.1:0 takes a free one", nameof(flags));
+            throw NodeFlags.Refusal("a node in a library needs a TCP port; the address 127.0.0.1:0 takes a free one");
         }
 
         // The host may change its working directory later.
@@ -81,7 +81,7 @@ internal sealed class LibraryNode : IAsyncDisposable
     /// <returns>Null: the exception can stay as it is.</returns>
     private static Exception? ForHost(Exception cause) => Failure.Of(cause) switch
     {
-        { ExitCode: ExitCodes.Usage } failure => new ArgumentException(failure.Message, cause),
+        { ExitCode: ExitCodes.Usage } failure => NodeFlags.Refusal(failure.Message, cause),
         { ExitCode: not ExitCodes.Internal } failure when cause is not IOException => new IOException(failure.Message, cause),
         _ => null,
     };
@@ -96,9 +96,9 @@ internal sealed class LibraryNode : IAsyncDisposable
                 _ = _listening.TrySetResult();
             });
         }
-        catch (Exception e) when (ForHost(e) is { } translated)
+        catch (Exception e) when (ForHost(e) is not null)
         {
-            throw translated;
+            throw ForHost(e)!;
         }
         finally
         {

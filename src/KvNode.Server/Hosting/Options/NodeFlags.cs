@@ -14,8 +14,12 @@ internal static class NodeFlags
         return invocation switch
         {
             Invocation.RunNode run => run.Options,
-            Invocation.Refuse refuse => throw new ArgumentException(refuse.Reason),
-            _ => throw new ArgumentException("only the flags of a node are allowed: no subcommand, file, --help, --version or --parse-snapshot"),
+            Invocation.Refuse refuse => throw Refusal(refuse.Reason),
+            _ => throw Refusal("only the flags of a node are allowed: no subcommand, file, --help, --version or --parse-snapshot"),
         };
     }
+
+#pragma warning disable MA0015 // the message names the flag, and the host knows none of our parameters
+    public static ArgumentException Refusal(string message, Exception? cause = null) => new(message, cause);
+#pragma warning restore MA0015
 }
