@@ -37,6 +37,24 @@ public sealed class RespWriterTests
         Check(reply => reply.Integer(value), $":{value}\r\n", $":{value}\r\n");
 
     [Fact]
+    public void ShortStringsAndNumbersFitAtEachDistanceFromTheBuffersEnd()
+    {
+        const int BufferBytes = 2048;
+        for (var length = 0; length <= 1100; length++)
+        {
+            var text = new string('v', length);
+            for (var room = length; room < length + 30; room++)
+            {
+                using var reply = new RespWriter(firstBytes: BufferBytes);
+                reply.Raw(new byte[BufferBytes - room]);
+                reply.Bulk(Encoding.ASCII.GetBytes(text));
+                reply.Integer(length);
+                Assert.Equal($"${length}\r\n{text}\r\n:{length}\r\n", Encoding.ASCII.GetString(reply.Written[(BufferBytes - room)..]));
+            }
+        }
+    }
+
+    [Fact]
     public void GrowingKeepsWhatWasWritten()
     {
         using var reply = new RespWriter();
