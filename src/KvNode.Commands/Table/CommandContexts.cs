@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
@@ -17,6 +18,19 @@ internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter re
 
     /// <summary>Keys looked up and not found; the caller adds it to its statistics afterwards.</summary>
     public int Misses;
+
+    /// <summary>For a client's command. An object initializer would make the compiler copy the whole context.</summary>
+    [SetsRequiredMembers]
+    public ReadContext(
+        CommandArgs args, KeyspaceView db, RespWriter reply, ScanCursors cursors, ClusterState state, Func<long>? clusterMs,
+        SharedScriptBudget? scriptBudget = null, long? waitedMs = null)
+        : this(args, db, reply, cursors)
+    {
+        State = state;
+        ClusterMs = clusterMs;
+        ScriptBudget = scriptBudget;
+        WaitedMs = waitedMs;
+    }
 
     /// <summary>Counts a key that was looked up.</summary>
     public void CountLookup(bool isFound)
@@ -69,6 +83,18 @@ internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter re
 /// else.</summary>
 internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter reply)
 {
+    /// <summary>For a command of the log. An object initializer would make the compiler copy the whole context.</summary>
+    [SetsRequiredMembers]
+    public WriteContext(CommandArgs args, WriteView db, RespWriter reply, ClusterState state, Channels channels, ServerStats stats, int level, SharedScriptBudget? scriptBudget)
+        : this(args, db, reply)
+    {
+        State = state;
+        Channels = channels;
+        Stats = stats;
+        Level = level;
+        ScriptBudget = scriptBudget;
+    }
+
     public CommandArgs Args { get; } = args;
 
     public WriteView Db { get; } = db;

@@ -75,7 +75,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var replyAt = reply.Length;
-        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget, WaitedMs = waitedMs };
+        var cx = new ReadContext(args, view, reply, Cursors, State, clusterMs, scriptBudget, waitedMs);
         command.Run(ref cx);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.
@@ -91,7 +91,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Runs a read only to see which pages it needs. Nothing counts it, and nobody hears of it.</summary>
     public void Rehearse(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter dropped)
     {
-        var cx = new ReadContext(args, view, dropped, Cursors) { ClusterMs = clusterMs, State = State };
+        var cx = new ReadContext(args, view, dropped, Cursors, State, clusterMs);
         command.Run(ref cx);
     }
 
@@ -99,7 +99,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <returns>The rest; null: the reply is complete.</returns>
     public IEnumerator<Pause>? Begin(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply)
     {
-        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State };
+        var cx = new ReadContext(args, view, reply, Cursors, State, clusterMs);
         var rest = command.Long!(ref cx);
         Note(command, cx);
         return rest;
@@ -426,14 +426,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             return;
         }
 
-        var cx = new WriteContext(args, view, reply)
-        {
-            Level = level,
-            Channels = Channels,
-            State = State,
-            ScriptBudget = scriptBudget,
-            Stats = Stats,
-        };
+        var cx = new WriteContext(args, view, reply, State, Channels, Stats, level, scriptBudget);
         if (view.KeyWatcher is not null)
         {
             Channels.Tracking.Writer = (reply.Client as ClientInfo)?.Tracking;
