@@ -355,16 +355,17 @@ internal sealed class Node : IAsyncDisposable
             _ = _listeners.StopAsync();
         }
 
-        await StopJobsAsync();
-        await AttemptAsync(() => _engine.HandOverAsync().AsTask());
-        await AttemptAsync(_listeners.StopAsync);
+        var steps = new StopSteps(_scope, _log);
+        await StopJobsAsync(steps);
+        await steps.RunAsync(() => _engine.HandOverAsync().AsTask());
+        await steps.RunAsync(_listeners.StopAsync);
         var clients = clock.ElapsedMilliseconds;
-        await AttemptAsync(async () => IsDrained = !(await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()))).Contains(false));
-        await AttemptAsync(_engine);
+        await steps.RunAsync(async () => IsDrained = !(await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()))).Contains(false));
+        await steps.RunAsync(_engine);
         await _failing.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
-        await AttemptBlockingAsync(() => UnlessFailed(() => _lostDisk.OrderIfUnused(_rejoin)), _machine.Dispose, _store.Dispose);
-        await AttemptBlockingAsync(LogEnd, () => UnlessFailed(() => EachFeature(feature => feature.Close(_options.DataDirectory))));
+        await steps.RunBlockingAsync(() => UnlessFailed(() => _lostDisk.OrderIfUnused(_rejoin)), _machine.Dispose, _store.Dispose);
+        await steps.RunBlockingAsync(LogEnd, () => UnlessFailed(() => EachFeature(feature => feature.Close(_options.DataDirectory))));
         _logLock?.Dispose();
         _security.Tls?.Dispose();
 
@@ -379,57 +380,18 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private async Task StopJobsAsync()
+    private async Task StopJobsAsync(StopSteps steps)
     {
-        await AttemptAsync(_lostDisk);
+        await steps.RunAsync(_lostDisk);
         await _featuresServing;
         await _watch.DisposeAsync();
         _memory.Dispose();
-        await AttemptAsync(_startup);
-        await AttemptAsync(_users);
-        await AttemptAsync(_settings);
-        await AttemptAsync(() => _founding);
+        await steps.RunAsync(_startup);
+        await steps.RunAsync(_users);
+        await steps.RunAsync(_settings);
+        await steps.RunAsync(() => _founding);
         _alarm?.Dispose();
-        await AttemptBlockingAsync([.. _executor.State.Features.Select(static feature => (Action)feature.Stop)]);
-    }
-
-    private Task AttemptAsync(IAsyncDisposable part) => AttemptAsync(() => part.DisposeAsync().AsTask());
-
-    /// <summary>A guest goes on with its stop after an error, because no exit frees what it holds.</summary>
-    private async Task AttemptAsync(Func<Task> step)
-    {
-        try
-        {
-            await step();
-        }
-        catch (Exception e) when (_scope.IsGuest)
-        {
-            OnStopError(e);
-        }
-    }
-
-    private Task AttemptBlockingAsync(params Action[] steps) => AttemptAsync(() => NodeWork.BlockAsync(() =>
-    {
-        foreach (var step in steps)
-        {
-            try
-            {
-                step();
-            }
-            catch (Exception e) when (_scope.IsGuest)
-            {
-                OnStopError(e);
-            }
-        }
-    }));
-
-    private void OnStopError(Exception error)
-    {
-        _scope.Fail(error);
-        if (error is not (OperationCanceledException or NodeStoppedException))
-        {
-            Log.StopStepFailed(_log, error);
-        }
+        await steps.RunBlockingAsync([.. _executor.State.Features.Select(static feature => (Action)feature.Stop)]);
     }
 
     private void UnlessFailed(Action write)
