@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the release program, and writes all tables and the picture of docs/performance.md: bench/figures.sh [part...]
+# Measures the release program, and writes docs/ratios.svg and all tables of docs/reference/performance.md: bench/figures.sh [part...]
 #
 # It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
@@ -50,14 +50,14 @@ table() {
         { number += !row++ }
         number != wanted || (row > 2 && $0 ~ unwanted) { next }
         { for (i = 1; i < NF - 1; i++) if (columns == "  " || index(columns, " " i " ")) printf "| %s ", row == 2 ? "---" : $(i + 1)
-          print "|" }' "$outputs/$1.md" | sed 's/kvnode/KvNode/g; s/kvrocks/Kvrocks/g; s/valkey/Valkey/g; s/redis/Redis/g; s/| cluster |/| three nodes |/'
+          print "|" }' "$outputs/$1.md" | sed -E -f bench/names.sed
 }
 
 # Puts standard input between the page's two marks of this name.
 place() { # name
     cat >"$outputs/table"
     [ "$(wc -l <"$outputs/table")" -gt 2 ] || die 70 "the table $1 has no rows"
-    grep -qxF "<!-- table: $1 -->" "$page" || die 70 "docs/performance.md has no mark for the table $1"
+    grep -qxF "<!-- table: $1 -->" "$page" || die 70 "docs/reference/performance.md has no mark for the table $1"
     sed -i -e "/^<!-- table: $1 -->/r $outputs/table" -e "/^<!-- table: $1 -->/,/^<!-- end -->/{/^|/d}" "$page"
 }
 
@@ -80,7 +80,8 @@ write_part() { # part
             table values 1 | awk -f bench/ratios.awk >docs/ratios.svg
             ;;
         cost) table cost 1 | place cpu ;;
-        counts | search | vectors | disk | zones) table "$1" 1 | place "$1" ;;
+        counts) table counts 1 "" "ZADD|ZRANGE" | place counts ;;
+        search | vectors | disk | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 7" | place etcd ;;
         latency) table latency 2 "1 2 3 5 7" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
@@ -110,10 +111,10 @@ write_part() { # part
 
 write_page() {
     local part
-    cp docs/performance.md "$page"
+    cp docs/reference/performance.md "$page"
     [ "$parts" != "$all_parts" ] || setup | place setup
     for part in $parts; do write_part "$part"; done
-    cp "$page" docs/performance.md
+    cp "$page" docs/reference/performance.md
 }
 
 for part in $parts; do [[ " $all_parts " = *" $part "* ]] || die 64 "'$part' is none of: $all_parts"; done
@@ -129,4 +130,4 @@ page=$outputs/page
 mkdir -p "$outputs"
 measure_all
 write_page
-say "docs/performance.md is written; ./test.sh quick Tidy names the README's figures that differ from it"
+say "docs/reference/performance.md is written; ./test.sh quick Tidy names the README's figures that differ from it"

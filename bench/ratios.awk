@@ -3,7 +3,7 @@ BEGIN {
     FS = " *[|] *"
     split("#e8590c #2f81f7", colour, " ")
     grey = "#7d8590"
-    width = 720; left = 160; right = width - 44; top = 56; bar = 11; step = 30; most = 1.5
+    width = 860; left = 300; right = width - 44; top = 56; bar = 11; step = 30; most = 1.5
 }
 
 function x(ratio) { return left + (right - left) * ratio / most }

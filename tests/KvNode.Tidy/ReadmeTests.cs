@@ -16,7 +16,7 @@ public sealed partial class ReadmeTests
 {
     private const string Readme = "README.md";
     private const string Index = "docs/README.md";
-    private const string Performance = "docs/performance.md";
+    private const string Performance = "docs/reference/performance.md";
 
     /// <summary>As <c>wc -w</c> counts them, with the transcripts and the bars of tables.</summary>
     private const int ReadmeWordsMax = 780;
@@ -144,6 +144,7 @@ public sealed partial class ReadmeTests
     [Theory]
     [InlineData(Readme)]
     [InlineData(Performance)]
+    [InlineData("docs/performance.md")]
     [InlineData("bench/README.md")]
     public void RatiosAndRatesStandInTablesOnly(string page) =>
         SourceTree.ExpectNone(SourceTree.LinesWhere([page], static line => !line.StartsWith('|') && RatioOrRate().IsMatch(line)));
@@ -197,7 +198,7 @@ public sealed partial class ReadmeTests
     [GeneratedRegex(@"\]\((?<target>[^)#\s]*)(\#(?<anchor>[^)\s]+))?\)", RegexOptions.ExplicitCapture)]
     private static partial Regex Link();
 
-    [GeneratedRegex(@"\[(?>[^\]0-9]*(?<figure>[0-9]+([,.][0-9]+)*))+[^\]0-9]*\]\(docs/performance\.md\#(?<anchor>[^)]+)\)", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"\[(?>[^\]0-9]*(?<figure>[0-9]+([,.][0-9]+)*))+[^\]0-9]*\]\(docs/reference/performance\.md\#(?<anchor>[^)]+)\)", RegexOptions.ExplicitCapture)]
     private static partial Regex LinkWithFigures();
 
     [GeneratedRegex(@"[0-9] times\b|[0-9]\.[0-9]+ of\b|[0-9] ?[kM]/s\b")]
