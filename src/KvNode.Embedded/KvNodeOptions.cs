@@ -57,6 +57,14 @@ public sealed class KvNodeOptions
             }
         }
 
+        foreach (var (directive, own) in new[] { ("port", "addr"), ("bind", "addr"), ("dir", "data") })
+        {
+            if (flags.ContainsKey(directive) && flags.ContainsKey(own))
+            {
+                throw new ArgumentException($"--{own} is set twice, once by --{directive}", nameof(options));
+            }
+        }
+
         // Behind an equals sign, no value passes for a flag or a subcommand. The parser would miss an empty one there.
         return [.. flags.SelectMany(static IEnumerable<string> (flag) => flag.Value.Length == 0 ? [$"--{flag.Key}", ""] : [$"--{flag.Key}={flag.Value}"])];
     }

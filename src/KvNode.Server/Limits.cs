@@ -373,6 +373,9 @@ internal static class Limits
     /// <summary>The owner of a guest waits so long for its stop after a fatal error.</summary>
     public static TimeSpan FailedStopTimeMax { get; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>The address space that a guest's store begins with. A process has 128 TiB for itself and all its guests.</summary>
+    public const long GuestMapBytes = 128L << 30;
+
     /// <summary><c>--write-buffer</c>: writes gathered in memory before they are flushed into LMDB in one commit.</summary>
     public static Bounds WriteBufferBytes { get; } = new(1 * MiB, 128 * MiB, 1024 * MiB);
 

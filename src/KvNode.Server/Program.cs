@@ -8,6 +8,7 @@ if (!OperatingSystem.IsLinux())
 // The log and the backups hold all values, and the hashes of passwords.
 KvNode.Native.Libc.CloseFilesToOthers();
 HomeDirectory.NameIfUnknown();
+Keypad.LeaveAlone();
 SocketEngine.Prepare();
 if (OpenFiles.Max() < KvNode.Server.Limits.FilesMin)
 {

@@ -22,6 +22,9 @@ public sealed class TerminalTests : IDisposable
     }
 
     [Fact]
+    public void TheTerminalKeepsItsKeypadMode() => Assert.Matches(@"\Akvnode [0-9.]+\s*\z", Shell("TERM=xterm script -qec 'kvnode -v' /dev/null").Text);
+
+    [Fact]
     public void LongJobsShowProgressOnlyOnATerminal()
     {
         using var node = NodeProcess.Start(_directory.Sub("data"));

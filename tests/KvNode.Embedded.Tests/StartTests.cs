@@ -86,6 +86,7 @@ public sealed class StartTests : IDisposable
     [InlineData("maxmemory", "much", "maxmemory")]
     [InlineData("hang-up", "perhaps", "--hang-up")]
     [InlineData("data", "other", "--data is set twice")]
+    [InlineData("port", "7000", "--addr is set twice")]
     [InlineData("timeout 5", "", "not the name of a flag")]
     [InlineData("timeout", null, "--timeout has no value")]
     [InlineData("parse-snapshot", "file", "only the flags of a node")]

@@ -72,7 +72,7 @@ public sealed class ProcessStateTests
     [InlineData(@"(new Timer|\.CreateTimer|\bTimer \w+ = new)\((?!\s*NodeWork\.Guard)", "RunningTime ServiceNotifier StatusWriter")]
     [InlineData(@"\bDirectory\.CreateDirectory\([^,]*?;|\bFile\.(Create\(|WriteAll|AppendAll|OpenWrite)|(\bFile\.Open\w*|new FileStream)\([^{;]*FileMode\.(\w*Create|Append)", "PrivateFiles")]
     [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch MemoryCommands KvNodeHost")]
-    [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "Program KvNodeHost HomeDirectory SocketEngine")]
+    [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "Program KvNodeHost HomeDirectory Keypad SocketEngine")]
     [InlineData(@"\bConsole\.|new FatalExit", "Application FatalExit LogSink OpenFiles Platform TransferFeatures FilePart StatusWriter")]
     public void ANodeLeavesItsProcessAlone(string pattern, string exceptions) => SourceTree.ExpectNone(
         SourceTree.Under(["src"], ".cs")

@@ -66,7 +66,7 @@ internal static class Application
                 await Console.Out.WriteAsync(say.Text);
                 return ExitCodes.Ok;
             case Invocation.Refuse refuse:
-                var command = line.Pages.OfLine(arguments).Command;
+                var command = (arguments is [HelpRequests.HelpName, ..] ? line.Pages.Node : line.Pages.OfLine(arguments)).Command;
                 await Console.Error.WriteLineAsync(Journal.WithPriority(LogLevel.Error, $"kvnode: {refuse.Reason}{Remedy.For(refuse.Reason)}\nTry '{command} --help'."));
                 return ExitCodes.Usage;
             case var invocation:

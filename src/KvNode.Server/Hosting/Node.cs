@@ -256,6 +256,7 @@ internal sealed class Node : IAsyncDisposable
         WriteBufferBytes = options.WriteBufferBytes,
         WriteBufferBytesMax = options.WriteBufferBytesMax,
         LogDirectory = options.LogDirectory,
+        MapBytes = options.IsGuest ? Limits.GuestMapBytes : StoreOptions.DefaultMapBytes,
         StopTime = Limits.StopFlushTimeMax,
         BatchBytesInMemory = options.Memory.SpillFromBytes,
         AvailableMemory = () => options.Memory.Limit.ReadAvailable(ownBytes: options.IsGuest ? GuestBytes : null),

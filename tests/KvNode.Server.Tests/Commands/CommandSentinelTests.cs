@@ -79,7 +79,7 @@ public sealed class CommandSentinelTests : IDisposable
 
     [Theory]
     [InlineData("--sentinel-name", "two words", "no blank")]
-    [InlineData("--sentinel-addr", "26379", "has no port")]
+    [InlineData("--sentinel-addr", "26379", "has no host")]
     [InlineData("--sentinel-advertise", "a:1", "needs --sentinel-addr")]
     public void AWrongFlagIsRefused(string flag, string value, string reason) =>
         Assert.Contains(reason, Assert.IsType<Invocation.Refuse>(new CommandLine(static _ => null).Parse([flag, value])).Reason, StringComparison.Ordinal);

@@ -82,6 +82,7 @@ public sealed partial class HelpTests
     [InlineData("--data d restore a -detach", "--detach")]
     [InlineData("sync a:1 b:1 --flsuh", "--flush")]
     [InlineData("cli --wiat 1 PING", "--wait")]
+    [InlineData("ping", "kvnode cli ping")]
     [InlineData("shards --usr u", "--user")]
     public void ATypoGetsASuggestion(string line, string meant) => Assert.EndsWith($". Did you mean '{meant}'?", Refusal(line), StringComparison.Ordinal);
 

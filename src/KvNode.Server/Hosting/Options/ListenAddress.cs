@@ -25,7 +25,9 @@ internal sealed record ListenAddress(string Host, int Port)
         var colon = text.LastIndexOf(':');
         if (colon < 0)
         {
-            return $"'{text}' has no port; write host:port, [ipv6]:port or :port";
+            return ushort.TryParse(text, out _)
+                ? $"'{text}' has no host; write 127.0.0.1:{text}, or :{text} for all addresses"
+                : $"'{text}' has no port; write host:port, [ipv6]:port or :port";
         }
 
         var host = text[..colon];

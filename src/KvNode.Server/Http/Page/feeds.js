@@ -16,5 +16,5 @@ function feedRow(feed) {
             make("div", [bar([["", full]]), phrases(count(feed.length, "entry", "entries"), bytes(feed.bytes))], { className: "gauge first" }),
             soft(`keeps ${count(feed.maxlen, "entry", "entries")} or ${bytes(feed.maxbytes)}`)]),
         make("td", [keysAt(decode(fromPercents(feed.prefix))), soft(feed.values === "1" ? " with values" : "")]),
-        make("td", [code(feed.last_id), soft(` after ${count(feed.resets, "reset")}`)])]);
+        make("td", [code(feed.last_id), soft(feed.resets > 1 ? ` after ${count(feed.resets, "reset")}` : "")])]);
 }

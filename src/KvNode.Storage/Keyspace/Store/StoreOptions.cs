@@ -5,6 +5,8 @@ namespace KvNode.Storage;
 /// <summary>How a store is opened.</summary>
 public sealed record StoreOptions
 {
+    public const long DefaultMapBytes = 1L << 40;
+
     /// <summary>The types of value that the store may hold.</summary>
     public required ValueLayouts Layouts { get; init; }
 
@@ -49,7 +51,7 @@ public sealed record StoreOptions
     public PageOptions Pages { get; init; } = new();
 
     /// <summary>First size of LMDB's map in bytes; where the address space has no room for it, less.</summary>
-    public long MapBytes { get; init; } = 1L << 40;
+    public long MapBytes { get; init; } = DefaultMapBytes;
 
     /// <summary>
     /// Called with an index before state up to it is made durable: the log must be durable up to there first, so that

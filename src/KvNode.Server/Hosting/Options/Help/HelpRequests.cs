@@ -32,6 +32,7 @@ internal static class HelpRequests
     /// <returns>Null: the line asks for something else.</returns>
     public static Invocation? Answer(string[] arguments, CommandLine line) => arguments switch
     {
+        ["-v"] => Lines([CommandLine.VersionText]),
         [ListNames] => Lines(line.Tools.Select(static tool => tool.Name).Concat(line.Settings.Select(static setting => setting.Flag))),
         [Complete, .. var before, var word] => Lines(ShellCompletion.Of(before, word, line.Pages)),
 

@@ -1,3 +1,6 @@
+using System.Text;
+using KvNode.Commands.Table;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>Looks for a mistyped subcommand or flag in a line that was refused.</summary>
@@ -13,9 +16,15 @@ internal static class Suggestions
     private static string FindHint(string reason, string[] arguments, HelpPages pages)
     {
         var page = pages.OfLine(arguments);
+        if (page.IsOfNode && reason.Contains("'-p'", StringComparison.Ordinal))
+        {
+            return ". A node takes --port or --addr, and 'kvnode cli -p' talks to one";
+        }
+
         if (page.IsOfNode && arguments is [[not '-', ..] and not ("redis-server" or "valkey-server") and var first, ..] && !File.Exists(first))
         {
-            return Typos.Hint(first, [.. pages.Subcommands.Select(static entry => entry.Name), "redis-server", "--version"]);
+            var hint = Typos.Hint(first, [.. pages.Subcommands.Select(static entry => entry.Name), "redis-server", "--version"]);
+            return hint.Length == 0 && CommandTable.Default.TryFind(Encoding.UTF8.GetBytes(first), out _) ? $". Did you mean 'kvnode cli {first}'?" : hint;
         }
 
         return page.WithoutValues(arguments).Where(static word => word is ['-', _, _, ..])
