@@ -149,6 +149,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
+        view.Meter.BeginBatch();
         _writes.Begin();
         _staleUsers = header.HasLogins && BatchUsers.RevisionIn(payload) < State.Users.StoredRevision ? BatchUsers.Read(payload, header) : default;
         _loadMax = header.IsPaced ? Load + CommandLimits.BatchLoadMax : long.MaxValue;
@@ -362,6 +363,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             Load += view.Meter.ExemptWork - exempt;
         }
 
+        _loadMax -= view.Meter.TakeCountLoad();
         Stats.Entries.NoteStep(Load - load);
     }
 

@@ -81,6 +81,23 @@ public sealed class PacingTests : IDisposable
         Assert.InRange(Entries.PostponedWrites, 0, 100);
     }
 
+    /// <summary>Each script's budget pays for a count of the set, and a walk over the offset would cost nearly as much.</summary>
+    [Theory]
+    [InlineData("'ZREVRANK','board','m100'", ":19899\r\n")]
+    [InlineData("'ZRANGE','board',15000,15000", "*1\r\n$6\r\nm15000\r\n")]
+    [InlineData("'ZREVRANGEBYSCORE','board','(19000',0,'LIMIT',15000,1", "*1\r\n$5\r\nm3999\r\n")]
+    [InlineData("'ZRANGESTORE','page','board',4990,'+inf','BYSCORE','LIMIT',15000,20", ":10\r\n")]
+    public void RanksInALargeSetAreALightLoad(string call, string reply)
+    {
+        const int Members = 20_000;
+        _ = _client.Ask(Encode($"ZADD board {string.Join(' ', Enumerable.Range(0, Members).Select(static i => $"{i} m{i}"))}"));
+        Entries.Clear();
+        Assert.Equal(string.Concat(Enumerable.Repeat(reply, 50)), Connect().Ask(Repeat($"EVAL return(redis.call({call})) 0", 50)));
+        Assert.InRange(Entries.StepWorkPeak, 1, 4 * Members);
+        Assert.Equal(0, Entries.PostponedWrites);
+        RequireShortEntries();
+    }
+
     /// <param name="watcher">It makes the short writes costly.</param>
     [Theory]
     [InlineData("FT.CREATE i PREFIX 1 a SCHEMA text TEXT", "RENAME a b;RENAME b a")]

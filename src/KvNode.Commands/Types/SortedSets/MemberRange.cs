@@ -231,10 +231,10 @@ internal ref struct MemberRange
     }
 
     /// <summary>Makes a range with a long offset one by rank, if the set finds ranks faster than it passes the offset.</summary>
-    public void SkipOffset(scoped in SortedSetValue set)
+    public void SkipOffset(scoped in SortedSetValue set, int level)
     {
         var offset = Math.Min(Offset, set.Count);
-        if (!HasLongOffset || offset <= WalkedOffsetMax || !set.Order.PrefersSearch(offset) || !IsInOrder(set, out var score))
+        if (!HasLongOffset || offset <= WalkedOffsetMax || !set.Order.PrefersSearch(offset, mayCharge: level >= ClusterLevel.Fourth) || !IsInOrder(set, out var score))
         {
             return;
         }

@@ -118,7 +118,7 @@ internal static class SortedSetRangeCommands
             return;
         }
 
-        range.SkipOffset(set);
+        range.SkipOffset(set, cx.Level);
         if (range.Kind == RangeKind.Rank)
         {
             ReturnRanks(cx.Reply, set, range);
@@ -196,7 +196,7 @@ internal static class SortedSetRangeCommands
             return null;
         }
 
-        range.SkipOffset(set);
+        range.SkipOffset(set, cx.Level);
         var count = range.Count(set, out var first, out var score);
         MemberReply.WriteHeader(cx.Reply, count, range.HasScores);
         return first is null ? null : Write(cx.Reply, set.ScanFrom(score, first, range.IsReverse), count, range.HasScores);
@@ -265,6 +265,8 @@ internal static class SortedSetRangeCommands
         {
             return;
         }
+
+        range.SkipOffset(source, cx.Level);
 
         // The target may be the source: the walk goes on to show what that was.
         using var members = new MemberWalk(source, range);

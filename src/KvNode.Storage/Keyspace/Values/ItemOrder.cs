@@ -33,8 +33,17 @@ public readonly struct ItemOrder
     public bool IsSearchFree => IsUnpriced && HasCounts;
 
     /// <summary>A search by rank is better than a walk over so many items. A reader with time counts the collection for later ones.</summary>
-    public bool PrefersSearch(long passed) =>
-        IsSearchFree || (IsUnpriced && Layers.IsPublished && !_view.IsPrompt && passed >= Math.Max(FewItems, _count / FewItems));
+    /// <param name="mayCharge">A budget may pay for the search in place of the walk. All nodes decide that alike.</param>
+    public bool PrefersSearch(long passed, bool mayCharge)
+    {
+        var isFar = passed >= Math.Max(FewItems, _count / FewItems);
+        if (IsUnpriced)
+        {
+            return HasCounts || (isFar && Layers.IsPublished && !_view.IsPrompt);
+        }
+
+        return mayCharge && isFar && !IsSmall && Meter.AffordsRanks(_id, _count);
+    }
 
     /// <summary>So many items have to be counted to find a rank. A write command is told so once, and pays for them.</summary>
     public long TakeUncounted(long rank) => rank <= FewItems || IsSmall ? 0 : PayForCounting();
@@ -175,7 +184,7 @@ public readonly struct ItemOrder
             return;
         }
 
-        Meter.CountRanks(_id, _count);
+        Meter.CountRanks(_id, _count, HasCounts, Layers.IsWriting);
         Meter.Compute(_count / ItemRanks.StretchItems / StretchesPerStep);
         Meter.Visit(Math.Min((long)Passed * name.Length, ItemRanks.StretchBytes), Passed);
         if (Collection.PrefixBytes + name.Length >= ItemRanks.NameBytesMax)

@@ -31,11 +31,18 @@ public sealed class WorkMeter
     // The load of a byte that is written in an exemption. A record then has about the price of a write.
     private const int ExemptByteLoad = 4;
 
+    // A node rarely has to count a collection, so a batch bears only this part of the price, up to a bound.
+    private const int CountLoadDivisor = 16;
+    private const int CountLoadMax = 625_000;
+
     // The bytes that the versions of each rewritten value have taken from the budget.
     private readonly Dictionary<ulong, long> _rewritten = [];
 
     // The collections whose ranks are paid for.
     private readonly HashSet<ulong> _ranked = [];
+    private readonly HashSet<ulong> _rankedInBatch = [];
+    private long _countWork;
+    private long _countLoad;
     private long _workMax = long.MaxValue;
     private long _bytesMax = long.MaxValue;
     private long _heldMax = long.MaxValue;
@@ -60,7 +67,7 @@ public sealed class WorkMeter
     public long ExemptWork { get; private set; }
 
     /// <summary>Work and memory in one number. Its growth during a write is the same on all nodes, and decides where a batch of writes stops.</summary>
-    public long Load => Work + WrittenBytes + ExemptWork;
+    public long Load => Work - _countWork + WrittenBytes + ExemptWork;
 
     /// <summary>There is a budget, and no pause. Without one, nobody need work to find a price.</summary>
     public bool IsOn => _workMax != long.MaxValue;
@@ -80,6 +87,22 @@ public sealed class WorkMeter
         (_workMax, _bytesMax, Work, WrittenBytes, HeldBytes) = (workMax, bytesMax, 0, 0, 0);
         (_freeWork, _freeBytes, _heldMax) = (0, 0, long.MaxValue);
         _ranked.Clear();
+        _countWork = 0;
+    }
+
+    /// <summary>Forgets the collections of <see cref="TakeCountLoad"/>.</summary>
+    public void BeginBatch()
+    {
+        _rankedInBatch.Clear();
+        _countLoad = 0;
+    }
+
+    /// <summary>The load of counting the collections whose ranks the batch's writes have first asked for since the last call. <see cref="Load"/> leaves it out.</summary>
+    public long TakeCountLoad()
+    {
+        var load = _countLoad;
+        _countLoad = 0;
+        return load;
     }
 
     /// <summary>Adds to the bytes of a budget.</summary>
@@ -201,18 +224,33 @@ public sealed class WorkMeter
 
     /// <summary>Charges the counting of a collection's items once, whether this node has counted them already or not. A node remembers only so
     /// many counts, so the meter does too.</summary>
-    internal void CountRanks(ulong id, long items)
+    /// <param name="isCounted">This node has the counts, so a read's quota need not hear of them.</param>
+    /// <param name="isWriting">All nodes run the command.</param>
+    internal void CountRanks(ulong id, long items, bool isCounted, bool isWriting)
     {
-        if (IsOn && _ranked.Add(id))
+        if (!IsOn || !_ranked.Add(id))
         {
-            if (_ranked.Count > RankedCollections.RememberedMax / 2)
-            {
-                _ranked.Clear();
-            }
-
-            Visit(0, items);
+            return;
         }
+
+        if (_ranked.Count > RankedCollections.RememberedMax / 2)
+        {
+            _ranked.Clear();
+        }
+
+        var price = items * VisitPrice;
+        if (isWriting && _rankedInBatch.Add(id))
+        {
+            _countLoad += Math.Min(price / CountLoadDivisor, CountLoadMax);
+        }
+
+        _countWork += price;
+        using var quota = ReadQuota.Enter(isCounted ? null : ReadQuota.Current);
+        Charge(price);
     }
+
+    /// <summary>The count of a collection is paid for, or leaves most of the budget.</summary>
+    internal bool AffordsRanks(ulong id, long items) => IsOn && (_ranked.Contains(id) || Work + (items * VisitPrice) <= _workMax / 8);
 
     private void Charge(long units)
     {
