@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 
 namespace KvNode;
 
@@ -58,7 +59,11 @@ public sealed class NodeScope
     /// <summary>The guest has stopped for good. Threads that wait for work end now.</summary>
     public CancellationToken Ending => IsGuest ? _ending.Token : CancellationToken.None;
 
-    internal static NodeScope? Guest => s_hasGuests ? Flow.Value : null;
+    internal static NodeScope? Guest
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => s_hasGuests ? FindGuest() : null;
+    }
 
     /// <summary>Runs the whole life of a guest in a new scope, and then ends the scope's threads.</summary>
     /// <remarks>The guest inherits nothing from its caller: no culture, no synchronization context and no async-local value.</remarks>
@@ -151,6 +156,9 @@ public sealed class NodeScope
         var parts = _parts;
         return slot < parts.Length && parts[slot] is T part ? part : AddPart<T>(slot);
     }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static NodeScope? FindGuest() => Flow.Value;
 
     private T AddPart<T>(int slot)
         where T : class, new()
