@@ -6,6 +6,8 @@ namespace KvNode.Tidy;
 /// <summary>The manual's list of all commands, by the groups of <c>COMMAND DOCS</c>.</summary>
 internal static class CommandList
 {
+    private const int NamesPerLine = 8;
+
     private static readonly (string Name, string Heading)[] Groups =
     [
         ("generic", "Keys"), ("string", "Strings"), ("bitmap", "Bitmaps"), ("hyperloglog", "HyperLogLog"), ("hash", "Hashes"), ("list", "Lists"), ("set", "Sets"),
@@ -14,12 +16,13 @@ internal static class CommandList
         ("cluster", "Redis Cluster"), ("sentinel", "Sentinel"), ("codis", "Codis"),
     ];
 
-    /// <summary>Other servers lack these commands, or give them another meaning. The same holds for the whole group <c>raft</c>.</summary>
+    /// <summary>Other servers lack these commands, or give them other options or another meaning. The same holds for the whole group <c>raft</c>.
+    /// The list has their syntax and summary, and only the names of the rest. <c>FEED</c> has its own page.</summary>
     private static readonly string[] Described =
     [
-        "KEYS", "PDEL", "DELIF", "UNLINK", "GETREV", "OBJECT|IDLETIME", "WAIT", "WAITAOF", "FEED|CREATE", "FEED|DROP", "FEED|LIST",
+        "KEYS", "PDEL", "DELIF", "SET", "DELEX", "GETREV", "OBJECT|IDLETIME", "WAIT", "WAITAOF",
         "TIME", "BGREWRITEAOF", "LASTSAVE", "FAILOVER", "LATENCY|TIMELINE", "READONLY", "SCRIPT|KILL", "FUNCTION|KILL",
-        "CLUSTER|COUNT-FAILURE-REPORTS", "CLUSTER|FAILOVER", "CLUSTER|TAKEOVER", "CLUSTER|DETACH", "CLUSTER|RESET", "CLUSTER|MIGRATESLOTS", "CLUSTER|OVERVIEW",
+        "CLUSTER|COUNT-FAILURE-REPORTS", "CLUSTER|FAILOVER", "CLUSTER|TAKEOVER", "CLUSTER|DETACH", "CLUSTER|RESET", "CLUSTER|OVERVIEW",
         "SENTINEL|IS-MASTER-DOWN-BY-ADDR", "SENTINEL|MONITOR", "SENTINEL|CONFIG", "SENTINEL|PENDING-SCRIPTS",
         "SLOTINFO", "SLOTSMGRT", "SLOTSMGRTTAG", "SLOTSMGRT-EXEC-WRAPPER_RO",
     ];
@@ -45,7 +48,8 @@ internal static class CommandList
     {
         if (!Array.TrueForAll(rows, IsDescribed))
         {
-            text.Append("\n```text\n").AppendJoin('\n', rows.Where(static row => !IsDescribed(row)).Select(Usage)).Append("\n```\n");
+            var names = rows.Where(static row => !IsDescribed(row)).Select(static row => $"`{Name(row)}`");
+            text.Append('\n').AppendJoin(",\n", names.Chunk(NamesPerLine).Select(static line => string.Join(", ", line))).Append('\n');
         }
 
         if (Array.Exists(rows, IsDescribed))
@@ -64,8 +68,12 @@ internal static class CommandList
 
     private static bool IsDescribed(CommandSpec row) => row.Group.Name == "raft"
         || Described.Contains(row.Name, StringComparer.Ordinal)
-        || row.Summary.StartsWith("Refuses", StringComparison.Ordinal)
+        || IsRefused(row)
         || row.Summary.StartsWith("Does nothing", StringComparison.Ordinal);
 
-    private static string Usage(CommandSpec row) => $"{row.Name.Replace('|', ' ')} {row.Syntax}".TrimEnd();
+    private static bool IsRefused(CommandSpec row) => row.Summary.StartsWith("Refuses", StringComparison.Ordinal);
+
+    private static string Name(CommandSpec row) => row.Name.Replace('|', ' ');
+
+    private static string Usage(CommandSpec row) => IsRefused(row) ? Name(row) : $"{Name(row)} {row.Syntax}".TrimEnd();
 }

@@ -29,11 +29,13 @@ public sealed partial class ReadmeTests
     [Fact]
     public void FlagTableIsTheCodes()
     {
-        var table = new StringBuilder("| flag | default | environment | meaning |\n| --- | --- | --- | --- |\n");
+        var table = new StringBuilder("| flag | default | meaning |\n| --- | --- | --- |\n");
         foreach (var setting in new CommandLine(static _ => null).Settings)
         {
+            // The page gives this rule in place of a column.
+            Assert.Equal($"KVNODE_{setting.Flag[2..].ToUpperInvariant().Replace('-', '_')}", setting.Variable);
             var otherwise = setting.Default.Length == 0 ? "" : $"`{setting.Default}`";
-            AppendRow(table, $"`{setting.Flag} {setting.Value}`", otherwise, $"`{setting.Variable}`", setting.Meaning);
+            AppendRow(table, $"`{setting.Flag} {setting.Value}`", otherwise, setting.Meaning);
         }
 
         ExpectTable("docs/reference/configuration.md", "flags", table);
