@@ -120,9 +120,10 @@ public sealed class ShardRoomTests
 
     /// <summary>The flush of small, scattered keys rewrites most of the store.</summary>
     [Theory]
-    [InlineData(1, 300)]
-    [InlineData(3, 20_000)]
-    public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members, int valueBytes)
+    [InlineData(1, 300, 1)]
+    [InlineData(1, 300, 3000)]
+    [InlineData(3, 20_000, 1)]
+    public void AShardThatItsClientsHaveFilledGetsRoomByGivingSlotsAway(int members, int valueBytes, int keysPerWrite)
     {
         using var sharded = Start([members, 1], new ClusterOptions { Arguments = ["--cluster-mode", "--compression", "false"], DiskSize = "60m" });
         var (a, b) = (sharded[0].WaitForLeader(), sharded[1].Nodes[0]);
@@ -131,7 +132,7 @@ public sealed class ShardRoomTests
         sharded.WaitUntil(
             () =>
             {
-                var writes = string.Concat(Enumerable.Range(0, 2_000_000 / valueBytes).Select(_ => $"SET {random.NextInt64()} {value}\r\n"));
+                var writes = string.Concat(Enumerable.Range(0, 2_000_000 / valueBytes / keysPerWrite).Select(_ => ScatteredWrite(random, keysPerWrite, value)));
                 return Tool.Run("redis-cli", ["-u", $"redis://{a.Advertised}", "--pipe"], Encoding.ASCII.GetBytes(writes)).Errors.Contains("MISCONF", StringComparison.Ordinal);
             },
             "the disk does not fill");
@@ -179,6 +180,14 @@ public sealed class ShardRoomTests
         Assert.InRange(Number(a, "used_memory"), before * 0.48, before * 0.52);
         sharded.WaitUntil(() => Number(b, "used_memory") > before * 0.48, "the target does not count its keys");
         Assert.Equal("+OK", Text(a, "SET", "foo", "1"));
+    }
+
+    /// <summary>An MSET whose keys share a slot, and lie far apart in the store.</summary>
+    private static string ScatteredWrite(Random random, int keys, string value)
+    {
+        var tag = random.Next();
+        string[] words = ["MSET", .. Enumerable.Range(0, keys).SelectMany(_ => (string[])[$"{random.Next()}{{{tag}}}", value])];
+        return $"*{words.Length}\r\n{string.Concat(words.Select(static word => $"${word.Length}\r\n{word}\r\n"))}";
     }
 
     private static long Number(ClusterNode node, string field) => long.Parse(RaftInfo.Parse(Ask(node, "INFO").Text).Fields[field], CultureInfo.InvariantCulture);

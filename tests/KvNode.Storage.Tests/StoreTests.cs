@@ -171,6 +171,35 @@ public sealed class StoreTests : IDisposable
         Assert.Equal(800UL, store.DurableIndex);
     }
 
+    /// <summary>Each flush rewrites all pages.</summary>
+    [Theory]
+    [InlineData(null, 3)]
+    [InlineData("the disk is full", 2)]
+    public void AStoreOnItsLastSpaceReusesThePagesOfTheLastFlush(string? refusal, int copies)
+    {
+        const int Flushes = 5;
+        using (var store = Open(bufferBytes: 16 << 20))
+        {
+            store.OutsideRefusal = refusal;
+            for (var index = 1UL; index <= Flushes; index++)
+            {
+                var view = store.BeginBatch();
+                for (var key = 0; key < 5000; key++)
+                {
+                    view.SetString(BitConverter.GetBytes(key), new byte[300]);
+                }
+
+                store.Publish(index, 1, 0, EngineStateAt(index));
+                store.Checkpoint();
+            }
+
+            Assert.Equal(copies, (double)store.Status.FileBytes / store.Status.LiveBytes, tolerance: 0.3);
+        }
+
+        using var reopened = Open(bufferBytes: 16 << 20);
+        Assert.Equal((ulong)Flushes, reopened.AppliedIndex);
+    }
+
     [Fact]
     public void TheLogIsMadeDurableBeforeTheStore()
     {

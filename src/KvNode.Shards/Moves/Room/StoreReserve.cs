@@ -36,8 +36,9 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         _hasTrimmed = IsReleased && (_hasTrimmed || isTrimming);
         if (isStuck || hasFlushFailed)
         {
-            // The log may have a disk of its own.
-            if (bytes > 0 && disk.FreeBytes < RoomLimits.StoreReserveSlackBytes)
+            // A full log may have a disk of its own. A failed flush counts even if the log has freed a segment since: it ends the budget,
+            // and the buffer would outgrow the reserve before the next attempt.
+            if (bytes > 0 && (hasFlushFailed || disk.FreeBytes < RoomLimits.StoreReserveSlackBytes))
             {
                 Release(bytes);
             }

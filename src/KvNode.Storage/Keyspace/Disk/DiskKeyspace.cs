@@ -43,6 +43,7 @@ internal sealed class DiskKeyspace : IDisposable
     private volatile LeafIndex _leaves;
     private volatile MappedFile _map;
     private long _nextLookMs;
+    private nuint _emptyTransaction;
     private bool _isUnexplained;
     private bool _disposed;
 
@@ -141,6 +142,20 @@ internal sealed class DiskKeyspace : IDisposable
         ThrowIfWriting();
         _writer.Begin(_environment.BeginWrite(), _databases);
         return _writer;
+    }
+
+    /// <summary>Lets the next transaction use the pages that the last one has replaced. LMDB keeps them for its older meta page until one more
+    /// commit, so this makes an empty one. The writer's thread only.</summary>
+    public void FreeReplacedPages()
+    {
+        if (_emptyTransaction == NewestTransaction)
+        {
+            return;
+        }
+
+        using var writer = BeginWrite();
+        writer.Commit();
+        _emptyTransaction = NewestTransaction;
     }
 
     /// <summary>A reader on what was committed last. Give it back with <see cref="ReturnReader"/>.</summary>

@@ -496,6 +496,12 @@ public sealed partial class Store
     {
         try
         {
+            if (_outsideRefusal is not null)
+            {
+                // The disk's last space may hold the pages of one flush, but not those of two.
+                _layers.Disk.FreeReplacedPages();
+            }
+
             WriteToDisk(buffer);
             return true;
         }
