@@ -132,13 +132,22 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     {
         if (_verified == Verified.Nothing)
         {
-            VerifyUnlessLong();
+            VerifyUnlessLong(IsPlain ? _keys.Value : Value);
         }
     }
 
     /// <summary>The key at the position has expired by this time.</summary>
     /// <inheritdoc cref="VerifyShort"/>
-    public bool IsDue(long clockMs) => ValueHead.IsDue(IsPlain && _keys.TryGetInlineValue(out var record) ? VerifyInline(record) : StoredHead, clockMs);
+    public bool IsDue(long clockMs)
+    {
+        if (!IsPlain || !_keys.TryGetInlineValue(out var record))
+        {
+            return ValueHead.IsDue(StoredHead, clockMs);
+        }
+
+        VerifyUnlessLong(record);
+        return ValueHead.IsDue(record, clockMs);
+    }
 
     /// <inheritdoc cref="TreeCursor.VerifyEnd"/>
     public void VerifyEnd(int direction)
@@ -300,28 +309,20 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private ReadOnlySpan<byte> VerifyInline(ReadOnlySpan<byte> record)
+    private void VerifyUnlessLong(ReadOnlySpan<byte> record)
     {
-        if (record.Length <= TreeCursor.HeadBytes && RecordChecksum.Matches(PlainKey, record))
-        {
-            _verified = Verified.All;
-        }
-
-        // For a longer record, and to report damage.
-        VerifyShort();
-        return record;
-    }
-
-    private void VerifyUnlessLong()
-    {
-        var record = IsPlain ? _keys.Value : Value;
         if (record.Length > ReadVerifier.ShortBytesMax)
         {
             _verified = Verified.TooLong;
             return;
         }
 
-        _reader.Verify(FurtherKeys.TreeOf(Table), IsPlain ? PlainKey : Name, record);
+        // The reader reports the damage.
+        if (!IsPlain || !RecordChecksum.Matches(PlainKey, record))
+        {
+            _reader.Verify(FurtherKeys.TreeOf(Table), Name, record);
+        }
+
         _verified = Verified.All;
     }
 

@@ -4,7 +4,7 @@ namespace KvNode.Storage;
 internal sealed record DiskOptions
 {
     /// <summary>Address space asked for first. Costs nothing but addresses; halved until it fits.</summary>
-    public long MapBytes { get; init; } = 1L << 40;
+    public long MapBytes { get; init; } = StoreOptions.DefaultMapBytes;
 
     /// <summary>Below this, or below twice the file, opening fails rather than starting with a map soon full.</summary>
     public long MapBytesFloor { get; init; } = 16L << 30;
