@@ -132,19 +132,24 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
         return [.. raw];
     }
 
+    private static Task<string> BeginAsync(LoneNode.LoneClient client, string command) => client.Begin(Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw);
+
+    /// <summary>Both clients run on the node's own thread, so that their turns do not wait for a CPU while the read has one.</summary>
     private int ServedDuring(string command)
     {
         using var reader = _node.Connect();
         using var other = _node.Connect();
-        var reading = reader.Begin(Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw);
         var served = 0;
-        while (!reading.IsCompleted)
+        _node.Turns.Run(async () =>
         {
-            Assert.Equal("+OK\r\n", other.Ask("SET", "k", "v"));
-            Assert.Equal("$1\r\nv\r\n", other.Ask("GET", "k"));
-            served++;
-        }
-
+            var reading = BeginAsync(reader, command);
+            while (!reading.IsCompleted)
+            {
+                Assert.Equal("+OK\r\n", await BeginAsync(other, "SET k v"));
+                Assert.Equal("$1\r\nv\r\n", await BeginAsync(other, "GET k"));
+                served++;
+            }
+        }).GetAwaiter().GetResult();
         return served;
     }
 

@@ -98,6 +98,26 @@ public sealed class PacingTests : IDisposable
         RequireShortEntries();
     }
 
+    /// <summary>Three costly writes leave less than the counts of all sets take. Only the client's node has counted them before.</summary>
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(30, true)]
+    public void TheCountsOfManySetsStopABatchAtOneWriteOnAllNodes(int sets, bool stops)
+    {
+        const int Calls = 30;
+        _ = _client.Ask(Encode($"ZADD board {string.Join(' ', Enumerable.Range(0, 20_000).Select(static i => $"{i} m{i}"))}"));
+        for (var set = 0; set < sets; set++)
+        {
+            Assert.Equal(":1\r\n:9000\r\n", _client.Ask(Encode($"COPY board b{set};ZRANK b{set} m9000")));
+        }
+
+        Entries.Clear();
+        var ranks = Enumerable.Range(0, Calls).SelectMany(i => Encode($"EVAL redis.call('ZRANK','b{i % sets}','m9000')return(redis.call('INCR','n')) 0"));
+        Assert.Equal(Counting(3 + Calls), Connect().Ask([.. Repeat($"{Script} n 1", 3), .. ranks]));
+        Assert.Equal(stops, Entries.PostponedWrites > 0);
+        RequireShortEntries();
+    }
+
     /// <param name="watcher">It makes the short writes costly.</param>
     [Theory]
     [InlineData("FT.CREATE i PREFIX 1 a SCHEMA text TEXT", "RENAME a b;RENAME b a")]
