@@ -10,9 +10,19 @@ namespace KvNode.Storage;
 
 /// <summary>Another process uses the directory.</summary>
 /// <param name="processId">The holder, as it wrote it into the lock file; null when that could not be read.</param>
-public sealed class DirectoryLockedException(string directory, int? processId)
-    : IOException($"'{directory}' is in use by another {(NodeScope.Current.IsGuest ? "node" : "process")}{(processId is { } pid ? $" (pid {pid})" : "")}; " +
-        "two nodes must not share a data directory");
+public sealed class DirectoryLockedException(string directory, int? processId) : IOException(Describe(directory, processId))
+{
+    private static string Describe(string directory, int? processId)
+    {
+        var holder = NodeScope.Current.IsGuest ? "node" : "process";
+        if (processId is { } pid)
+        {
+            holder += $" (pid {pid})";
+        }
+
+        return $"'{directory}' is in use by another {holder}; two nodes must not share a data directory";
+    }
+}
 
 /// <summary>The exclusive right to a data directory, held until disposed or until the process ends, however it ends.</summary>
 /// <remarks>

@@ -28,10 +28,20 @@ internal sealed class BufferPool
 
     /// <returns>An array of <paramref name="length"/> or more; its content is anything.</returns>
     public static T[] Rent<T>(int length)
-        where T : unmanaged =>
-        !IsPooled<T>(length) ? LargeArrays.Make<T>(length, (long)length * Unsafe.SizeOf<T>())
-        : typeof(T) == typeof(byte) && length > SharedBytesMax ? Unsafe.As<T[]>(OfNode.Value.Take(BitOperations.Log2((uint)length - 1) + 1))
-        : ArrayPool<T>.Shared.Rent(length);
+        where T : unmanaged
+    {
+        if (!IsPooled<T>(length))
+        {
+            return LargeArrays.Make<T>(length, (long)length * Unsafe.SizeOf<T>());
+        }
+
+        if (typeof(T) == typeof(byte) && length > SharedBytesMax)
+        {
+            return Unsafe.As<T[]>(OfNode.Value.Take(BitOperations.Log2((uint)length - 1) + 1));
+        }
+
+        return ArrayPool<T>.Shared.Rent(length);
+    }
 
     public static void Return<T>(T[] buffer)
         where T : unmanaged

@@ -26,15 +26,30 @@ internal sealed class FlagSpelling(IReadOnlyList<ISetting> settings)
     /// <summary>The parser takes only <c>true</c> and <c>false</c> as the value of a switch, so <c>yes</c> and <c>no</c> become these.</summary>
     private string[] TrueOrFalse(string[] arguments)
     {
-        static string Word(string text) => ValueParsers.TrueOrFalse(text, out var value) is null ? value ? "true" : "false" : text;
+        string[] words = [.. arguments];
+        for (var i = 0; i < arguments.Length; i++)
+        {
+            if (arguments[i].Split('=', 2) is [var flag, var text] && IsSwitch(flag))
+            {
+                words[i] = $"{flag}={SwitchValue(text)}";
+            }
+            else if (i > 0 && IsSwitch(arguments[i - 1]))
+            {
+                words[i] = SwitchValue(arguments[i]);
+            }
+        }
 
-        return
-        [
-            .. arguments.Select((argument, at) =>
-                argument.Split('=', 2) is [var flag, var text] && IsSwitch(flag) ? $"{flag}={Word(text)}"
-                : at > 0 && IsSwitch(arguments[at - 1]) ? Word(argument)
-                : argument),
-        ];
+        return words;
+    }
+
+    private static string SwitchValue(string text)
+    {
+        if (ValueParsers.TrueOrFalse(text, out var value) is not null)
+        {
+            return text;
+        }
+
+        return value ? "true" : "false";
     }
 
     private bool IsSwitch(string flag) => settings.Any(setting => setting.Flag == flag && setting.Alone is not null);
