@@ -10,7 +10,6 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
-using KvNode.Commands.Types;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -86,7 +85,7 @@ internal sealed class Node : IAsyncDisposable
         var fatal = FatalExit.NewHandler();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         opened.Push(_logLock);
-        _store = Store.Open(options.DataDirectory, StoreOptionsOf(options, fatal));
+        _store = OpenStore(fatal);
         opened.Push(_store);
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
@@ -109,7 +108,7 @@ internal sealed class Node : IAsyncDisposable
         _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
         _condition = new MemberCondition(() => SlotTable.Of(_store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
-        _engine = new RaftEngine(RaftOptionsOf(options, users), _snapshots, _security, PeerLog.To(log), fatal);
+        _engine = NewEngine(users, fatal);
         _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
         _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
         _addresses = new MemberAddresses(_engine, options.Announce)
@@ -249,62 +248,36 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private StoreOptions StoreOptionsOf(NodeOptions options, Action<Exception> fatal) => new()
+    private Store OpenStore(Action<Exception> fatal)
     {
-        Compresses = options.Compresses,
-        Layouts = DataTypes.Layouts,
-        WriteBufferBytes = options.WriteBufferBytes,
-        WriteBufferBytesMax = options.WriteBufferBytesMax,
-        LogDirectory = options.LogDirectory,
-        MapBytes = options.IsGuest ? Limits.GuestMapBytes : StoreOptions.DefaultMapBytes,
-        StopTime = Limits.StopFlushTimeMax,
-        BatchBytesInMemory = options.Memory.SpillFromBytes,
-        AvailableMemory = () => options.Memory.Limit.ReadAvailable(ownBytes: options.IsGuest ? GuestBytes : null),
-        FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
-        Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
-        EnsureLogDurable = index => _engine.EnsureLogDurable(index),
-        Fatal = e =>
+        var options = PartOptions.OfStore(_options, Fail) with
+        {
+            AvailableMemory = () => _options.Memory.Limit.ReadAvailable(ownBytes: _options.IsGuest ? GuestBytes : null),
+            EnsureLogDurable = index => _engine.EnsureLogDurable(index),
+        };
+        return Store.Open(_options.DataDirectory, options);
+
+        void Fail(Exception e)
         {
             // The users are read from the store before there is an engine.
             _engine?.Fail(e);
             fatal(e);
-        },
-    };
+        }
+    }
 
-    private RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users) => new()
+    private RaftEngine NewEngine(FirstUsers users, Action<Exception> fatal)
     {
-        LogDirectory = options.LogDirectory,
-        DataDirectory = options.DataDirectory,
-        Address = options.Advertise,
-        Level = ClusterLevel.OfThisProgram,
-        LevelHold = options.LevelHold,
-        Memory = new WriteMemory(options.Memory.WriteMiB),
-        NewNodeId = options.NewNodeId,
-        Join = options.Join,
-        JoinList = options.JoinList,
-        Condition = _condition,
-        WhenOpenToMembers = WhenOpenToMembersAsync,
-        FoundingObjection = async () => users.Objection ?? await ObjectToBootstrapAsync(),
-        WhenListening = () => _listening.Task,
-        Durability = options.Durability,
-        TakesTurnsOnLoop = options.Threads == 1,
-        Compression = options.PeerCompression,
-        IsInOtherZone = member => _addresses.IsInOtherZone(member),
-        Follower = options.Follower switch
+        var options = PartOptions.OfRaft(_options) with
         {
-            FollowerReply.Try => FollowerMode.Refuse,
-            FollowerReply.Moved => FollowerMode.Redirect,
-            _ => FollowerMode.Forward,
-        },
-        LeaderWait = TimeSpan.FromMilliseconds(options.LeaderWaitMs),
-        ElectionTimeout = TimeSpan.FromMilliseconds(options.ElectionMs),
-        Priority = options.ReplicaPriority,
-        ReadsByLease = options.Consistency == ReadLevel.LeaderLease,
-        SegmentBytes = options.WalSegmentBytes,
-        LogBytesMax = options.LogKeepBytes,
-        ReleasedIndex = ReleasedIndex,
-        UncommittedBytesMax = options.Memory.QueueBytes,
-    };
+            Condition = _condition,
+            WhenOpenToMembers = WhenOpenToMembersAsync,
+            FoundingObjection = async () => users.Objection ?? await ObjectToBootstrapAsync(),
+            WhenListening = () => _listening.Task,
+            IsInOtherZone = member => _addresses.IsInOtherZone(member),
+            ReleasedIndex = ReleasedIndex,
+        };
+        return new RaftEngine(options, _snapshots, _security, PeerLog.To(_log), fatal);
+    }
 
     /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
     public void ReadSecurityFiles()

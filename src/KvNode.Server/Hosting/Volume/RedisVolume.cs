@@ -4,7 +4,6 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
-using KvNode.Commands.Types;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Execution;
@@ -162,15 +161,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         try
         {
             SettingNotes.Forget(options.DataDirectory);
-            using var store = Store.Open(options.DataDirectory, new StoreOptions
-            {
-                Compresses = options.Compresses,
-                Layouts = DataTypes.Layouts,
-                WriteBufferBytes = options.WriteBufferBytes,
-                Pages = options.Pages,
-                BatchBytesInMemory = options.Memory.SpillFromBytes,
-                Fatal = FatalExit.NewHandler(),
-            });
+            using var store = Store.Open(options.DataDirectory, PartOptions.OfLoadingStore(options, FatalExit.NewHandler()));
             TransferFeatures.LoadFiles(order, store);
             if (_loaded.FindChanged(lines) is { } changed)
             {
