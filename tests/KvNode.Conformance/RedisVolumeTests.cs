@@ -81,12 +81,27 @@ public sealed class RedisVolumeTests : IDisposable
     }
 
     [Fact]
+    public void ARefusalNamesTheFilesThatKeepANewerDumpFromLoading()
+    {
+        _ = Save([], "RPUSH queue a");
+        AssertQueue("a");
+        _ = Save([], "RPUSH queue b");
+        using var away = new TempDirectory("away");
+        foreach (var name in Refusal(64).Split("the data directory has: ")[1].Split('\n')[0].Split(", "))
+        {
+            Directory.Move(_volume.Sub(name), away.Sub(name));
+        }
+
+        AssertQueue("a b");
+    }
+
+    [Fact]
     public void ADamagedDumpIsRefusedAndVersion15IsRead()
     {
         _ = Save([], "RPUSH queue a b");
         var bytes = File.ReadAllBytes(Dump);
         File.WriteAllBytes(Dump, [.. bytes[..^1], (byte)~bytes[^1]]);
-        Assert.Contains("checksum is wrong", Refusal(65), StringComparison.Ordinal);
+        Assert.Matches("checksum is wrong.*move away '[^']*/dump.rdb'", Refusal(65));
         File.WriteAllBytes(Dump, bytes[..^12]);
         Assert.Contains("dump.rdb is truncated", Refusal(65), StringComparison.Ordinal);
         File.WriteAllBytes(Dump, [.. "REDIS0015"u8, .. bytes[9..^8], .. new byte[8]]);

@@ -60,7 +60,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         else if (options.JoinList.Length > 0 || options.Meet.Length > 0)
         {
             throw new TextFileException($"'{found}' has the keys of a Redis, and it is not clear whose files count in a new cluster of several nodes. "
-                + "Start one node alone on them, without --join and --meet, and let the others join with new directories. Or move the files away");
+                + $"Start one node alone on them, without --join and --meet, and let the others join with new directories. Or move away {QuoteRedisFiles()}");
         }
         else if (options.HasJoin || options.Wanted.Source is not null)
         {
@@ -101,7 +101,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
         catch (Exception e) when (e is InvalidDataException or EndOfStreamException or TextFileException or FileNotFoundException)
         {
-            throw new InvalidDataException($"Redis's files cannot be loaded: {e.Message}. They are unchanged. To start empty, move them out of the directory", e);
+            throw new InvalidDataException(
+                $"Redis's files cannot be loaded: {e.Message}. They are unchanged. To start empty, move away {QuoteRedisFiles()}", e);
         }
 
         void NoteProgress(long bytes, long bytesInAll)
@@ -122,6 +123,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
 
     private RestoreTarget NewTarget() => new(options.DataDirectory, options.LogDirectory, "loading-");
 
+    private string QuoteRedisFiles() => $"'{string.Join("' and '", options.RedisFiles.FindAll(options.DataDirectory))}'";
+
     private void Warn(string? found, string reason)
     {
         if (found is not null)
@@ -136,8 +139,21 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         {
             throw new TextFileException($"'{changed}' has changed since this node loaded it, so Redis may have newer keys. "
                 + $"To go on with the node's own data, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
-                + $"To load Redis's files again, move everything else out of '{Path.GetFullPath(options.DataDirectory)}', and empty a separate --log-dir");
+                + $"To load Redis's files again, {DescribeClearing(noted)}");
         }
+    }
+
+    private string DescribeClearing(string[] noted)
+    {
+        var others = Directory.GetFileSystemEntries(options.DataDirectory).Where(path => !_loaded.Covers(noted, path))
+            .Select(static path => Path.GetFileName(path)).Except(options.RedisFiles.Names, StringComparer.Ordinal).Order(StringComparer.Ordinal);
+        var steps = $"move the node's files out of '{Path.GetFullPath(options.DataDirectory)}'";
+        if (!NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory))
+        {
+            steps += $" and '{Path.GetFullPath(options.LogDirectory)}'";
+        }
+
+        return $"{steps}. Beside Redis's data, the data directory has: {string.Join(", ", others)}";
     }
 
     /// <summary>The settings on which the loaded values depend. The node sets the others when it starts.</summary>

@@ -14,6 +14,9 @@ internal sealed record RedisFiles
     /// <summary><c>aof-load-truncated</c>.</summary>
     public bool AllowsTruncation { get; private init; } = true;
 
+    /// <summary>The one that Redis would load comes first.</summary>
+    public string[] Names => IsAppendOnly == false ? [DumpName, AppendDirectory, AppendName] : [AppendDirectory, AppendName, DumpName];
+
     /// <summary>Null: nothing tells how that Redis was started.</summary>
     private bool? IsAppendOnly { get; init; }
 
@@ -58,11 +61,10 @@ internal sealed record RedisFiles
         FindAny(directory) is null ? [] : ["aof-load-truncated", "appendonly", "dbfilename", "appendfilename", "appenddirname"];
 
     /// <summary>Any file or directory of such a name; null: there is none.</summary>
-    public string? FindAny(string directory)
-    {
-        string[] names = IsAppendOnly == false ? [DumpName, AppendDirectory, AppendName] : [AppendDirectory, AppendName, DumpName];
-        return names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)).FirstOrDefault(Path.Exists);
-    }
+    public string? FindAny(string directory) => FindAll(directory).FirstOrDefault();
+
+    public IEnumerable<string> FindAll(string directory) =>
+        Names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)).Where(Path.Exists);
 
     /// <summary>The dump, append-only file or manifest that Redis would load; null: it would start empty.</summary>
     /// <exception cref="TextFileException">That is not clear.</exception>
