@@ -74,11 +74,11 @@ move_slots() {
 
 # start_moves arguments of move_slots...: once in a run of the hook. Sets "waits".
 start_moves() {
-    waits="the moves have not brought the slots there. CLUSTER GETSLOTMIGRATIONS says why"
+    waits="the moves have begun. If the slots do not arrive, CLUSTER GETSLOTMIGRATIONS says why"
     if [ "${#down[@]}" != 0 ]; then
         waits="shard ${!down[*]} is down or suspended, so no slots are moved"
     elif [ -n "$targets" ]; then
-        waits="slots are moving. 'kvnode shards' shows how far: repeat the upgrade when they have arrived"
+        waits="slots are moving. 'kvnode shards' shows how far. If this hook gives up, repeat the upgrade when they have arrived"
     elif [ -z "${has_moved:-}" ]; then
         move_slots "$@" && has_moved=1 || waits="a shard refuses the move"
     fi
@@ -122,7 +122,7 @@ add_shards() {
     read_layout || { waits="no pod of shard 0 shows the shards" && return; }
     for ((shard = 0; shard < SHARDS; shard++)); do
         if [ -z "${leaders[shard]:-}${down[shard]:-}" ]; then
-            waits="shard $shard has not met the others. The log of its leader says why"
+            waits="shard $shard has not met the others yet. If it does not, the log of its leader says why"
             if in_shard "$shard" ask_any CLUSTER INFO | grep -qx cluster_slots_assigned:0 && ((${#leaders[@]} > 1 || shard == 1)); then
                 in_shard "$shard" ask_any CLUSTER MEET "$(in_shard 0 host 0)" 4920 || true
             fi
