@@ -47,6 +47,25 @@ public sealed class AddressTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", ""));
     }
 
+    [Fact]
+    public void CompareSendsThePasswordOfTheVariableOnlyToTheOneServerThatAsks()
+    {
+        var (own, other) = (_servers.Start(), _servers.Start());
+        using RespClient ownAdmin = own.Connect(), otherAdmin = other.Connect();
+        Assert.Equal(0, Compare(Address(own), Address(other)).ExitCode);
+        Assert.Equal("+OK", ownAdmin.Text("CONFIG", "SET", "requirepass", "own"));
+        Assert.Equal(0, Compare(Address(own), Address(other)).ExitCode);
+        Assert.Equal(0, Compare(Address(other), Address(own)).ExitCode);
+
+        Assert.Equal("+OK", otherAdmin.Text("CONFIG", "SET", "requirepass", "other"));
+        Assert.Contains("both answer NOAUTH", Compare(Address(other), Address(own)).Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("cmdstat_auth", otherAdmin.Call("INFO", "commandstats").Text, StringComparison.Ordinal);
+        Assert.Equal(0, Compare($"redis://:other@{Address(other)}", Address(own)).ExitCode);
+        Assert.Contains("cmdstat_auth:calls=1,", otherAdmin.Call("INFO", "commandstats").Text, StringComparison.Ordinal);
+
+        static ToolResult Compare(string first, string second) => Tool.Run("env", ["REDISCLI_AUTH=own", Repository.NodeBinary, "compare", first, second]);
+    }
+
     [Theory]
     [InlineData("redis://:4711/hunter@NODE", "%2F for /")]
     [InlineData("redis://localhost:4711?hunter@NODE", "%3F for ?")]

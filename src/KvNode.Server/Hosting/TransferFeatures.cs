@@ -50,8 +50,11 @@ internal static class TransferFeatures
 
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
-    public static Invocation Compare(string first, string second, bool isOneMaster) =>
-        new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out, Console.Error));
+    public static Invocation Compare(string first, string second, bool isOneMaster, string? password) => new Invocation.Tool(() =>
+    {
+        var servers = CompareLogins.Complete(ServerAddress.Require(first), ServerAddress.Require(second), password);
+        return CompareTool.Run(servers.First, servers.Second, isOneMaster, Console.Out, Console.Error);
+    });
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new SyncCommand(environment).Read(words) switch
     {
@@ -69,7 +72,7 @@ internal sealed class TransferFeatures : IFeature
 
     public static Feature[] Replication => [Feature.Of<TransferFeatures>()];
 
-    public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Refuse(Missing);
+    public static Invocation Compare(string first, string second, bool isOneMaster, string? password) => new Invocation.Refuse(Missing);
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
 

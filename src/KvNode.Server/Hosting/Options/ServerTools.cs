@@ -8,14 +8,14 @@ internal sealed class ServerTools(Func<string, string?> environment)
 {
     public const string AddressForms = "HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss:// is TLS.";
 
-    public static ToolCommand Compare() => new("compare", "Find keys and functions that differ between two running servers.")
+    public ToolCommand Compare() => new("compare", "Find keys and functions that differ between two running servers.")
     {
         Arguments = { ToolCommand.Operand("A", $"One server: {AddressForms}"), ToolCommand.Operand("B", "The other server.") },
         Options = { ToolCommand.Switch("--one-master", "A node of a Redis Cluster stands for itself, and not for the whole cluster.") },
-        Details = "The exit code is 1 if they differ. See docs/reference/sync.md.",
+        Details = "REDISCLI_AUTH is the password if exactly one server asks for one that its address lacks. The exit code is 1 if they differ. See docs/reference/sync.md.",
         Examples = ["compare 10.0.0.9:6379 10.0.0.1:4920"],
-        Read = static (result, _) =>
-            TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue<bool>("--one-master")),
+        Read = (result, _) => TransferFeatures.Compare(
+            result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue<bool>("--one-master"), environment("REDISCLI_AUTH")),
     };
 
     public ToolCommand Backup() => new("backup", "Fetch the state of a running node into a file.")

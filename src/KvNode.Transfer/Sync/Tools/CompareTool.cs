@@ -27,11 +27,11 @@ internal sealed class CompareTool(ScannedServer first, ScannedServer second, Pip
     /// <param name="isOneMaster">A master of a Redis Cluster stands for itself, and not for its cluster.</param>
     /// <returns>The process's exit code.</returns>
     /// <exception cref="IOException">A server does not answer.</exception>
-    public static int Run(string addressOfFirst, string addressOfSecond, bool isOneMaster, TextWriter output, TextWriter notes)
+    public static int Run(ServerAddress addressOfFirst, ServerAddress addressOfSecond, bool isOneMaster, TextWriter output, TextWriter notes)
     {
         var pipeline = new Pipeline();
-        using var first = new ScannedServer(ServerAddress.Require(addressOfFirst), pipeline);
-        using var second = new ScannedServer(ServerAddress.Require(addressOfSecond), pipeline);
+        using var first = new ScannedServer(addressOfFirst, pipeline);
+        using var second = new ScannedServer(addressOfSecond, pipeline);
         first.Open(isOneMaster);
         second.Open(isOneMaster);
         return new CompareTool(first, second, pipeline, output, notes).Run();
