@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Native;
 
 namespace KvNode;
 
@@ -40,16 +41,23 @@ public sealed class StatusWriter : TextWriter, IJobProgress
     /// <summary>The output goes to a terminal too, so it needs no progress lines of its own.</summary>
     public bool SharesTerminal { get; init; }
 
-    /// <summary>Gives the tool standard output: as a <see cref="StatusWriter"/> if standard error is a terminal, and otherwise as it is.</summary>
+    /// <summary>A shell can move a running job there. The status would then erase the line that the user types.</summary>
+    public Func<bool> IsInBackground { get; init; } = static () => false;
+
+    /// <summary>Gives the tool standard output: as a <see cref="StatusWriter"/> in the foreground of a terminal, and otherwise as it is.</summary>
     /// <returns>The tool's exit code.</returns>
     public static int RunOnConsole(Func<TextWriter, int> tool)
     {
-        if (Console.IsErrorRedirected || Environment.GetEnvironmentVariable("TERM") is "dumb")
+        if (Console.IsErrorRedirected || Libc.IsBackgroundJob || Environment.GetEnvironmentVariable("TERM") is "dumb")
         {
             return tool(Console.Out);
         }
 
-        using var output = new StatusWriter(Console.Out, Console.Error, TimeProvider.System) { SharesTerminal = !Console.IsOutputRedirected };
+        using var output = new StatusWriter(Console.Out, Console.Error, TimeProvider.System)
+        {
+            SharesTerminal = !Console.IsOutputRedirected,
+            IsInBackground = static () => Libc.IsBackgroundJob,
+        };
         return tool(output);
     }
 
@@ -141,6 +149,11 @@ public sealed class StatusWriter : TextWriter, IJobProgress
 
     private void Send(string text)
     {
+        if (IsInBackground())
+        {
+            return;
+        }
+
         try
         {
             _terminal.Write(text);

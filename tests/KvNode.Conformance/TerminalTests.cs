@@ -47,6 +47,7 @@ public sealed class TerminalTests : IDisposable
         }
 
         Assert.Empty(Shell("kvnode check restored").Errors);
+        Assert.DoesNotContain('\e', Shell("script -qec 'set -m; kvnode check restored >out & wait $!' /dev/null").Text);
     }
 
     [Theory]

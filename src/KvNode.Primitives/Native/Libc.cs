@@ -21,6 +21,8 @@ public static unsafe class Libc
 
     private const long NanosecondsPerMillisecond = 1_000_000;
 
+    private const int StandardError = 2;
+
     private static readonly LinuxAbi Abi = LinuxAbi.Current;
 
     private static readonly delegate* unmanaged<int, int> FdatasyncPointer =
@@ -65,6 +67,12 @@ public static unsafe class Libc
     private static readonly delegate* unmanaged<uint> GeteuidPointer =
         (delegate* unmanaged<uint>)Export("geteuid");
 
+    private static readonly delegate* unmanaged<int> GetpgrpPointer =
+        (delegate* unmanaged<int>)Export("getpgrp");
+
+    private static readonly delegate* unmanaged<int, int> TcgetpgrpPointer =
+        (delegate* unmanaged<int, int>)Export("tcgetpgrp");
+
     private static readonly delegate* unmanaged<uint, uint> UmaskPointer =
         (delegate* unmanaged<uint, uint>)Export("umask");
 
@@ -78,6 +86,9 @@ public static unsafe class Libc
 
     /// <summary>The user whose rights this process has: geteuid(2).</summary>
     public static uint UserId => GeteuidPointer();
+
+    /// <summary>Another process group, such as the shell, has the terminal of standard error: tcgetpgrp(3).</summary>
+    public static bool IsBackgroundJob => TcgetpgrpPointer(StandardError) is > 0 and var foreground && foreground != GetpgrpPointer();
 
     /// <summary>Files that this process makes from now on are closed to everybody but its user and its group: umask(2).</summary>
     public static void CloseFilesToOthers() => _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);

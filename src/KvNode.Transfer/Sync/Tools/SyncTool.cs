@@ -42,6 +42,17 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDispos
         return tool.Run();
     });
 
+    /// <returns>Empty while the speed is unknown.</returns>
+    public static string TimeLeftText(TimeSpan elapsed, long copiedBytes, long remainingBytes)
+    {
+        if (copiedBytes <= 0 || ByteProgress.After(elapsed, copiedBytes, copiedBytes + Math.Max(0, remainingBytes)).TimeLeft is not { } left)
+        {
+            return "";
+        }
+
+        return string.Create(CultureInfo.InvariantCulture, $", {(int)left.TotalHours:00}:{left:mm\\:ss} left");
+    }
+
     private int Run()
     {
         _progress = new SyncProgress(Say, _stopping.Token);
@@ -211,8 +222,8 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDispos
             return text;
         }
 
-        var left = time * ((double)(progress.BytesInAll - progress.Bytes) / Math.Max(1, progress.Bytes - _bytesAtBegin));
-        return string.Create(CultureInfo.InvariantCulture, $"{text} of {Size(progress.BytesInAll)}, {100.0 * progress.Bytes / progress.BytesInAll:f0} %, {left:hh\\:mm\\:ss} left");
+        var left = TimeLeftText(time, progress.Bytes - _bytesAtBegin, progress.BytesInAll - progress.Bytes);
+        return string.Create(CultureInfo.InvariantCulture, $"{text} of {Size(progress.BytesInAll)}, {100.0 * progress.Bytes / progress.BytesInAll:f0} %{left}");
     }
 
     private static string Size(long bytes) => string.Create(CultureInfo.InvariantCulture, $"{bytes / (1024.0 * 1024):f1} MB");
