@@ -63,6 +63,7 @@ public sealed partial class HelpTests
     [InlineData("--maxmemory", "kvnode:\n  --maxmemory SIZE  (default 0)  [KVNODE_MAXMEMORY]\n")]
     [InlineData("to-time", "kvnode restore:\n  --to-time TIME\n")]
     [InlineData("--flush", "kvnode sync:\n  --flush\n")]
+    [InlineData("-p", "kvnode cli, kvnode shards:\n  -p PORT\n")]
     public void HelpShowsOneFlag(string flag, string begin) => Assert.StartsWith(begin, Say($"help {flag}"), StringComparison.Ordinal);
 
     [Theory]
@@ -92,6 +93,7 @@ public sealed partial class HelpTests
     [InlineData("--durability 1")]
     [InlineData("--requirepass --dta --rejoin")]
     [InlineData("-data d --hz 1 --rejoin")]
+    [InlineData("cli --wait x AUTH --users")]
     public void OtherMistakesGetNone(string line) => Assert.DoesNotContain("Did you mean", Refusal(line), StringComparison.Ordinal);
 
     [Fact]
@@ -99,6 +101,12 @@ public sealed partial class HelpTests
 
     [Fact]
     public void AFlagThatTheParserTookForAnArgumentIsNamed() => Assert.Contains("There is no flag --totime.", Refusal("restore --totime now a"), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("--data d cli PING", "Write 'kvnode cli' first")]
+    [InlineData("shards -p", "-p needs a value")]
+    [InlineData("shards --user", "--user needs a value")]
+    public void AMisplacedOrMissingWordIsNamed(string line, string text) => Assert.Contains(text, Refusal(line), StringComparison.Ordinal);
 
     [Fact]
     public void ATypoInAFileGetsASuggestion()
@@ -127,6 +135,8 @@ public sealed partial class HelpTests
     [InlineData("--cluster-mode --jo", "--join")]
     [InlineData("--data log --jo", "--join")]
     [InlineData("--data d restore a --to", "--to-time --to-end")]
+    [InlineData("--compression no restore a --to", "--to-time --to-end")]
+    [InlineData("help --to-t", "--to-time")]
     [InlineData("sync --fl", "--flush")]
     [InlineData("--data ", "")]
     [InlineData("check ", "")]

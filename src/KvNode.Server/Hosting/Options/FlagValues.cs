@@ -37,7 +37,7 @@ internal sealed class FlagValues(FlagTable flags, FlagSources sources, ParseResu
             ListenToo = listen.Length > 1 ? listen[1..] : [],
             Http = result.GetValue(flags.Http) ?? AddressIn(http),
             HttpSettings = http,
-            Advertise = OrElse(result.GetValue(flags.Advertise), FirstOf(listen).Reachable()),
+            Advertise = Advertise,
             DataDirectory = DataDirectory,
             LogDirectory = LogDirectory,
             QueryBufferBytes = BufferBytes(flags.QueryBuffer),

@@ -21,9 +21,13 @@ internal sealed record HelpPage(string Name, string Summary, string[] Usage, str
     /// <summary>Leaves out the values of this page's flags.</summary>
     public IEnumerable<string> WithoutValues(string[] words)
     {
-        for (var i = 0; i < words.Length; i += FindFlag(words[i]) is { NeedsValue: true } ? 2 : 1)
+        for (var i = 0; i < words.Length; i++)
         {
             yield return words[i];
+            if (i + 1 < words.Length && FindFlag(words[i]) is { } flag && flag.Takes(words[i + 1]))
+            {
+                i++;
+            }
         }
     }
 }
@@ -56,4 +60,7 @@ internal sealed record HelpEntry(string Name, string Value, string Meaning)
         Default = row.TextOf(ClusterSettings.Default),
         Variable = ISetting.VariableOf(row.Name),
     };
+
+    /// <summary>The word behind this flag is its value. Only a switch has an optional one.</summary>
+    public bool Takes(string word) => NeedsValue || (Value.Length > 0 && ValueParsers.TrueOrFalse(word, out _) is null);
 }

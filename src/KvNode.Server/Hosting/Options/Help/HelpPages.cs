@@ -20,6 +20,9 @@ internal sealed class HelpPages
 
     public HelpEntry[] Subcommands { get; }
 
+    /// <summary>Of all pages, each name once.</summary>
+    public IEnumerable<HelpEntry> Flags => Tools.Prepend(Node).SelectMany(static page => page.Flags).DistinctBy(static flag => flag.Name, StringComparer.Ordinal);
+
     /// <returns>The node's page, if no subcommand has the name.</returns>
     public HelpPage Of(string? name) => Array.Find(Tools, page => page.Name == name) ?? Node;
 

@@ -54,11 +54,11 @@ internal static class HelpRequests
             return Show(tool);
         }
 
-        var name = "--" + topic.TrimStart('-');
+        var name = "-" + topic.TrimStart('-');
         HelpPage[] all = [pages.Node, .. pages.Tools];
         var text = string.Concat(all.GroupBy(page => page.FindFlag(name), static page => page.Command).Where(static users => users.Key is not null)
             .Select(static users => $"{string.Join(", ", users)}:\n{HelpText.Write(users.Key!)}"));
-        var topics = pages.Subcommands.Concat(all.SelectMany(static page => page.Flags)).Select(static entry => entry.Name);
+        var topics = pages.Subcommands.Concat(pages.Flags).Select(static entry => entry.Name);
         return text.Length > 0 ? new Invocation.Say(text) : new Invocation.Refuse($"the help has no such subcommand or flag{Typos.Hint(topic, topics)}");
     }
 

@@ -10,7 +10,7 @@ internal static class ShellCompletion
 
     private static IEnumerable<string> Candidates(string[] before, string word, HelpPages pages)
     {
-        var page = before is [HelpRequests.HelpName] ? pages.Node : pages.OfLine(before);
+        var page = pages.OfLine(before);
         var isFlag = word.StartsWith('-');
         if (before is [.., var last] && page.FindFlag(last) is { } flag && (flag.NeedsValue || !isFlag))
         {
@@ -24,6 +24,7 @@ internal static class ShellCompletion
 
         return before switch
         {
+            [HelpRequests.HelpName] when isFlag => pages.Flags.Select(Describe),
             _ when isFlag => page.Flags.Select(Describe),
             [] or [HelpRequests.HelpName] => pages.Subcommands.Select(Describe),
             [HelpRequests.CompletionName] => CompletionScripts.Shells,

@@ -27,7 +27,19 @@ internal static class Suggestions
             return hint.Length == 0 && CommandTable.Default.TryFind(Encoding.UTF8.GetBytes(first), out _) ? $". Did you mean 'kvnode cli {first}'?" : hint;
         }
 
-        return page.WithoutValues(arguments).Where(static word => word is ['-', _, _, ..])
+        if (page.Name is CliArguments.Name or CliArguments.ShardsName && arguments[0] != page.Name)
+        {
+            return $". Write '{page.Command}' first, and its flags behind it";
+        }
+
+        var words = page.WithoutValues(arguments);
+        if (page.Name == CliArguments.Name)
+        {
+            // The command's arguments follow the flags, and may be passwords.
+            words = words.Skip(1).TakeWhile(static word => word.StartsWith('-'));
+        }
+
+        return words.Where(static word => word is ['-', _, _, ..])
             .Select(word => HintForFlag(reason, word.Split('=', ' ')[0], page, pages)).FirstOrDefault(static hint => hint.Length > 0, "");
     }
 
