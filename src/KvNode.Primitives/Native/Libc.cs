@@ -21,8 +21,6 @@ public static unsafe class Libc
 
     private const long NanosecondsPerMillisecond = 1_000_000;
 
-    private const int StandardError = 2;
-
     private static readonly LinuxAbi Abi = LinuxAbi.Current;
 
     private static readonly delegate* unmanaged<int, int> FdatasyncPointer =
@@ -88,7 +86,7 @@ public static unsafe class Libc
     public static uint UserId => GeteuidPointer();
 
     /// <summary>Another process group, such as the shell, has the terminal of standard error: tcgetpgrp(3).</summary>
-    public static bool IsBackgroundJob => TcgetpgrpPointer(StandardError) is > 0 and var foreground && foreground != GetpgrpPointer();
+    public static bool IsBackgroundJob => TcgetpgrpPointer(STDERR_FILENO) is > 0 and var foreground && foreground != GetpgrpPointer();
 
     /// <summary>Files that this process makes from now on are closed to everybody but its user and its group: umask(2).</summary>
     public static void CloseFilesToOthers() => _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);
