@@ -9,7 +9,7 @@ export_dotnet_root
 version=${1:?usage: tests/releases/record.sh VERSION [PROGRAM]}
 earlier=$(readlink -f "${2:-$("$here/build.sh" "$version")}")
 work=$(mktemp -d)
-declare -A pids
+declare -A pids directories
 trap 'kill -9 "${pids[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 mkdir "$work/out"
 cd "$work/out"
@@ -29,7 +29,10 @@ await() {
 }
 
 start() { # node directory flags...
-    "$earlier" --addr "127.27.0.$1:$port" --data "$2" --wal-segment-size 1mb "${@:3}" 2>>"$work/$1.log" &
+    local flags=("${@:3}")
+    ! is_since 1.3.0 || [[ $2 == shard* ]] || flags+=(--databases 400)
+    "$earlier" --addr "127.27.0.$1:$port" --data "$2" --wal-segment-size 1mb "${flags[@]}" 2>>"$work/$1.log" &
+    directories[$1]=$2
     pids[$1]=$!
     await cli "$1" PING
 }
@@ -41,7 +44,7 @@ stop() { # node signal
 }
 
 repeat() { head -c "$2" /dev/zero | tr '\0' "$1"; }
-write() { "$@" | cli 1 --no-raw | { ! grep -F '(error)' >&2; }; }
+write() { "$@" | cli 1 --no-raw | { ! grep -F '(error)' >&2; } || exit 1; }
 has_voters() { [ "$(cat "$work"/[23].log | grep -c 'is a voter')" -ge "$1" ]; }
 expect() { cli 1 --csv <reads >"$1"; }
 shows() { cli "${@:2}" | grep -q "$1"; } # pattern node command...
@@ -157,6 +160,64 @@ third_level_reads() {
         'FT.SEARCH documents "(ärmel @tags:{true})=>[KNN 1 @v $q]" PARAMS 2 q ab DIALECT 2'
 }
 
+# The forms of cluster level 4: compressed values, further databases, each kind of order, the options of indexes, and records of the system database.
+fourth_level_writes() {
+    echo 'CONFIG SET collection-order redis search-default-language french'
+    echo "SET compressed $(repeat a 70000)middle$(repeat b 70000)"
+    echo "JSON.SET compressed-json \$ '[\"$(repeat j 5000)\",9223372036854775809]'"
+    echo 'JSON.NUMINCRBY compressed-json $[1] 2'
+    echo 'HSET ordered name 1 city 2 age 3'
+    echo 'HPEXPIREAT ordered 32503680000000 FIELDS 1 city'
+    echo "HSET ordered-wide $(seq -s ' ' -f '%g v' 257 -1 1)"
+    echo 'SADD ordered-set z a m'
+    echo 'SADD ordered-numbers 10 9 -1 100'
+    echo 'FT.CREATE french PREFIX 1 text: SCHEMA body TEXT'
+    echo 'CONFIG SET search-default-language english'
+    echo "FT.CREATE german PREFIX 1 text: LANGUAGE german FILTER '@age >= 18' SCHEMA title TEXT WEIGHT 3 body TEXT age NUMERIC"
+    echo 'HSET text:1 title Häuser body "journaux 北京法律" age 18'
+    echo 'HSET text:2 title Haus age 17'
+    echo 'HSET text:3 body "Häuser an der Straße" age 40'
+    echo 'FT.CREATE vectors PREFIX 1 v: SCHEMA v VECTOR HNSW 6 TYPE INT8 DIM 64 DISTANCE_METRIC L2 w VECTOR SVS-VAMANA 6 TYPE FLOAT16 DIM 2 DISTANCE_METRIC L2'
+    echo "EVAL \"for i = 1, 128 do redis.call('HSET', 'v:' .. i, 'v', string.char(i - 1):rep(64), 'w', string.char(i) .. 'AAA') end\" 0"
+    printf '%s\n' 'FEED CREATE ended none:' 'FEED DROP ended' 'DEL ended' 'ACL SETUSER reader on nopass ~* +get'
+    printf '%s\n' 'WATCH watched' MULTI 'SET watched 1' EXEC
+    echo "EVAL \"redis.call('SET', 'listeners', redis.call('PUBLISH', 'news', 'm'))\" 0"
+    echo "FUNCTION LOAD \"#!lua name=marks\\nredis.register_function('marks', function() return type(cjson.decode_array_with_array_mt) end)\""
+    printf '%s\n' 'SELECT 16' 'MSET a 1 b 2 c 3' 'SELECT 399' 'HSET far z 1 a 2' 'PEXPIREAT far 32503680000000' 'SWAPDB 399 300'
+}
+
+fourth_level_reads() {
+    printf '%s\n' 'GETRANGE compressed 69999 70006' 'JSON.GET compressed-json' 'HKEYS ordered' 'HKEYS ordered-wide' 'SMEMBERS ordered-set' \
+        'SMEMBERS ordered-numbers' 'FT.SEARCH french journal NOCONTENT' 'FT.SEARCH german haus WITHSCORES NOCONTENT' 'FT.SEARCH german 法律 NOCONTENT' \
+        "FT.SEARCH vectors '*=>[KNN 5 @v \$q AS d]' PARAMS 2 q $(repeat A 63)B SORTBY d RETURN 1 d DIALECT 2" \
+        "FT.SEARCH vectors '*=>[KNN 1 @w \$q]' PARAMS 2 q AAAA NOCONTENT DIALECT 2" 'FCALL marks 0' 'MGET listeners paced' \
+        'SELECT 16' 'KEYS * WITHVALUES' 'SELECT 300' 'HGETALL far' 'PEXPIRETIME far' 'SELECT 399' DBSIZE 'SELECT 0'
+}
+
+# An export as commands does not have this state.
+state_reads() {
+    printf '%s\n' 'CONFIG GET databases' 'CONFIG GET collection-order' 'ACL GETUSER reader' \
+        "EVAL_RO \"return redis.pcall('XREAD', 'STREAMS', KEYS[1], '1').err:sub(1, 7)\" 1 ended"
+}
+
+# An entry postpones some of them, so the log has those twice.
+slow_writes() {
+    for _ in 1 2 3 4; do
+        echo "EVAL \"for i = 1, 600000 do end redis.call('INCR', 'paced')\" 0"
+    done
+}
+
+# The subscriber stays until the node stops. After the step that makes the codes, one vector changes and one is added.
+write_fourth_level() {
+    cli 1 SUBSCRIBE news >/dev/null 2>&1 &
+    await shows '^1$' 1 EVAL "return redis.call('PUBLISH', 'news', 'm')" 0
+    write fourth_level_writes
+    await grep -rqa dvectors "${directories[1]}"{,-log}/wal
+    write printf '%s\n' "HSET v:1 v $(repeat A 62)CB" "HSET v:129 v $(repeat A 63)B"
+    slow_writes | cli 1 --pipe >/dev/null
+    await shows '^postponed_writes:[1-9]' 1 INFO everything
+}
+
 later_writes() {
     second_writes
     ! is_since 1.2.0 || third_level_writes
@@ -164,24 +225,30 @@ later_writes() {
     ! is_since 1.0.0 || typed_writes
 }
 
+write_later() {
+    ! is_since 1.3.0 || write_fourth_level
+    write later_writes
+}
+
 record_single_nodes() {
     start 1 stopped
-    write first_writes && write later_writes && write echo RAFTSNAPSHOT && expect expected
+    write first_writes && write_later && write echo RAFTSNAPSHOT && expect expected
+    ! is_since 1.3.0 || state_reads | tee state-reads | cli 1 --csv >state-expected
     stop 1 TERM
 
     start 1 killed
     write first_writes
     stop 1 TERM
     start 1 killed
-    write later_writes
+    write_later
     stop 1 KILL
 
     start 1 unflushed
-    write first_writes && write later_writes
+    write first_writes && write_later
     stop 1 KILL
 
     start 1 apart --log-dir apart-log
-    write first_writes && write filler && write later_writes && write echo RAFTSNAPSHOT
+    write first_writes && write filler && write_later && write echo RAFTSNAPSHOT
     stop 1 KILL
 
     start 1 waiting --join wait
@@ -199,7 +266,7 @@ record_cluster() {
     await has_voters 2
     write echo 'SET user:3 value-3'
     stop 3 TERM
-    write later_writes
+    write_later
     stop 2 KILL
     timeout 2 redis-cli -h 127.27.0.1 -p $port SET uncommitted 1 || true
     stop 1 KILL
@@ -213,21 +280,36 @@ record_archive() { # node archive flags...
     stop 1 TERM
     start 1 "$1" --backup-keep-days 0 --backup-to "${@:2}"
     await shows '^archive_last_backup_time:[1-9]' 1 INFO persistence
-    write later_writes
+    write_later
     await sh -c '"$0" log "$@" --key other | grep -q SET' "$earlier" "${@:2}"
     write echo FLUSHALL
     stop 1 TERM
 }
 
+# The node has loaded an RDB file, and has changed its key since.
+record_swap() {
+    start 1 "$work/dumping"
+    write echo 'SET counter 41'
+    mkdir swapped
+    cli 1 --rdb swapped/dump.rdb >/dev/null 2>&1
+    stop 1 TERM
+    start 1 swapped
+    await shows '^41$' 1 GET counter
+    write echo 'INCR counter'
+    stop 1 KILL
+}
+
 shard_writes() {
     for i in $(seq 300); do
         printf '%s\n' "SET user:$i $(repeat v 1000)$i" "HSETEX hash:$i PXAT 32503680000000 FIELDS 1 f $i"
+        ! is_since 1.3.0 || echo "HSET hash:$i z 1 a 2"
     done
 }
 
 shard_reads() {
     for i in $(seq 300); do
         printf '%s\n' "GETREV user:$i" "HPEXPIRETIME hash:$i FIELDS 1 f"
+        ! is_since 1.3.0 || echo "HKEYS hash:$i"
     done
 }
 
@@ -235,6 +317,7 @@ shard_reads() {
 record_shards() {
     start 1 shard1 --cluster-mode
     start 2 shard2 --cluster-mode
+    ! is_since 1.3.0 || write echo 'CONFIG SET collection-order redis'
     write shard_writes
     shard_reads >shard-reads
     cli 1 --csv <shard-reads >shard-expected
@@ -253,6 +336,7 @@ record_shards() {
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
+    ! is_since 1.3.0 || fourth_level_reads
     ! is_since 1.2.0 || third_level_reads
     ! is_since 1.1.0 || second_level_reads
     ! is_since 1.0.0 || typed_reads
@@ -267,6 +351,7 @@ if is_since 1.2.0; then
     repeat 7 64 >backup.key
     record_archive "$work/encrypting" encrypted --backup-key-file backup.key
 fi
+! is_since 1.3.0 || record_swap
 find . -name lock.mdb -delete
 # Their random bytes only hold disk space, and do not compress.
 find . -name move.reserve -exec shred --iterations=0 --zero --exact {} +

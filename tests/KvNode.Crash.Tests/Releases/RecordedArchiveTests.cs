@@ -9,6 +9,7 @@ public sealed class RecordedArchiveTests
     [Theory]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void ArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -19,6 +20,7 @@ public sealed class RecordedArchiveTests
     [Theory]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void UpgradedNodeGoesOnInItsHistoryAndEarlierMomentsStay(string version)
     {
         using var release = new RecordedRelease(version);
@@ -44,6 +46,7 @@ public sealed class RecordedArchiveTests
 
     [Theory]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void EncryptedArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -52,6 +55,14 @@ public sealed class RecordedArchiveTests
         string[] key = ["--backup-key-file", release["backup.key"]];
         using var node = Restore(release, "new", ["--before-entry", LastFlushIn(release, key), .. key]);
         release.AssertHasAll(node);
+    }
+
+    [Theory]
+    [InlineData(Fifth)]
+    public void ArchiveEndsWithACleanShutdown(string version)
+    {
+        using var release = new RecordedRelease(version);
+        Assert.Contains(" ends with a clean shutdown ", release.Check("archive").Text, StringComparison.Ordinal);
     }
 
     private static string LastFlushIn(RecordedRelease release, params string[] flags) =>

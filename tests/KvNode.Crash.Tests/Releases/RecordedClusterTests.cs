@@ -13,6 +13,7 @@ public sealed class RecordedClusterTests
     [InlineData(Second)]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);

@@ -23,6 +23,10 @@ public sealed class RecordedNodeTests
     [InlineData(Fourth, "killed")]
     [InlineData(Fourth, "unflushed")]
     [InlineData(Fourth, "apart")]
+    [InlineData(Fifth, "stopped")]
+    [InlineData(Fifth, "killed")]
+    [InlineData(Fifth, "unflushed")]
+    [InlineData(Fifth, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -48,6 +52,7 @@ public sealed class RecordedNodeTests
     [InlineData(Second)]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -64,14 +69,15 @@ public sealed class RecordedNodeTests
     [InlineData(Second)]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
         var backup = Assert.Single(Directory.GetDirectories(release["stopped/snapshots"]));
         var commands = Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", backup]).Output;
-        using var node = release.Start("new");
+        using var node = release.Start("new", version is First or Second or Third or Fourth ? [] : ["--databases", "400", "--collection-order", "redis"]);
         Assert.Contains("errors: 0,", Tool.RunOk("redis-cli", ["-p", node.Port.ToString(), "--pipe"], commands).Text, StringComparison.Ordinal);
-        release.AssertHasAll(node);
+        release.AssertHasAll(node, isExport: true);
     }
 
     [Theory]
@@ -79,6 +85,7 @@ public sealed class RecordedNodeTests
     [InlineData(Second)]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -96,6 +103,7 @@ public sealed class RecordedNodeTests
     [InlineData(Second)]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);
@@ -106,6 +114,22 @@ public sealed class RecordedNodeTests
         string[] NamesIn(string place) => [.. Directory.GetDirectories(release[$"{place}/snapshots"]).Select(Path.GetFileName).Order()!];
         Assert.Equal(2, NamesIn("apart").Length);
         Assert.Equal(NamesIn("apart"), NamesIn("apart-log"));
+    }
+
+    [Theory]
+    [InlineData(Fifth)]
+    public void NodeKnowsTheRedisFileThatItHasLoaded(string version)
+    {
+        using var release = new RecordedRelease(version);
+        using (var node = release.Start("swapped"))
+        {
+            using var client = node.Connect(TimeSpan.FromSeconds(60));
+            Assert.Equal("42", client.Call("GET", "counter").Text);
+        }
+
+        File.AppendAllText(release["swapped/dump.rdb"], "changed");
+        var refusal = Assert.Throws<NodeStartException>(() => release.Start("swapped").Dispose());
+        Assert.Contains("dump.rdb' has changed", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -10,6 +10,7 @@ internal sealed class RecordedRelease : IDisposable
     public const string Second = "1.0.0";
     public const string Third = "1.1.0";
     public const string Fourth = "1.2.0";
+    public const string Fifth = "1.3.0";
 
     // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
     private const int MemberPort = 14927;
@@ -66,7 +67,8 @@ internal sealed class RecordedRelease : IDisposable
     }
 
     /// <summary>The node answers the recorded reads as the release did.</summary>
-    public void AssertHasAll(NodeProcess node)
+    /// <param name="isExport">The node has loaded the output of --parse-snapshot, which has no settings and users.</param>
+    public void AssertHasAll(NodeProcess node, bool isExport = false)
     {
         // A node without a leader closes the connection after its error, so each try has its own.
         Waiting.Until(() => !UpgradeSteps.Ask(node, "DBSIZE").IsError, "the node finds no leader");
@@ -80,6 +82,10 @@ internal sealed class RecordedRelease : IDisposable
         }
 
         Assert.Equal(expected, Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
+        if (!isExport && File.Exists(this["state-reads"]))
+        {
+            Assert.Equal(File.ReadAllText(this["state-expected"]), Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["state-reads"])).Text);
+        }
     }
 
     /// <summary>The shards answer the recorded reads as the release did, to a client that follows them from this one.</summary>

@@ -9,6 +9,7 @@ public sealed class RecordedShardTests
     [Theory]
     [InlineData(Third)]
     [InlineData(Fourth)]
+    [InlineData(Fifth)]
     public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
     {
         using var release = new RecordedRelease(version);

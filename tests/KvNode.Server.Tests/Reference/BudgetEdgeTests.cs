@@ -5,7 +5,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>Each budget ends a command exactly where release 1.2.0 did. See <c>edges.txt</c> in README.md of this folder.</summary>
+/// <summary>Each budget ends a command exactly where the releases did. See <c>edges.txt</c> in README.md of this folder.</summary>
 public sealed class BudgetEdgeTests : IDisposable
 {
     private const int PaddingMax = 1 << 22;
@@ -38,6 +38,7 @@ public sealed class BudgetEdgeTests : IDisposable
     [InlineData(ClusterLevel.First)]
     [InlineData(ClusterLevel.Second)]
     [InlineData(ClusterLevel.Third)]
+    [InlineData(ClusterLevel.Fourth)]
     public void AReleasedLevelAcceptsAndRefusesTheSame(int level)
     {
         _node.Level = level;
@@ -47,7 +48,7 @@ public sealed class BudgetEdgeTests : IDisposable
     }
 
     [Fact]
-    public void TheNewestLevelAcceptsWhatTheLastReleaseDid() => Assert.All(Edges(ClusterLevel.Third), edge => Assert.True(Fits(edge, edge.Padding)));
+    public void TheNewestLevelAcceptsWhatTheLastReleaseDid() => Assert.All(Edges(ReferenceFiles.ReleasedLevel), edge => Assert.True(Fits(edge, edge.Padding)));
 
     private static Edge[] Edges(int level)
     {
@@ -95,6 +96,11 @@ public sealed class BudgetEdgeTests : IDisposable
         {
             Require("FT.CREATE h PREFIX 1 i: SCHEMA text TEXT n NUMERIC", "FT.CREATE j ON JSON PREFIX 1 j: SCHEMA $.text TEXT $.n NUMERIC", "FEED CREATE feed f: VALUES");
             Require("JSON.SET json $ [1,\"@\"]", "HSET i:1 text a,few,words n 1 views 1", "JSON.SET j:1 $ {\"text\":\"a,few,words\",\"n\":1,\"views\":1}");
+        }
+
+        if (level >= ClusterLevel.Fourth)
+        {
+            Require("CONFIG SET collection-order redis", $"HSET ordered {Numbers}", "CONFIG SET collection-order bytes");
         }
     }
 

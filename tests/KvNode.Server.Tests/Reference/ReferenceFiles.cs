@@ -11,10 +11,13 @@ namespace KvNode.Server.Tests;
 internal static partial class ReferenceFiles
 {
     /// <summary>No recording up to this level is ever written again.</summary>
-    public const int ReleasedLevel = ClusterLevel.Third;
+    public const int ReleasedLevel = ClusterLevel.Fourth;
 
     // A recording of a later level has only what differs from the level before.
     private const int LastWholeLevel = ClusterLevel.Second;
+
+    // The recordings below it have the same output of --parse-snapshot for the same state.
+    private const int FirstCorrectingLevel = ClusterLevel.Fourth;
 
     public static string Folder { get; } = Path.Combine(Repository.Root, "tests", "KvNode.Server.Tests", "Reference");
 
@@ -45,8 +48,10 @@ internal static partial class ReferenceFiles
         return Array.ConvertAll(results, static parts => string.Concat(parts));
     }
 
-    /// <summary>The lines at which the output of <c>--parse-snapshot</c> has changed since the last release. A tool's output has no level.</summary>
-    public static IEnumerable<int> ChecksWithCorrectedCommands(int log) => Read(NameOf(log, ReleasedLevel + 1))
+    /// <summary>The lines at which the output of <c>--parse-snapshot</c> has changed since the release of this level. A tool's output has no level.</summary>
+    public static IEnumerable<int> ChecksWithCorrectedCommands(int log, int level) => Enumerable.Range(level + 1, ClusterLevel.OfThisProgram - level)
+        .Where(static later => later >= FirstCorrectingLevel)
+        .SelectMany(later => Read(NameOf(log, later)))
         .Select(static line => line.Split(':', 3))
         .Where(static change => change[2].StartsWith(" | commands ", StringComparison.Ordinal))
         .Select(static change => int.Parse(change[0], CultureInfo.InvariantCulture) - 1);

@@ -39,7 +39,7 @@ public sealed class ReferenceTests : IDisposable
         Assert.Equal(lines.Length, recorded.Length);
         if (level <= ReferenceFiles.ReleasedLevel)
         {
-            foreach (var line in ReferenceFiles.ChecksWithCorrectedCommands(log))
+            foreach (var line in ReferenceFiles.ChecksWithCorrectedCommands(log, level))
             {
                 recorded[line] = recorded[line].Replace(ReferenceFiles.PartsOf(recorded[line])[1], ReferenceFiles.PartsOf(found[line])[1], StringComparison.Ordinal);
             }

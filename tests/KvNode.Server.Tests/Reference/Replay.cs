@@ -116,6 +116,13 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         _clockMs += long.Parse(words[1], CultureInfo.InvariantCulture);
         Database = int.Parse(words[2], CultureInfo.InvariantCulture);
         var commands = CommandsOf(string.Join(' ', words[3..]));
+        if (words[0] == "foreign")
+        {
+            byte[] payload = [.. commands[0][0], .. commands[1..^1].SelectMany(static command => Wire.Encode(command).Raw), .. commands[^1][0]];
+            ApplyEntry(payload, batch: null);
+            return $"postponed {_node.Executor.Stats.Entries.PostponedWrites} | replicas {Show(TakeStream())}";
+        }
+
         _memory = words[0] == "memory" ? new WriteMemory(uint.Parse(words[3], CultureInfo.InvariantCulture)) : _memory;
         Apply(words[0] switch
         {
@@ -157,7 +164,12 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         _replies.SetLength(0);
         var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch?.AddWrite(this, write);
-        var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs, _memory));
+        ApplyEntry(batch?.Close() ?? default, batch);
+    }
+
+    private void ApplyEntry(ReadOnlyMemory<byte> payload, CommandBatch? batch)
+    {
+        var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(_level, _clockMs, _memory));
         _node.Store.Size.CountsWrites = CountsWrites;
         _node.Machine.Apply([entry], "reference"u8);
         batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
