@@ -39,7 +39,10 @@ public sealed partial class SecrecyTests
         {
             first.Fill();
             second.Fill();
-            var before = (first.Secrets, second.Secrets);
+
+            // Redis and Valkey let a user that may only read a stream consume it in a group.
+            var withGroups = !mayRead || row.Name != "XREADGROUP";
+            var before = (first.Secrets(withGroups), second.Secrets(withGroups));
             for (var i = 0; i < CommandsOfRow; i++)
             {
                 var words = fuzz.Next(row);
@@ -51,7 +54,7 @@ public sealed partial class SecrecyTests
                 Assert.True(mayRead || !replies.Item1.Contains("treasure", StringComparison.Ordinal), $"{CommandFuzz.Describe(words)} tells {replies.Item1}");
             }
 
-            Assert.True(mayWrite || before == (first.Secrets, second.Secrets), $"{row.Name} has changed a secret");
+            Assert.True(mayWrite || before == (first.Secrets(withGroups), second.Secrets(withGroups)), $"{row.Name} has changed a secret");
         }
     });
 
@@ -94,7 +97,12 @@ public sealed partial class SecrecyTests
         }
 
         /// <summary>Values and times to live.</summary>
-        public string Secrets => _admin.Ask([.. Types.SelectMany(static type => (byte[][])[Line($"DUMP secret:{type}"), Line($"PEXPIRETIME secret:{type}"), Line($"GETREV secret:{type}")])]);
+        public string Secrets(bool withGroups) => _admin.Ask(
+        [
+            .. Types.Where(type => withGroups || type != "stream").SelectMany(static type => (byte[][])[Line($"DUMP secret:{type}"), Line($"GETREV secret:{type}")]),
+            .. Types.Select(static type => Line($"PEXPIRETIME secret:{type}")),
+            Line("XRANGE secret:stream - +"),
+        ]);
 
         public string Ask(byte[][] commands) => CursorPattern().Replace(_guest.Ask(commands), "cursor");
 
