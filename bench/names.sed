@@ -14,11 +14,12 @@ s/(ZADD|ZREVRANK) large/\1 in a large set/
 s/PUBLISH to 100 -P/PUBLISH to 100 subscribers -P/
 s/,? -c 1\b/, one connection/g
 s/,? -c ([0-9]+)/, \1 connections/g
+s/(one|[0-9]) loop/\1 I\/O thread/g
 s/ -P 16/, pipelined/g
 s/ -P 1\b//g
 s/([0-9])000000 (keys|vectors|documents)/\1 million \2/
 
-/the share of the busiest loop/d
+/the share of the busiest/d
 /^[|] ([GS]ET of 3 KB|one owner's ten|ten documents by a tag, of 5000000|KNN 10 of 100000 )/d
 /^[|] (HSET of 768 floats|HSET of 100 distinct words, without)/d
 /that tag and a wide range|a change of an indexed number|from a start to the first result/d

@@ -236,7 +236,7 @@ internal sealed class FlagTable
         Row("--tls-key", "FILE", "Private key of the certificate, PEM.", static (security, value) => security with { KeyFile = value });
         Row("--tls-ca", "FILE", "Root or intermediate CAs of nodes and clients, PEM. Without it, peers need a cluster secret and a CA of the system.",
             static (security, value) => security with { AuthorityFile = value });
-        Row("--requirepass", "PASSWORD", "Password of the user `default`, if a cluster of one node has none. `CONFIG SET requirepass` changes it later.",
+        Row("--requirepass", "PASSWORD", "Password of the user `default`, if a single node or a new cluster has none. `CONFIG SET requirepass` changes it later.",
             static (security, value) => security with { Password = value });
         Row("--acl-file", "FILE", "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.",
             static (security, value) => security with { UserFile = value });
