@@ -3,8 +3,10 @@ namespace KvNode.Storage;
 /// <summary>How the disk half of the store is opened. The defaults are for a server; tests shrink the map.</summary>
 internal sealed record DiskOptions
 {
+    public const long DefaultMapBytes = 1L << 40;
+
     /// <summary>Address space asked for first. Costs nothing but addresses; halved until it fits.</summary>
-    public long MapBytes { get; init; } = StoreOptions.DefaultMapBytes;
+    public long MapBytes { get; init; } = DefaultMapBytes;
 
     /// <summary>Below this, or below twice the file, opening fails rather than starting with a map soon full.</summary>
     public long MapBytesFloor { get; init; } = 16L << 30;

@@ -5,7 +5,7 @@ namespace KvNode.Storage;
 /// <summary>How a store is opened.</summary>
 public sealed record StoreOptions
 {
-    public const long DefaultMapBytes = 1L << 40;
+    public const long DefaultMapBytes = DiskOptions.DefaultMapBytes;
 
     /// <summary>The types of value that the store may hold.</summary>
     public required ValueLayouts Layouts { get; init; }
