@@ -8,6 +8,9 @@ public sealed class ThresholdTests
 {
     private const int StepsPerRound = 150;
 
+    // All nodes run again at the end of a cycle.
+    private const int RoundsPerCycle = 4;
+
     // So many bytes of BITCOUNT use up a budget of 2 ms.
     private const int PaddingBytes = 8_000_000;
 
@@ -40,7 +43,7 @@ public sealed class ThresholdTests
 
         var (load, refused) = (new ThresholdLoad(random), 0);
         var end = DateTime.UtcNow + Soak.Time(TimeSpan.Zero);
-        for (var round = 0; round < 4 || DateTime.UtcNow < end; round++)
+        for (var round = 0; round == 0 || round % RoundsPerCycle != 0 || DateTime.UtcNow < end; round++)
         {
             var isTight = round % 2 == 1;
             Assert.Equal("+OK", node.Text("CONFIG", "SET", "work-budget", isTight ? 2 : 5000));
@@ -56,7 +59,7 @@ public sealed class ThresholdTests
                 }
             }
 
-            Disturb(cluster, node, round % 4, killed, rebuilt);
+            Disturb(cluster, node, round % RoundsPerCycle, killed, rebuilt);
         }
 
         Assert.InRange(refused, 20, int.MaxValue);
