@@ -33,5 +33,12 @@ internal static class RollbackSamples
     ];
 
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>
-    public static string[] OfNewestLevel { get; } = [];
+    public static string[] OfNewestLevel { get; } =
+    [
+        "FT.CREATE german PREFIX 1 new: LANGUAGE german SCHEMA name TEXT",
+        "FT.CREATE filtered PREFIX 1 new: FILTER @price>1 SCHEMA price NUMERIC",
+        "FT.CREATE vamana PREFIX 1 new: SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+        "CONFIG SET collection-order redis",
+        "CONFIG SET search-default-language german",
+    ];
 }

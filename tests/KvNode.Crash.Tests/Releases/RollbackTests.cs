@@ -47,9 +47,17 @@ public sealed class RollbackTests : IDisposable
         }
 
         WaitForTodaysLevel(slot.Current);
-        Assert.DoesNotContain(Run(slot.Current, RollbackSamples.OfNewestLevel), IsError);
         Stop(slot.Current, isKilled: false);
         Assert.Equal(ExitCodes.JoinRefused, Assert.Throws<NodeStartException>(() => NodeProcess.Start(earlier)).ExitCode);
+
+        // The earlier program may fail at a new form before it looks at the level. It leaves the data whole then too.
+        slot.Replace(NodeProcess.Start(released));
+        Assert.DoesNotContain(Run(slot.Current, RollbackSamples.OfNewestLevel), IsError);
+        _expected = ReadAll(slot.Current);
+        Stop(slot.Current, isKilled: false);
+        _ = Assert.Throws<NodeStartException>(() => NodeProcess.Start(earlier));
+        slot.Replace(NodeProcess.Start(released));
+        AssertHasAllRounds(slot.Current);
     }
 
     [Fact]
@@ -146,6 +154,31 @@ public sealed class RollbackTests : IDisposable
             WaitForArchive(leader.Current);
             RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
         }
+    }
+
+    [Fact]
+    public void HeldClusterGoesBackUnderLoadAndLosesNoWrite()
+    {
+        using var second = new NodeSlot(_release.StartMember(2, program: null, Hold));
+        using var third = new NodeSlot(_release.StartMember(3, program: null, Hold));
+        _release.AssertHasAll(second.Current);
+        using var first = new NodeSlot(_release.StartMember(1, program: null, Hold));
+        NodeSlot[] slots = [first, second, third];
+        using var load = new NumberedLoad(slots);
+        using (new CacheLoad(slots, new Random(1)))
+        {
+            foreach (var (index, slot) in slots.Index())
+            {
+                Lead(slot.Current);
+                load.WaitForMore();
+                Stop(slot.Current, isKilled: index != 1);
+                slot.Replace(_release.StartMember(index + 1, _earlier));
+                load.WaitForMore();
+            }
+        }
+
+        Assert.All(slots, slot => load.AssertAllAt(slot.Current));
+        RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
     }
 
     [Fact]
