@@ -87,6 +87,9 @@ internal sealed class Node : IAsyncDisposable
         opened.Push(_logLock);
         _store = OpenStore(fatal);
         opened.Push(_store);
+
+        // The features would fail at the records of a newer level, before the engine could name the cause.
+        _ = ClusterRestore.LevelIn(_store.DurablePosition.EngineState.Span, ClusterLevel.OfThisProgram);
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
             _store, () => _store.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);

@@ -1,7 +1,9 @@
 #if NEXT_CLUSTER_LEVEL
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
+using KvNode.Search;
 
 namespace KvNode.Server.Admin;
 
@@ -24,6 +26,10 @@ internal static class NextLevelCommands
     private static void SetLevel(ref WriteContext cx)
     {
         cx.Db.SetString(cx.Args[1], [(byte)('0' + cx.Level)]);
+
+        // The next version also stores forms that today's cannot load.
+        using var system = new SystemDatabase(cx.Db);
+        cx.Db.SetString([IndexCatalog.DefinitionLetter, (byte)'i'], "a new kind of index"u8);
         cx.Reply.Ok();
     }
 }
