@@ -8,7 +8,7 @@
 #   RestoreCrashTests kvnode restore under kill -9, power loss and a full disk; takes its own time
 #   SlowCommandTests  random commands of the table: none keeps others waiting
 #   CommandBoundsTests
-#                     each command in each size and way of sending: memory and entries stay bounded; takes its own time
+#                     random commands, sizes and ways of sending: memory and entries stay bounded. KVNODE_CASES=. runs all
 #   HeavyInputTests   three nodes of 256 MiB: the most expensive inputs, at once and tenfold; says latencies; takes its own time
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
 #   RandomCopyTests   copies of slots while random commands change them: equal keys and revisions

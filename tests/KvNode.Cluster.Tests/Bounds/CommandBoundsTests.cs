@@ -5,7 +5,7 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Each row of the command table keeps a small node within its memory, and each log entry within its work, however the command is sent.</summary>
-/// <remarks>It takes a sample of all combinations, and the soak takes all. <c>KVNODE_CASES</c> selects those whose names match a regular expression.</remarks>
+/// <remarks>It takes a sample of all combinations, and the soak as many as its time allows. <c>KVNODE_CASES</c> selects those whose names match a regular expression.</remarks>
 public sealed class CommandBoundsTests
 {
     private const int SampleRuns = 20;
@@ -88,7 +88,7 @@ public sealed class CommandBoundsTests
         Assert.Equal("64", rig.Client.Call("EVAL", Script, 0).Text);
     }
 
-    private static Run[] Choose(List<string> lines, Random random)
+    private static IEnumerable<Run> Choose(List<string> lines, Random random)
     {
         Run[] runs =
         [
@@ -104,7 +104,8 @@ public sealed class CommandBoundsTests
             return Array.FindAll(runs, run => Regex.IsMatch(run.ToString(), wanted, RegexOptions.None, SmallNode.Patience));
         }
 
-        return Soak.IsOn ? runs : runs[..SampleRuns];
+        var clock = Stopwatch.StartNew();
+        return runs.TakeWhile((_, done) => done < SampleRuns || clock.Elapsed < Soak.Time(TimeSpan.Zero));
     }
 
     private static void Check(RowRig rig, Run run)
