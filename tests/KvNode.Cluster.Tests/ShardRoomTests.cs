@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -132,8 +131,9 @@ public sealed class ShardRoomTests
         sharded.WaitUntil(
             () =>
             {
-                var writes = string.Concat(Enumerable.Range(0, 2_000_000 / valueBytes / keysPerWrite).Select(_ => ScatteredWrite(random, keysPerWrite, value)));
-                return Tool.Run("redis-cli", ["-u", $"redis://{a.Advertised}", "--pipe"], Encoding.ASCII.GetBytes(writes)).Errors.Contains("MISCONF", StringComparison.Ordinal);
+                using var client = Connect(a, SmallNode.Patience);
+                var writes = Enumerable.Range(0, 2_000_000 / valueBytes / keysPerWrite).Select(_ => ScatteredWrite(random, keysPerWrite, value));
+                return string.Concat(SmallNode.Pipeline(client, [.. writes])).Contains("MISCONF", StringComparison.Ordinal);
             },
             "the disk does not fill");
 
@@ -183,11 +183,10 @@ public sealed class ShardRoomTests
     }
 
     /// <summary>An MSET whose keys share a slot, and lie far apart in the store.</summary>
-    private static string ScatteredWrite(Random random, int keys, string value)
+    private static RespArgument[] ScatteredWrite(Random random, int keys, string value)
     {
         var tag = random.Next();
-        string[] words = ["MSET", .. Enumerable.Range(0, keys).SelectMany(_ => (string[])[$"{random.Next()}{{{tag}}}", value])];
-        return $"*{words.Length}\r\n{string.Concat(words.Select(static word => $"${word.Length}\r\n{word}\r\n"))}";
+        return ["MSET", .. Enumerable.Range(0, keys).SelectMany(_ => (RespArgument[])[$"{random.Next()}{{{tag}}}", value])];
     }
 
     private static long Number(ClusterNode node, string field) => long.Parse(RaftInfo.Parse(Ask(node, "INFO").Text).Fields[field], CultureInfo.InvariantCulture);
