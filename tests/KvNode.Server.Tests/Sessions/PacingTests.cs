@@ -102,7 +102,7 @@ public sealed class PacingTests : IDisposable
     [Theory]
     [InlineData(1, false)]
     [InlineData(30, true)]
-    public void TheCountsOfManySetsStopABatchAtOneWriteOnAllNodes(int sets, bool stops)
+    public async Task TheCountsOfManySetsStopABatchAtOneWriteOnAllNodes(int sets, bool stops)
     {
         const int Calls = 30;
         _ = _client.Ask(Encode($"ZADD board {string.Join(' ', Enumerable.Range(0, 20_000).Select(static i => $"{i} m{i}"))}"));
@@ -113,7 +113,12 @@ public sealed class PacingTests : IDisposable
 
         Entries.Clear();
         var ranks = Enumerable.Range(0, Calls).SelectMany(i => Encode($"EVAL redis.call('ZRANK','b{i % sets}','m9000')return(redis.call('INCR','n')) 0"));
-        Assert.Equal(Counting(3 + Calls), Connect().Ask([.. Repeat($"{Script} n 1", 3), .. ranks]));
+        var commands = Commands;
+        _node.HoldBatches();
+        var replies = Connect().Begin([.. Repeat($"{Script} n 1", 3), .. ranks]);
+        WaitFor(() => Commands > commands + 3 + Calls);
+        _node.ResumeBatches();
+        Assert.Equal(Counting(3 + Calls), await replies);
         Assert.Equal(stops, Entries.PostponedWrites > 0);
         RequireShortEntries();
     }
