@@ -175,7 +175,7 @@ internal sealed partial class Simulation
     public void OnSending(SimulationNode node, in Message message)
     {
         node.Checks.OnSending(node, message);
-        if (message.IsOffer)
+        if (CommitOffer.IsIn(message))
         {
             Ledger.OfferedUnder[message.Term] = node.Core!.Membership;
         }

@@ -36,6 +36,8 @@ internal enum LeaderFlags : ulong
 }
 
 /// <summary>One message between two cores. The type decides which fields have a meaning; the others are 0.</summary>
+/// <remarks>The summaries of the fields leave out the types that have a struct with names of their own: <see cref="Heartbeat"/>,
+/// <see cref="HeartbeatResponse"/>, <see cref="CommitOffer"/>, <see cref="ReadQuestion"/>, <see cref="ReadAnswer"/> and <see cref="Standing"/>.</remarks>
 internal record struct Message
 {
     public MessageType Type { get; init; }
@@ -49,24 +51,18 @@ internal record struct Message
     public ulong Term { get; init; }
 
     /// <summary>
-    /// Append: the entry before the first one sent. AppendResponse: the last index that is durable and agrees with the
-    /// leader, or the rejected previous entry's index. Vote, PreVote: the candidate's last entry. VoteResponse and
-    /// PreVoteResponse that reject: the sender's last committed entry.
-    /// InstallSnapshot: the snapshot's position. ReadIndexResponse: Index is the index to wait for.
-    /// HeartbeatResponse: Index is the sender's reach, and Term is 1 if it would read by lease as a leader.
-    /// Heartbeat: Term is the receiver's <see cref="RaftCore.DistanceNanoseconds"/>, and Index that of an offer.
-    /// ReadIndex: Term is the asker's, and Index is 1 if a lease may answer. Both are 0 in a question that is passed on.
+    /// Append: the entry before the first one sent. AppendResponse: the last index that is durable and agrees with the leader, or the rejected
+    /// previous entry's index. Vote, PreVote: the candidate's last entry; in a rejection, the sender's last committed one. InstallSnapshot: its position.
     /// </summary>
     public EntryId Entry { get; init; }
 
-    /// <summary>The sender's commit index: Append, Heartbeat (there capped at what the receiver has acknowledged).
-    /// HeartbeatResponse: its durable index if it takes offers, else 0.</summary>
+    /// <summary>Append, Ping, Pong: the sender's commit index.</summary>
     public ulong Commit { get; init; }
 
-    /// <summary>Append, Heartbeat: the leader's read round when sent. Their responses echo it. Ping, Pong: as the index of <see cref="Hint"/>.</summary>
+    /// <summary>Append: the leader's read round when sent. Its response echoes it. Ping, Pong: as the index of <see cref="Hint"/>.</summary>
     public ulong ReadRound { get; init; }
 
-    /// <summary>AppendResponse, VoteResponse, PreVoteResponse, ReadIndexResponse (no leader here).</summary>
+    /// <summary>AppendResponse, VoteResponse, PreVoteResponse.</summary>
     public bool Reject { get; init; }
 
     /// <summary>Vote in a leadership transfer: not held back by a live leader. TimeoutNow: a client has asked for the transfer.</summary>
@@ -79,8 +75,7 @@ internal record struct Message
     /// driver sets the index to the sender's last entry that is both committed and durable.</summary>
     public EntryId Hint { get; init; }
 
-    /// <summary>ReadIndex and its response: the reader's own number. HeartbeatResponse: for how many nanoseconds the sender makes
-    /// no other leader. Append, Heartbeat: <see cref="LeaderFlags"/>.</summary>
+    /// <summary>Append: <see cref="LeaderFlags"/>. Ping: the sender's monotonic clock, which the Pong echoes.</summary>
     public ulong Context { get; init; }
 
     /// <summary>The sender's clock, or the cluster's time if it leads, in milliseconds since 1970; written by the driver into every message, not looked at by the
@@ -92,10 +87,6 @@ internal record struct Message
 
     /// <summary>Append: valid until the next call into the core that made the message, or during Step.</summary>
     public ReadOnlyMemory<LogEntry> Entries { get; init; }
-
-    /// <summary>The leader's disk has its log up to <see cref="Entry"/>'s index, and the two nodes are a majority. An offer gets no response.
-    /// Releases up to 1.2.0 would take it for a plain heartbeat.</summary>
-    public readonly bool IsOffer => Type == MessageType.Heartbeat && Entry.Index != 0;
 
     public readonly bool Says(LeaderFlags flag) => Type is MessageType.Append or MessageType.Heartbeat && (Context & (ulong)flag) != 0;
 }

@@ -95,29 +95,28 @@ internal sealed partial class RaftCore
     private void StepHeartbeat(in Message message)
     {
         Follow(message);
-        if (message.IsOffer)
+        if (CommitOffer.IsIn(message))
         {
-            _offer = Math.Max(_offer, message.Entry.Index);
+            _offer = Math.Max(_offer, CommitOffer.Of(message).Durable);
             return;
         }
 
-        DistanceNanoseconds = (long)message.Entry.Term;
-        CheckStillThere(message.Commit);
-        var known = Math.Min(message.Commit, _accepted);
+        var heartbeat = Heartbeat.Of(message);
+        DistanceNanoseconds = heartbeat.DistanceNs;
+        CheckStillThere(heartbeat.Commit);
+        var known = Math.Min(heartbeat.Commit, _accepted);
 #if PLANTED_BUGS
-        known = Planted.Is(Bug.HeartbeatCommitsAll) ? message.Commit : known;
+        known = Planted.Is(Bug.HeartbeatCommitsAll) ? heartbeat.Commit : known;
 #endif
         // Since this start of the node: what it acknowledged before may be lost, with other entries in its place.
         CommitTo(known);
-        Send(new Message
-        {
-            Type = MessageType.HeartbeatResponse,
-            To = message.From,
-            Entry = new EntryId(_options.HasQuickFailover && !_options.WaivesLease ? 1UL : 0, MeasureReach(message)),
-            Commit = TakesOffers ? Durable : 0,
-            ReadRound = message.ReadRound,
-            Context = (ulong)_options.LeaseNanoseconds,
-        });
+        var response = new HeartbeatResponse(
+            heartbeat.ReadRound,
+            Durable: TakesOffers ? Durable : 0,
+            SilenceNs: (ulong)_options.LeaseNanoseconds,
+            WantsLease: _options.HasQuickFailover && !_options.WaivesLease,
+            Reach: MeasureReach(message));
+        Send(response.Into(new Message { To = message.From }));
     }
 
     /// <summary>The leader says what this node once acknowledged to it and is committed.</summary>

@@ -28,15 +28,15 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>The asker was in this term after its read began, and this node still is. So a majority had elected no later leader.</summary>
-    private bool IsConfirmedByAsker(in Message question)
+    private bool IsConfirmedByAsker(ulong asker, ulong askerTerm)
     {
-        var isPair = IsPair(question.From);
+        var isPair = IsPair(asker);
         var hasCommitted = HasCommittedInTerm;
 #if PLANTED_BUGS
-        isPair |= Planted.Is(Bug.AnswersLearners) && !Membership.IsVoter(question.From);
+        isPair |= Planted.Is(Bug.AnswersLearners) && !Membership.IsVoter(asker);
         hasCommitted |= Planted.Is(Bug.AnswersBeforeTermCommit);
 #endif
-        return isPair && hasCommitted && question.Entry.Term == Term;
+        return isPair && hasCommitted && askerTerm == Term;
     }
 
     /// <summary>Leader: no node has committed more in this term. Both parts count, because two followers can commit without the leader's disk.</summary>
@@ -100,7 +100,7 @@ internal sealed partial class RaftCore
 
         peer.Offered = synced;
         _pairCounts.Offers++;
-        Send(new Message { Type = MessageType.Heartbeat, To = peer.Id, Entry = new EntryId(0, synced), Context = (ulong)FlagsOfLeader() });
+        Send(new CommitOffer(synced, FlagsOfLeader()).Into(new Message { To = peer.Id }));
 
         // It replaces the Append that would tell the commit, and that one's ack. Heartbeats make up for a lost offer.
         peer.SentCommit(synced);

@@ -254,20 +254,14 @@ internal sealed partial class RaftCore
             return;
         }
 
-        Send(new Message
-        {
-            Type = MessageType.ReadIndexResponse,
-            To = read.From,
-            Entry = new EntryId(0, read.Index),
-            Context = read.Context,
-            Reject = !ok,
-        });
+        Send(new ReadAnswer(read.Context, read.Index, ok).Into(new Message { To = read.From }));
     }
 
     /// <summary>Another node asks. A node that is not leader either passes the question on, as the asker's: the answer goes
     /// straight back.</summary>
     private void StepReadIndex(in Message message)
     {
+        var question = ReadQuestion.Of(message);
         if (Role == CoreRole.Leader)
         {
             if (FindPeer(message.From) is { } peer)
@@ -276,36 +270,37 @@ internal sealed partial class RaftCore
                 Want(peer, SendWish.WhatIsNew);
             }
 
-            var isConfirmed = IsConfirmedByAsker(message);
+            var isConfirmed = IsConfirmedByAsker(message.From, question.AskerTerm);
             _pairCounts.Reads += isConfirmed ? 1 : 0;
-            if (isConfirmed || (message.Entry.Index != 0 && TryLeaseRead(out _)))
+            if (isConfirmed || (question.TrustsLease && TryLeaseRead(out _)))
             {
-                Answer(new OpenRead(0, CommitBound(), message.From, message.Context), ok: true);
+                Answer(new OpenRead(0, CommitBound(), message.From, question.Number), ok: true);
             }
             else
             {
-                AddRead(message.From, message.Context);
+                AddRead(message.From, question.Number);
             }
         }
         else if (Leader != 0 && Leader != message.From)
         {
-            SendTermless(message with { To = Leader, Entry = default });
+            SendTermless(new ReadQuestion(question.Number).Into(message with { To = Leader }));
         }
         else
         {
-            Answer(new OpenRead(0, 0, message.From, message.Context), ok: false);
+            Answer(new OpenRead(0, 0, message.From, question.Number), ok: false);
         }
     }
 
     /// <summary>An answer stands for its question and all earlier ones: it came later than they were asked.</summary>
     private void StepReadIndexResponse(in Message message)
     {
+        var answer = ReadAnswer.Of(message);
         var answered = 0;
         while (answered < _forwardedReads.Count
-            && _forwardedReads[answered].Number <= message.Context
-            && message.Context <= _readNumber)
+            && _forwardedReads[answered].Number <= answer.Number
+            && answer.Number <= _readNumber)
         {
-            _reads.Add(new ReadState(_forwardedReads[answered].Context, message.Entry.Index, !message.Reject));
+            _reads.Add(new ReadState(_forwardedReads[answered].Context, answer.Index, answer.Ok));
             answered++;
         }
 
@@ -337,14 +332,10 @@ internal sealed partial class RaftCore
             _readNumber++;
         }
 
-        var asker = default(EntryId);
-        if (_options.UsesPairs)
-        {
-            var trustsLease = _forwardedReads[0].Number > _strictNumber;
-            asker = new EntryId(Term, trustsLease ? 1UL : 0);
-        }
-
-        SendTermless(new Message { Type = MessageType.ReadIndex, From = NodeId, To = Leader, Entry = asker, Context = _readNumber });
+        var question = _options.UsesPairs
+            ? new ReadQuestion(_readNumber, AskerTerm: Term, TrustsLease: _forwardedReads[0].Number > _strictNumber)
+            : new ReadQuestion(_readNumber);
+        SendTermless(question.Into(new Message { From = NodeId, To = Leader }));
     }
 
     private void FailForwardedReads()

@@ -254,15 +254,7 @@ internal sealed partial class RaftCore
 #if PLANTED_BUGS
         commit = Planted.Is(Bug.HeartbeatCommitsAll) ? Commit : commit;
 #endif
-        Send(new Message
-        {
-            Type = MessageType.Heartbeat,
-            To = peer.Id,
-            Entry = new EntryId((ulong)DistanceOf(peer), 0),
-            Commit = commit,
-            ReadRound = _readRound,
-            Context = (ulong)FlagsOfLeader(),
-        });
+        Send(new Heartbeat(commit, _readRound, DistanceOf(peer), FlagsOfLeader()).Into(new Message { To = peer.Id }));
         peer.SentCommit(Math.Min(commit, peer.Match));
         peer.SentRound = _readRound;
     }
@@ -405,9 +397,11 @@ internal sealed partial class RaftCore
             return;
         }
 
-        peer.OnDiskTold(message.ReadRound, message.Commit);
-        peer.Silence = message.Context;
-        (peer.WantsLease, peer.Reach) = (message.Entry.Term != 0, message.Entry.Index);
+        var response = HeartbeatResponse.Of(message);
+        peer.OnDiskTold(response.ReadRound, response.Durable);
+        peer.Silence = response.SilenceNs;
+        peer.WantsLease = response.WantsLease;
+        peer.Reach = response.Reach;
         Heard(peer, message);
         peer.Release();
         if (peer.Match < Log.Last.Index || peer.State == PeerState.Probe)

@@ -212,7 +212,7 @@ internal sealed partial class RaftDriver
     {
         _parts.Held.Hear(item.Message);
         HearClock(item.Message);
-        if (item.Message is { Type: MessageType.ReadIndex, Entry.Index: not 0 } && _parts.Now is { } now)
+        if (item.Message.Type == MessageType.ReadIndex && ReadQuestion.Of(item.Message).TrustsLease && _parts.Now is { } now)
         {
             // The lease must hold after the question came. The process may have been paused since this turn read the clock.
             _core.SetClock(now());

@@ -226,8 +226,8 @@ public sealed class PairTests
     private static bool IsWriteOffered(Lone leader)
     {
         _ = leader.Propose();
-        Assert.DoesNotContain(leader.Take().Messages, static message => message.IsOffer);
-        return leader.PersistAll().Messages.Exists(static message => message.IsOffer);
+        Assert.DoesNotContain(leader.Take().Messages, static message => CommitOffer.IsIn(message));
+        return leader.PersistAll().Messages.Exists(static message => CommitOffer.IsIn(message));
     }
 
     /// <summary>Only node 2 has clients.</summary>
