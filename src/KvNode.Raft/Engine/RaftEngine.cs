@@ -345,10 +345,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level));
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
-            Note, Fail, TimeProvider.System)
-        {
-            FirstLogIndex = () => _log!.FirstIndex,
-        };
+            Note, Fail, TimeProvider.System, () => _log!.FirstIndex);
         var seatHost = HostOfSeats(seatFiles, state.Membership);
         _seats = new Seats(_options, seatFiles, seatHost, log, core);
 
@@ -378,7 +375,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 LeaderChanged = OnLeader,
             },
             Now());
-        _transfers.Attach(driver);
+        _transfers.Attach(driver.View, driver.Drain);
         _joiner = new Joiner(
             _options with { Level = start.Level }, identity, driver, _core, _links, new JoinerHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke(), _seats.Book), _end);
         if (driver.IsAlone)

@@ -32,11 +32,8 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
         var links = new NoPeers { OnOffer = OfferAsync };
         _transfers = new SnapshotTransfers(
             _directory.Path, machine, new CoreMailbox(new Mailbox(), new Lone().Core), null!, links, new DiskRoom(() => (Volatile.Read(ref _freeBytes), 1L << 40)),
-            (_, text) => _lines.Enqueue(text), static e => Assert.Fail(e.ToString()), _clock)
-        {
-            FirstLogIndex = () => _firstLogIndex,
-        };
-        _transfers.Attach(null!);
+            (_, text) => _lines.Enqueue(text), static e => Assert.Fail(e.ToString()), _clock, () => _firstLogIndex);
+        _transfers.Attach(new DriverView(), drain: static () => { });
     }
 
     public async ValueTask DisposeAsync()

@@ -37,8 +37,9 @@ public sealed class SnapshotTransfersTests : IAsyncDisposable
         };
         _transfers = new SnapshotTransfers(
             _directory.Path, _machine, new CoreMailbox(_mailbox, new Lone().Core), null!, links,
-            new DiskRoom(() => (_free - _machine.Restores.Sum(static part => 5 * part.Received.Length), 10_000)), Note, static e => Assert.Fail(e.ToString()), _clock);
-        _transfers.Attach(null!);
+            new DiskRoom(() => (_free - _machine.Restores.Sum(static part => 5 * part.Received.Length), 10_000)),
+            Note, static e => Assert.Fail(e.ToString()), _clock, firstLogIndex: static () => 1);
+        _transfers.Attach(new DriverView(), drain: static () => { });
     }
 
     public async ValueTask DisposeAsync()

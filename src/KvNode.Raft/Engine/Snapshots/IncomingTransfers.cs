@@ -1,34 +1,52 @@
-using KvNode.Raft.Snapshots;
 using KvNode.Raft.Transport;
 
 namespace KvNode.Raft.Engine;
 
-/// <summary>The receiving half: whose offer is taken, and how what was received becomes the state.</summary>
-internal sealed partial class SnapshotTransfers
+/// <summary>
+/// Decides whose snapshot this node takes, and makes a received one its state. The node builds one <see cref="IncomingSnapshot"/> at a time,
+/// because each needs the disk for a whole state. Offers can compete: a deposed leader may hang in the middle of its transfer, for example, and
+/// would keep its successor's out for ever. A complete snapshot is checked, and installed only if the core still needs it.
+/// </summary>
+/// <remarks>Any thread, but <see cref="TakeInstall"/> within a turn.</remarks>
+internal sealed class IncomingTransfers(
+    IReplicatedStateMachine machine,
+    CoreMailbox core,
+    ApplyStage apply,
+    SnapshotRoom room,
+    TransferNotes notes,
+    Action<Exception> fail,
+    TimeProvider time,
+    CancellationToken stopping)
 {
-    /// <summary>Room that was too little once is tried again after this long, or when it has grown by the margin.</summary>
-    private const double RoomMargin = 1.1;
-
-    private static readonly TimeSpan RoomInterval = TimeSpan.FromMinutes(10);
-
-    private Action? _install;
+    private readonly Lock _gate = new();
+    private IncomingSnapshot? _incoming;
 
     // Ends when what was given up before is off the disk. Under the gate.
     private Task _cleared = Task.CompletedTask;
 
-    // Bytes of disk for each byte of a snapshot, measured when the disk was full, and when that was. Under the gate.
-    private double _unpacked = 1;
-    private long _unpackedAt;
+    // All of it that is under way; under the gate.
+    private Task _work = Task.CompletedTask;
+    private bool _isStopped;
 
-    // When an offer was refused for lack of room.
-    private long _noRoomAt;
+    // Within a turn.
+    private Action? _install;
+    private Action? _drain;
 
-    /// <summary>This node needs the whole state, and has no room for it. A leader offers it again and again. Any thread.</summary>
-    public bool HasNoRoom => Volatile.Read(ref _noRoomAt) is not 0 and var at && time.GetElapsedTime(at).TotalMilliseconds < 2 * NoRoomMilliseconds;
+    /// <summary>Null while no connection brings a snapshot.</summary>
+    public TransferProgress? Progress
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _incoming?.Progress;
+            }
+        }
+    }
 
-    private DiskRoom Room => room;
-
-    private IReplicatedStateMachine Machine => machine;
+    /// <summary>Before the first turn.</summary>
+    /// <param name="drain">See <see cref="RaftDriver.Drain"/>.</param>
+    public void Attach(Action drain) => _drain = drain;
 
     /// <summary>A peer offers a snapshot. Null: not wanted now, or not possible. I/O thread.</summary>
     public ISnapshotReceiver? Offer(ulong from, SnapshotOffer offer, out SnapshotVerdict refusal)
@@ -64,20 +82,17 @@ internal sealed partial class SnapshotTransfers
                     return null;
                 }
 
+                Clear(present);
                 _incoming = null;
             }
 
-            if (time.GetElapsedTime(_unpackedAt) > RoomInterval)
-            {
-                // Something else may have filled the disk then.
-                _unpacked = 1;
-            }
-
-            needed = (long)(offer.SizeBytes * _unpacked);
+            needed = room.BytesNeededFor(offer);
             spare = room.SpareBytes;
             if (spare >= needed || !_cleared.IsCompleted)
             {
-                return _incoming = new IncomingSnapshot(this, from, offer, _cleared);
+                var meter = new TransferMeter(TransferStage.Receive, from, offer.Position.Index, offer.SizeBytes, time, notes.Inform);
+                _incoming = new IncomingSnapshot(from, offer, machine, room, meter, _cleared, BeginInstallAsync, Forget, fail);
+                return _incoming;
             }
         }
 
@@ -89,8 +104,8 @@ internal sealed partial class SnapshotTransfers
         }
 
         refusal = SnapshotVerdict.NoRoom;
-        Volatile.Write(ref _noRoomAt, time.GetTimestamp());
-        Warn(
+        room.OnRefused();
+        notes.Warn(
             from,
             refusal,
             $"this node stays behind: the state that node {from:x16} sends takes {needed} bytes of disk or more, "
@@ -98,13 +113,29 @@ internal sealed partial class SnapshotTransfers
         return null;
     }
 
-    /// <inheritdoc/>
+    /// <inheritdoc cref="ISnapshotTransfers.TakeInstall"/>
     public Action TakeInstall()
     {
         var install = _install;
         Invariant.Check(install is not null);
         _install = null;
         return install;
+    }
+
+    /// <summary>Gives up what is half received. No transfer begins any more.</summary>
+    /// <returns>Ends when nothing touches the state machine any more, which is soon after the cancellation.</returns>
+    public Task Stop()
+    {
+        lock (_gate)
+        {
+            if (_incoming is { } present && present.TryDisplace())
+            {
+                Clear(present);
+            }
+
+            _isStopped = true;
+            return _work;
+        }
     }
 
     private Task<SnapshotVerdict> BeginInstallAsync(IncomingSnapshot incoming)
@@ -120,9 +151,12 @@ internal sealed partial class SnapshotTransfers
     {
         try
         {
-            return !incoming.IsSound() ? SnapshotVerdict.Damaged
-                : await OfferToCoreAsync(incoming) ? SnapshotVerdict.Installed
-                : SnapshotVerdict.Refused;
+            if (!incoming.IsSound())
+            {
+                return SnapshotVerdict.Damaged;
+            }
+
+            return await OfferToCoreAsync(incoming) ? SnapshotVerdict.Installed : SnapshotVerdict.Refused;
         }
         catch (IOException e) when (e is not Native.SyncFailedException)
         {
@@ -153,7 +187,7 @@ internal sealed partial class SnapshotTransfers
                     }
 
                     apply.Replace(position.Index, state, incoming.Commit);
-                    note(false, $"took over a snapshot of entry {position.Index} from node {incoming.From:x16}");
+                    notes.Inform($"took over a snapshot of entry {position.Index} from node {incoming.From:x16}");
                     done.SetResult(true);
                 }
                 finally
@@ -167,20 +201,17 @@ internal sealed partial class SnapshotTransfers
                 done.SetResult(false);
             }
 
-            _driver!.Drain();
+            _drain!();
         });
         try
         {
-            return await done.Task.WaitAsync(_stopping.Token);
+            return await done.Task.WaitAsync(stopping);
         }
         catch (OperationCanceledException) when (Interlocked.Exchange(ref taken, 1) == 1)
         {
             return await done.Task; // It was begun: the writer is needed until it ends.
         }
     }
-
-    private TransferMeter BeginMeter(ulong from, SnapshotOffer offer) =>
-        new(TransferStage.Receive, from, offer.Position.Index, offer.SizeBytes, time, Inform);
 
     private void Forget(IncomingSnapshot incoming)
     {
@@ -193,15 +224,14 @@ internal sealed partial class SnapshotTransfers
         }
     }
 
-    /// <summary>The disk had less room than the offer promised: the next one is measured by what this one took.</summary>
-    private void LearnRoom(IncomingSnapshot incoming, long takenBytes)
-    {
-        lock (_gate)
-        {
-            _unpacked = RoomMargin * Math.Max(1, (double)takenBytes / Math.Max(1, incoming.HaveBytes));
-            _unpackedAt = time.GetTimestamp();
-        }
-    }
+    /// <summary>Deletes a snapshot that was given up or displaced. Under the gate.</summary>
+    private void Clear(IncomingSnapshot ended) => _cleared = Begin(Task.Run(ended.Close));
 
-    private void Fail(Exception e) => fail(e);
+    /// <summary>Under the gate, and not stopped.</summary>
+    private T Begin<T>(T work)
+        where T : Task
+    {
+        _work = Task.WhenAll(_work, work);
+        return work;
+    }
 }
