@@ -6,7 +6,7 @@ using static KvNode.Cluster.Tests.Harness.Cluster;
 
 namespace KvNode.Cluster.Tests;
 
-/// <summary>The clocks of real nodes step together. Each step takes the cluster ten seconds.</summary>
+/// <summary>The clocks of real nodes step together.</summary>
 public sealed class ClockStepTests : IDisposable
 {
     private const long Hours = 8 * 3600;
@@ -47,6 +47,25 @@ public sealed class ClockStepTests : IDisposable
         node.Start();
         WaitForTime(cluster, 600);
         Assert.Equal((":0", ":1"), (Moves.Text(node, "EXISTS", "short"), Moves.Text(node, "EXISTS", "session")));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void TheFirstWritesAfterAStartWithTheRightClocksKeepTheirKeys(int nodes)
+    {
+        using var cluster = Start(nodes, WithFaults);
+        _ = cluster.WaitUntilLevel();
+        Restart(cluster, Hours);
+        Lock(cluster.WaitForLeader(), "ahead");
+        _ = cluster.WaitUntilLevel();
+        Restart(cluster, 0);
+        foreach (var node in cluster.Nodes)
+        {
+            Assert.Equal("+OK", Moves.Text(node, "SET", "first", "v", "PXAT", NowMs + LifeMs));
+            Assert.Equal(":1", Moves.Text(node, "EXISTS", "first"));
+            RequireDeadlines(node);
+        }
     }
 
     [Theory]
@@ -103,9 +122,9 @@ public sealed class ClockStepTests : IDisposable
         Assert.Equal("+OK", Moves.Text(node, "SET", "key", "first"));
         cluster.WaitUntil(() => Moves.Text(node, "INFO", "persistence").Contains("archive_last_backup_time:1", StringComparison.Ordinal), "there is no full backup");
 
-        // The step comes ten seconds after the clock's, so it does not reach back to the early time.
+        // The step must not reach back to the early time.
         var earlyMs = TimeMsOf(node);
-        cluster.WaitUntil(() => TimeMsOf(node) > earlyMs + 2000, "the time stands still");
+        cluster.WaitUntil(() => TimeMsOf(node) > earlyMs + 12_000, "the time stands still");
         SetClocks(cluster, -11);
         var firstPassMs = 0L;
         cluster.WaitUntil(HasSteppedBack, "TIME does not go back");
@@ -170,11 +189,14 @@ public sealed class ClockStepTests : IDisposable
 
     private static void Restart(Harness.Cluster cluster, long clockSeconds)
     {
-        var node = cluster.Nodes.Single();
-        Assert.Equal(0, node.Terminate());
-        node.Faults.Set($"clock={clockSeconds:+0;-0}");
-        node.Start();
-        cluster.WaitUntil(() => !Ask(node, "TIME").IsError, "the node finds no leader");
+        Assert.All(cluster.Nodes, static node => Assert.Equal(0, node.Terminate()));
+        foreach (var node in cluster.Nodes)
+        {
+            node.Faults.Set($"clock={clockSeconds:+0;-0}");
+            node.Start();
+        }
+
+        cluster.WaitUntil(() => cluster.Nodes.All(static node => !Ask(node, "TIME").IsError), "a node finds no leader");
     }
 
     /// <returns>0: the node has no leader.</returns>

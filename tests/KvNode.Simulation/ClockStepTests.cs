@@ -3,7 +3,7 @@ using KvNode.Raft.Core;
 
 namespace KvNode.Simulation;
 
-/// <summary>Clocks step, one after the other, while clients work and leaders die. A step takes ten seconds, which is longer than a storm.</summary>
+/// <summary>Clocks step, one after the other, while clients work and leaders die.</summary>
 public sealed class ClockStepTests
 {
     private const long Second = 1000 * Swarm.Millisecond;
@@ -36,7 +36,7 @@ public sealed class ClockStepTests
             }
 
             // The leader dies before, around or after the entry of the step.
-            world.RunFor(dice.Between(0, 11 * Second));
+            world.RunFor(dice.Between(0, Second / 4));
             if (world.Nodes.Find(static node => node.IsRunning && node.Core!.Role == CoreRole.Leader) is { } leader)
             {
                 world.Crash(leader, CrashKind.Process, downFor: 3 * Second);

@@ -147,7 +147,7 @@ internal sealed class Nemesis
         load.WaitForProgress(_random.Next(20, 200));
     }
 
-    /// <summary>The cluster follows the step ten seconds later. So it does either in peace, or during the next faults.</summary>
+    /// <summary>The cluster follows the step either in peace, or during the next faults.</summary>
     private void StepAllClocks(HistoryLoad load)
     {
         Harm(load, _clocks.StepAll);

@@ -414,6 +414,34 @@ public sealed class DriverLeaderTests : IDisposable
     }
 
     [Fact]
+    public void AWriteWaitsUntilTheMembersHaveConfirmedAStepOfTheirClocks()
+    {
+        const long SteppedMs = ClockMs - 3_600_000;
+        Lead();
+        NodeChange[] levels = [.. _core.Membership.Voters.Select(static id => new NodeChange(MembershipChangeKind.NoteLevel, id, "") { Level = ClockSteps.Level })];
+        _driver.Change(new ConfigurationChange(ChangeTransition.Auto, levels), new TaskCompletionSource<AdminOutcome>());
+        Turn(1);
+        AckAll();
+        var (last, oldRound) = (_core.Log.Last.Index, _round);
+        Assert.True(_mailbox.TryPropose(new TestBatch(7)));
+        Tell(oldRound);
+        Tell(oldRound);
+        Assert.Equal(last, _core.Log.Last.Index);
+
+        Tell(_round);
+        var first = _core.Log.Slice(last + 1, last + 1, long.MaxValue).Span[0].Payload;
+        Assert.NotNull(EntryStamp.Read(ref first).OffsetMs);
+        Assert.Equal(last + 2, _core.Log.Last.Index);
+
+        void Tell(ulong round)
+        {
+            Says(new Message { Type = MessageType.HeartbeatResponse, From = 2, ReadRound = round, ClockMs = SteppedMs });
+            Says(new Message { Type = MessageType.HeartbeatResponse, From = 3, ReadRound = round, ClockMs = SteppedMs });
+            Turn(20);
+        }
+    }
+
+    [Fact]
     public void APauseDoesNotCountAgainstThePort()
     {
         Lead();

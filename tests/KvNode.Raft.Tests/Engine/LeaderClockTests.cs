@@ -15,6 +15,7 @@ public sealed class LeaderClockTests
     private readonly LeaderClock _clock = new();
     private long _now = 5_000_000_000;
     private int _level = 1;
+    private ulong _round = 1;
 
     [Theory]
     // Alone, the node's own clock counts.
@@ -118,15 +119,14 @@ public sealed class LeaderClockTests
         BeginWithOffsets(voters);
         foreach (var wrongMs in (long[])[stepMs, 0])
         {
-            var (beforeMs, beganMs) = (_clock.OffsetMs, Elapsed);
-            while (_clock.OffsetMs == beforeMs)
-            {
-                _ = voters == 1 ? Tick(wrongMs) : Tick(0, wrongMs, wrongMs);
-                Assert.InRange(_clock.Read(_now) - Start - Elapsed, -1, 1);
-                Assert.True(Elapsed - beganMs < 11 * Second, "it does not follow");
-            }
+            long[] clocks = voters == 1 ? [wrongMs] : [0, wrongMs, wrongMs];
+            var beforeMs = _clock.OffsetMs;
+            _ = Tick(clocks);
+            Assert.Equal((true, beforeMs), (_clock.HoldsWrites, _clock.OffsetMs));
 
-            Assert.True(Elapsed - beganMs >= LeaderClock.StepMs, "it followed at once");
+            _ = Tick(clocks);
+            Assert.False(_clock.HoldsWrites);
+            Assert.InRange(_clock.Read(_now) - Start - Elapsed, -1, 1);
             Assert.Equal(-wrongMs, _clock.OffsetMs);
         }
     }
@@ -140,6 +140,7 @@ public sealed class LeaderClockTests
         for (var i = 0; i < 5000; i++)
         {
             _ = Tick(voters: 3, [wrongMs, 0]);
+            Assert.False(_clock.HoldsWrites);
         }
 
         Assert.InRange(_clock.Read(_now) - Start - Elapsed, -1, 1);
@@ -154,6 +155,7 @@ public sealed class LeaderClockTests
         for (var i = 0; i < 5000; i++)
         {
             _ = Tick(voters: 3, [0, -Day]);
+            Assert.Equal(i * TickNs < LeaderClock.HoldMsMax * 1_000_000, _clock.HoldsWrites);
         }
 
         Assert.Equal(0, _clock.OffsetMs);
@@ -171,6 +173,41 @@ public sealed class LeaderClockTests
         }
 
         Assert.Equal(0, _clock.OffsetMs);
+    }
+
+    /// <summary>The leader's own clock is wrong, and a member's old messages trickle in after a partition.</summary>
+    [Fact]
+    public void MessagesFromBeforeThePollConfirmNoStep()
+    {
+        BeginWithOffsets(3);
+        var oldRound = _round;
+        for (var i = 0; i < 1000; i++)
+        {
+            _clock.Hear(3, Start + Elapsed - (15 * Second), _now + TickNs, oldRound);
+            _ = Tick(voters: 3, [-Day, 0]);
+        }
+
+        Assert.Equal(0, _clock.OffsetMs);
+    }
+
+    [Fact]
+    public void AStepIsFollowedAfterAPollThatGotNoAnswer()
+    {
+        BeginWithOffsets(3);
+        _ = Tick(0, -Day, -Day);
+        _now += 6 * Second * 1_000_000;
+        _ = Tick(voters: 3, [0]);
+        _ = Tick(0, -Day, -Day);
+        Assert.Equal(Day, _clock.OffsetMs);
+    }
+
+    [Fact]
+    public void ATermThatBeginsAheadOfTheClocksHoldsItsFirstWrite()
+    {
+        _level = ClockSteps.Level;
+        Hear(0);
+        _clock.Begin(Start + Day, isRunning: false, ClockSteps.None, Voters(1), _now);
+        Assert.True(_clock is { HoldsWrites: true, WantsPoll: true });
     }
 
     /// <param name="gapMs">The clocks are so far ahead of the wall time of the last entry.</param>
@@ -208,7 +245,9 @@ public sealed class LeaderClockTests
         }
 
         Assert.Equal(0, _clock.OffsetMs);
+        Assert.False(_clock.HoldsWrites);
         _level = ClockSteps.Level;
+        _ = Tick(0);
         _ = Tick(0);
         Assert.InRange(_clock.Read(_now) - _clock.OffsetMs - Start - Elapsed, -1, 1);
     }
@@ -238,14 +277,20 @@ public sealed class LeaderClockTests
     {
         _now += TickNs;
         Hear(offsets);
-        return _clock.Correct(Voters(voters), _now);
+        var jumpMs = _clock.Correct(Voters(voters), _now);
+        if (_clock.WantsPoll)
+        {
+            _clock.BeginPoll(++_round, _now);
+        }
+
+        return jumpMs;
     }
 
     private void Hear(params ReadOnlySpan<long> offsets)
     {
         for (var i = 0; i < offsets.Length; i++)
         {
-            _clock.Hear((ulong)i + 1, Start + Elapsed + offsets[i], _now);
+            _clock.Hear((ulong)i + 1, Start + Elapsed + offsets[i], _now, _round);
         }
     }
 

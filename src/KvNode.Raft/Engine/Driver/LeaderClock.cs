@@ -9,19 +9,29 @@ namespace KvNode.Raft.Engine;
 /// <remarks>
 /// <para>Each message tells its sender's clock, but a leader's appends and heartbeats tell this time. The cluster has an error only as far as a
 /// majority of the voters is heard on the same side of it. An old answer may be from a time when that clock was wrong, so it stops counting.</para>
-/// <para>The time runs with the monotonic clock, a tenth faster or slower while the error is small. A large error that lasts is a step of the
+/// <para>The time runs with the monotonic clock, a tenth faster or slower while the error is small. A large error is a step of the
 /// clocks, in which no time has passed. So only the offset changes, and each TTL keeps its length. The next leader goes on from this time.
 /// Only a leader that has heard no other one since its start takes the time from the clocks: that is how downtime counts.</para>
-/// <para>Below <see cref="ClockSteps.Level"/> there is no offset. The time then jumps ahead, and only slows down for clocks that are behind.</para>
+/// <para>A large error may also be an illusion. A message that has waited 15 s in a socket tells a clock that seems 15 s behind, and a member may
+/// have gone down with a wrong clock before another one's went wrong. So the leader polls the members, and takes the step only from the answers to
+/// that poll. Writes wait meanwhile: by the old offset, <c>PEXPIREAT</c> with a time in the near future would delete its key.</para>
+/// <para>Below <see cref="ClockSteps.Level"/> there is no offset. The time then jumps ahead, and only slows down for clocks that are behind.
+/// A jump expires keys for good, so its error must last for ten seconds.</para>
 /// <para>Raft thread. Times are milliseconds since 1970, or monotonic nanoseconds where a name says so.</para>
 /// </remarks>
 internal sealed class LeaderClock
 {
-    /// <summary>An error of this size that lasts for as long as this is a step.</summary>
+    /// <summary>An error of this size is a step. Below <see cref="ClockSteps.Level"/> it must also last for as long as this.</summary>
     public const long StepMs = 10_000;
 
     /// <summary>A node's clock counts for so long after it was heard.</summary>
     public const long HeardMsMax = 30_000;
+
+    /// <summary>Writes wait for a poll at most for so long, because the member whose clock raised the doubt may be down.</summary>
+    public const long HoldMsMax = 1000;
+
+    /// <summary>An answer that takes less than this cannot make a right clock look like a step. A poll ends after this time.</summary>
+    private const long FreshMsMax = StepMs / 2;
 
     private const long NsPerMs = 1_000_000;
 
@@ -31,8 +41,10 @@ internal sealed class LeaderClock
     /// <summary>A smaller offset is the inexact rest of two steps that cancel each other.</summary>
     private const long OffsetMsMin = 250;
 
-    // Each node's clock minus the monotonic clock, in milliseconds, as it was heard last.
-    private readonly Dictionary<ulong, (long Lead, long HeardAtNs)> _heard = [];
+    // Each node's clock as it was heard last: in any message, and in an answer to the open poll.
+    private readonly Dictionary<ulong, Reading> _heard = [];
+    private readonly Dictionary<ulong, Reading> _answers = [];
+    private (ulong Round, long SinceNs)? _poll;
     private long[] _sorted = [];
     private long _timeNs;
     private long _atNs;
@@ -46,13 +58,37 @@ internal sealed class LeaderClock
     /// <summary>The clocks have stepped back, and the cluster's level has no offset with which to follow them.</summary>
     public bool IsLeftAhead { get; private set; }
 
+    /// <summary>The clocks seem to have stepped, and the offset may be about to change. The leader proposes no writes.</summary>
+    public bool HoldsWrites { get; private set; }
+
+    /// <summary>The leader must begin a round of heartbeats, and call <see cref="BeginPoll"/>.</summary>
+    public bool WantsPoll { get; private set; }
+
     /// <summary>A node told its clock.</summary>
-    public void Hear(ulong node, long clockMs, long nowNs)
+    /// <param name="round">The node read its clock after it had got this round of this leader. 0: the message may have any age.</param>
+    public void Hear(ulong node, long clockMs, long nowNs, ulong round = 0)
     {
-        if (clockMs > 0)
+        if (clockMs <= 0)
         {
-            _heard[node] = (clockMs - (nowNs / NsPerMs), nowNs);
+            return;
         }
+
+        var reading = new Reading(clockMs - (nowNs / NsPerMs), nowNs);
+        _heard[node] = reading;
+
+        // A pause within a turn makes each clock of that turn seem ahead. So only a later turn can confirm the doubt.
+        if (_poll is { } poll && round >= poll.Round && nowNs > poll.SinceNs)
+        {
+            _answers[node] = reading;
+        }
+    }
+
+    /// <param name="round">A round that has not been sent yet.</param>
+    public void BeginPoll(ulong round, long nowNs)
+    {
+        _answers.Clear();
+        _poll = (round, nowNs);
+        WantsPoll = false;
     }
 
     /// <summary>This node begins to lead.</summary>
@@ -62,7 +98,7 @@ internal sealed class LeaderClock
     public void Begin(long knownMs, bool isRunning, ClockSteps steps, Membership members, long nowNs)
     {
         OffsetMs = steps.OffsetMs;
-        var gapMs = Math.Max(0, ErrorMs(knownMs, members, nowNs, HeardMsMax));
+        var gapMs = Math.Max(0, ErrorMs(_heard, knownMs, members, nowNs, HeardMsMax));
         if (gapMs >= StepMs && members.Level >= ClockSteps.Level)
         {
             var correctionMs = steps.CorrectionIn(gapMs);
@@ -71,6 +107,9 @@ internal sealed class LeaderClock
         }
 
         (_timeNs, _atNs, _far) = ((knownMs + gapMs) * NsPerMs, nowNs, default);
+        _poll = null;
+        NoteError(members, nowNs);
+        NoteDoubt(members, nowNs);
     }
 
     /// <summary>The time now.</summary>
@@ -89,49 +128,75 @@ internal sealed class LeaderClock
     {
         var elapsedNs = nowNs - _atNs;
         (_timeNs, _atNs) = (_timeNs + elapsedNs, nowNs);
-        var errorMs = ErrorMs(Read(nowNs), members, nowNs, HeardMsMax);
-        var stepMs = FindStep(errorMs, members, nowNs);
+        var errorMs = NoteError(members, nowNs);
         var hasOffset = members.Level >= ClockSteps.Level;
+        var stepMs = hasOffset ? PolledStep(members, nowNs) : LastingStep(members, nowNs);
         IsLeftAhead = !hasOffset && (stepMs < 0 || (IsLeftAhead && _far.Sign < 0));
-        if (hasOffset && _far.Sign != 0)
+        var jumpMs = 0L;
+        if (hasOffset && stepMs != 0)
         {
-            OffsetMs = stepMs != 0 && Math.Abs(OffsetMs - stepMs) < OffsetMsMin ? 0 : OffsetMs - stepMs;
-            _far = stepMs == 0 ? _far : default;
-            return 0;
+            OffsetMs = Math.Abs(OffsetMs - stepMs) < OffsetMsMin ? 0 : OffsetMs - stepMs;
+            _far = default;
+            _poll = null;
+        }
+        else if (stepMs > 0)
+        {
+            jumpMs = stepMs;
+            _timeNs += stepMs * NsPerMs;
+            _far = default;
+        }
+        else if (!hasOffset || _far.Sign == 0)
+        {
+            _timeNs += Math.Clamp(Math.Clamp(errorMs, -StepMs, StepMs) * NsPerMs, -elapsedNs / CorrectionParts, elapsedNs / CorrectionParts);
         }
 
-        if (stepMs > 0)
-        {
-            (_timeNs, _far) = (_timeNs + (stepMs * NsPerMs), default);
-            return stepMs;
-        }
-
-        _timeNs += Math.Clamp(Math.Clamp(errorMs, -StepMs, StepMs) * NsPerMs, -elapsedNs / CorrectionParts, elapsedNs / CorrectionParts);
-        return 0;
+        NoteDoubt(members, nowNs);
+        return jumpMs;
     }
 
     private static int FarSign(long errorMs) => Math.Abs(errorMs) < StepMs ? 0 : Math.Sign(errorMs);
 
-    /// <returns>The error, once it has been large for long enough; else 0.</returns>
-    private long FindStep(long errorMs, Membership members, long nowNs)
+    /// <summary>Measures the error by all that was heard, and ends a poll that is too old or was about another error.</summary>
+    private long NoteError(Membership members, long nowNs)
     {
+        var errorMs = ErrorMs(_heard, Read(nowNs), members, nowNs, HeardMsMax);
         if (FarSign(errorMs) != _far.Sign)
         {
             _far = (FarSign(errorMs), nowNs);
+            _poll = null;
         }
 
-        if (_far.Sign == 0 || nowNs - _far.SinceNs < StepMs * NsPerMs)
+        if (_poll is { } poll && nowNs - poll.SinceNs > FreshMsMax * NsPerMs)
         {
-            return 0;
+            _poll = null;
         }
 
-        // A member that went down with a wrong clock must not make a majority with one whose clock goes wrong later.
-        var confirmedMs = ErrorMs(Read(nowNs), members, nowNs, heardMsMax: StepMs / 2);
-        return FarSign(confirmedMs) == _far.Sign ? confirmedMs : 0;
+        return errorMs;
+    }
+
+    private void NoteDoubt(Membership members, long nowNs)
+    {
+        var isInDoubt = _far.Sign != 0 && members.Level >= ClockSteps.Level;
+        WantsPoll = isInDoubt && _poll is null;
+        HoldsWrites = isInDoubt && nowNs - _far.SinceNs < HoldMsMax * NsPerMs;
+    }
+
+    /// <returns>The error, once a majority has answered the poll with it; else 0.</returns>
+    private long PolledStep(Membership members, long nowNs) => _poll is null ? 0 : ConfirmedError(_answers, members, nowNs);
+
+    /// <returns>The error, once it has been large for long enough; else 0.</returns>
+    private long LastingStep(Membership members, long nowNs) =>
+        _far.Sign == 0 || nowNs - _far.SinceNs < StepMs * NsPerMs ? 0 : ConfirmedError(_heard, members, nowNs);
+
+    /// <summary>Only fresh readings count: a member that went down with a wrong clock must not make a majority with one whose clock goes wrong later.</summary>
+    private long ConfirmedError(Dictionary<ulong, Reading> readings, Membership members, long nowNs)
+    {
+        var errorMs = ErrorMs(readings, Read(nowNs), members, nowNs, FreshMsMax);
+        return FarSign(errorMs) == _far.Sign ? errorMs : 0;
     }
 
     /// <summary>How far the clocks of a majority of the voters are ahead of a time's wall time; negative: behind. 0: no majority is on one side.</summary>
-    private long ErrorMs(long timeMs, Membership members, long nowNs, long heardMsMax)
+    private long ErrorMs(Dictionary<ulong, Reading> readings, long timeMs, Membership members, long nowNs, long heardMsMax)
     {
         var voters = members.VoterSpan;
         if (_sorted.Length != voters.Length)
@@ -143,10 +208,13 @@ internal sealed class LeaderClock
         var lead = timeMs - OffsetMs - (nowNs / NsPerMs);
         for (var i = 0; i < voters.Length; i++)
         {
-            _sorted[i] = _heard.TryGetValue(voters[i], out var heard) && nowNs - heard.HeardAtNs <= heardMsMax * NsPerMs ? heard.Lead - lead : 0;
+            _sorted[i] = readings.TryGetValue(voters[i], out var heard) && nowNs - heard.HeardAtNs <= heardMsMax * NsPerMs ? heard.Lead - lead : 0;
         }
 
         Array.Sort(_sorted);
         return voters.Length == 0 ? 0 : Math.Clamp(0, _sorted[(voters.Length - 1) / 2], _sorted[voters.Length / 2]);
     }
+
+    /// <param name="Lead">A node's clock minus the monotonic clock, in milliseconds.</param>
+    private readonly record struct Reading(long Lead, long HeardAtNs);
 }

@@ -22,7 +22,8 @@ internal sealed partial class RaftDriver
     {
         if (!TellsClusterTime(message))
         {
-            _clock.Hear(message.From, message.ClockMs, _now);
+            var isAnswer = message.Type is MessageType.AppendResponse or MessageType.HeartbeatResponse && message.Term == _core.Term;
+            _clock.Hear(message.From, message.ClockMs, _now, isAnswer ? message.ReadRound : 0);
         }
         else if (message.Term >= _core.Term && message.ClockMs > 0)
         {
@@ -52,6 +53,7 @@ internal sealed partial class RaftDriver
         _clock.Hear(_core.NodeId, _parts.ClockMs(), _now);
         _clock.Begin(Math.Max(loggedMs, toldMs), isRunning, steps, _membership, _now);
         (_loggedOffsetMs, _lastStep) = (steps.OffsetMs, default);
+        PollClocks();
 
         // The first read of the term already goes by it.
         ShowClock();
@@ -59,7 +61,7 @@ internal sealed partial class RaftDriver
 
     private void CorrectClock()
     {
-        _clock.Hear(_core.NodeId, _parts.ClockMs(), _now);
+        _clock.Hear(_core.NodeId, _parts.ClockMs(), _now, round: ulong.MaxValue);
         if (!IsLeader)
         {
             return;
@@ -76,7 +78,16 @@ internal sealed partial class RaftDriver
             _parts.Warn($"the clocks of most members are far behind the cluster's time. TIME follows them only from cluster level {ClockSteps.Level} on");
         }
 
+        PollClocks();
         ShowClock();
+    }
+
+    private void PollClocks()
+    {
+        if (_clock.WantsPoll)
+        {
+            _clock.BeginPoll(_core.AskPeers(), _now);
+        }
     }
 
     private void ShowClock() => View.ClockOffsetMs = _clock.Read(_now) - (_now / 1_000_000);

@@ -131,7 +131,8 @@ internal sealed partial class RaftDriver
     /// <summary>Nothing else waits for this thread.</summary>
     private bool IsIdle => _eventsLeft == 0 && !_mailbox.HasWork(wantsProposals: true);
 
-    private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel && !Commits.IsLate;
+    private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel && !Commits.IsLate
+        && !_clock.HoldsWrites;
 
     /// <summary>The configuration does not know yet which build this node runs.</summary>
     private bool HasNewLevel => _membership.Levels.TryGetValue(_core.NodeId, out var known) && known != _parts.Start.Level && _parts.Start.Level >= _membership.Level;

@@ -176,7 +176,7 @@ internal sealed partial class RaftDriver
         if (IsLeader)
         {
             ProposeClockStep();
-            while (TryProposeEntry())
+            while (!_clock.HoldsWrites && TryProposeEntry())
             {
             }
         }
