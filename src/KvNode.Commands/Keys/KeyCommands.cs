@@ -61,7 +61,7 @@ internal static class KeyCommands
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
             Event = KeyEvent.Deleted,
-            Cost = new() { IsNeverRefused = true },
+            Budget = BudgetRule.Exempt,
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -78,7 +78,7 @@ internal static class KeyCommands
         new(name, -1, KeySpec.None, CommandFlags.AnyKey, "server", summary, run)
         {
             Syntax = "[ASYNC | SYNC]",
-            Cost = new() { IsNeverRefused = true },
+            Budget = BudgetRule.Exempt,
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,

@@ -14,8 +14,8 @@ internal static class MoveCommands
 {
     public static CommandSpec[] Table { get; } =
     [
-        RenameRow("RENAME", CommandFlags.None, KeyAccess.Update, "Gives a key another name, replacing the key of that name.", Rename),
-        RenameRow("RENAMENX", CommandFlags.Fast, KeyAccess.Insert, "Gives a key another name, unless there is a key of that name.", RenameIfFree),
+        RenameRow("RENAME", CommandFlags.None, KeyAccess.Update, BudgetRule.Always, "Gives a key another name, replacing the key of that name.", Rename),
+        RenameRow("RENAMENX", CommandFlags.Fast, KeyAccess.Insert, BudgetRule.Never, "Gives a key another name, unless there is a key of that name.", RenameIfFree),
         new WriteCommand("COPY", -3, new KeySpec(1, 2, 1), CommandFlags.DenyOutOfSpace, "generic",
             "Copies a key's value, and its time of expiry, to another key.", Copy)
         {
@@ -33,6 +33,7 @@ internal static class MoveCommands
         {
             Syntax = "key db",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Cost = new() { CopiesValue = true, Parts = StringParts.None, LeavesItems = true },
             Reach = new() { LeavesDatabase = static _ => true },
             Event = NotifyMove,
@@ -45,14 +46,16 @@ internal static class MoveCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Reach = new() { LeavesDatabase = static _ => true },
             Event = KeyEvent.None,
+            Budget = BudgetRule.Never,
         },
     ];
 
-    private static WriteCommand RenameRow(string name, CommandFlags flags, KeyAccess access, string summary, WriteHandler run) =>
+    private static WriteCommand RenameRow(string name, CommandFlags flags, KeyAccess access, BudgetRule budget, string summary, WriteHandler run) =>
         new(name, 3, new KeySpec(1, 2, 1), flags, "generic", summary, run)
         {
             Syntax = "key newkey",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = budget,
             KeyRules = new() { FurtherAccess = KeyAccess.Overwrite | access },
             Cost = new() { CopiesValue = true, Parts = StringParts.None, LeavesItems = true },
             Event = NotifyRename,

@@ -31,6 +31,7 @@ internal static class ScanCommands
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
             Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true },
             Event = KeyEvent.Deleted,
+            Budget = BudgetRule.Exempt,
         },
     ];
 

@@ -139,6 +139,7 @@ internal static class ScriptCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
             Event = KeyEvent.None,
+            Budget = BudgetRule.Exempt,
         },
         new LocalCommand("SCRIPT|KILL", 2, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",
             "Answers that no script is running: a script that takes too long ends by itself.",

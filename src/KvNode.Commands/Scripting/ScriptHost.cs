@@ -240,7 +240,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     {
         if (EstimateLimits.ArgumentsFit(spec, args, _level, _reply) && ShortNames.Fit(spec, args, _level, _reply)
             && WholeStrings.Fit(spec, args, _level, _reply, (int)CommandLimits.ValueBytes.Default)
-            && ScriptPrice.TryPay(ref _walked, spec, args, _view, _level, _reply))
+            && ScriptPrice.TryPay(ref _walked, spec, args, _view, _reply))
         {
             var keys = _view.KeysWalked;
             Run(spec, args);

@@ -18,7 +18,8 @@ internal enum CommandFlags
     Stale = 64,
     NoAuth = 128,
 
-    /// <summary>Walks or counts keys: its time depends on their number. Ours; COMMAND INFO does not show it.</summary>
+    /// <summary>Walks or counts keys: its time depends on their number. Ours; COMMAND INFO does not show it.
+    /// PERSISTED: a script pays for such a walk.</summary>
     Slow = 256,
 
     /// <summary>May touch keys it does not name. Every write either names its keys or carries this. Ours; COMMAND INFO does not show

@@ -74,33 +74,19 @@ internal sealed class WriteCommand(
     /// clients can send.</summary>
     public KeyEventRule? Event { get; init; }
 
-    /// <summary>No budget ends it: its row says so, or it walks keys or administers the cluster.</summary>
-    public bool IsNeverRefused => Cost.IsNeverRefused || Flags.HasFlag(CommandFlags.Slow) || (Flags.HasFlag(CommandFlags.Admin) && Reach.InnerCommandAt == 0);
-
-    /// <summary>No argument can make it need a budget, or take long on a short value.</summary>
-    public bool IsAlwaysShort => (IsPlain || Routing.Publishes is not null) && HasBoundedWork && !Cost.AppliesSlowly;
-
-    private bool HasBoundedWork =>
-        Cost.Work is null && (Flags.HasFlag(CommandFlags.Fast) || (Group.Values == GroupValues.Strings && KeyRules.FurtherAccess == KeyAccess.None));
-
-    /// <summary>Whether it runs within the <see cref="WorkBudget"/> outside of a script or a transaction. It does not if its arguments, or the length
-    /// of one value, bound its work. The answer is a part of the log's meaning.</summary>
-    public bool NeedsBudget(CommandArgs args)
+    /// <summary>Which calls run within a budget. A write of clients has one unless its row says otherwise. A write of nodes has none, because
+    /// nobody could send it again.</summary>
+    public BudgetRule Budget
     {
-        if (HasBoundedWork)
-        {
-            return Cost.OptionWork?.IsGiven(args) == true;
-        }
-
-        // A fast command with nothing but its key is a pop of one item.
-        return !IsNeverRefused && !(IsOfNodes && Cost.Work is null) && !(Flags.HasFlag(CommandFlags.Fast) && args.Count == 2);
+        get => field ?? (IsOfNodes ? BudgetRule.Never : BudgetRule.Always);
+        init;
     }
 
-    /// <summary>Runs it within the meter's budget, or beyond it if it <see cref="IsNeverRefused"/>.</summary>
+    /// <summary>Runs the write within the meter's budget, or beyond it if it is <see cref="BudgetRule.Exempt"/>.</summary>
     public void RunMetered(ref WriteContext cx)
     {
         var meter = cx.Db.Meter;
-        if (meter.IsOn && IsNeverRefused)
+        if (meter.IsOn && Budget.IsExempt)
         {
             var lifted = meter.Lift();
             Run(ref cx);

@@ -56,6 +56,7 @@ internal static class AclCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPasswords(args), user),
             Event = KeyEvent.None,
             IsSecret = static (_, at) => at > 2,
+            Budget = BudgetRule.Exempt,
         },
         new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
             "Deletes users, and closes their connections.", DeleteUsers)
@@ -65,6 +66,7 @@ internal static class AclCommands
             Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, form: null, user),
             Event = KeyEvent.None,
+            Budget = BudgetRule.Exempt,
         },
     ];
 

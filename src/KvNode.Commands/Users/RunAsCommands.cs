@@ -23,6 +23,7 @@ internal static class RunAsCommands
             Cost = new() { Work = CommandCost.OfScript },
             IsSecret = static (args, at) => at >= CommandAt && CommandTable.Default.TryFindRow(args.From(CommandAt), out var inner)
                 && inner.IsSecret?.Invoke(args.From(CommandAt), at - CommandAt) == true,
+            Budget = BudgetRule.Always,
         },
         new WriteCommand("NOSPACE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
             "Runs a script whose commands cannot take more space.", RunWithoutSpace)
@@ -30,6 +31,7 @@ internal static class RunAsCommands
             Syntax = "command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
             Cost = new() { Work = CommandCost.OfScript },
+            Budget = BudgetRule.Always,
         },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)

@@ -138,7 +138,7 @@ internal sealed partial class Executor
     private byte[]? TryWrite(
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget scriptBudget, WorkBudget budget)
     {
-        if (command is { IsOfNodes: true, Cost.Work: null })
+        if (command is { IsOfNodes: true, Budget.IsNever: true })
         {
             // The transaction is the node's own. It may hold writes that a source has done already, and nobody could send them again.
             view.Meter.Stop();

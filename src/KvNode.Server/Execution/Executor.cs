@@ -363,7 +363,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             // Nothing is executed, and no revision is taken.
         }
-        else if (level >= ClusterLevel.Second && command.NeedsBudget(args))
+        else if (level >= ClusterLevel.Second && command.Budget.AppliesTo(args))
         {
             WriteWithinBudget(command, args, view, replies, level);
         }
@@ -491,7 +491,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         command.RunAndNotify(ref cx);
 
         // A change of the settings or the users makes each node read what it has in memory of them.
-        return command.Flags.HasFlag(CommandFlags.Admin) && command.IsNeverRefused ? 0 : cx.Db.Meter.Load - before;
+        return command.Flags.HasFlag(CommandFlags.Admin) && command.Budget.IsExempt ? 0 : cx.Db.Meter.Load - before;
     }
 
     /// <param name="rechecked">Null: no user has changed since the read was admitted.</param>

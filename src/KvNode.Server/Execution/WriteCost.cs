@@ -33,7 +33,7 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     /// <param name="isWatched">See <see cref="IsWatched"/>.</param>
     public static WriteCost Of(CommandSpec spec, CommandArgs args, long estimate, bool isWatched)
     {
-        var isLong = ((WriteCommand)spec).NeedsBudget(args) || spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow)
+        var isLong = ((WriteCommand)spec).Budget.AppliesTo(args) || spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow)
             || (isWatched && spec.Cost.IsBlind is null);
         var mayCostMuch = estimate > PlainEstimateMax || (estimate > 0 && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: false));
         return new WriteCost(estimate, isLong, IsPaced: isLong || isWatched || mayCostMuch);

@@ -20,7 +20,7 @@ internal static class PassWrites
             return pass.Defer(spec, args);
         }
 
-        if (estimate == 0 && spec is WriteCommand { IsAlwaysShort: true } && !WriteCost.HasWatchers(pass.Services.Store))
+        if (estimate == 0 && spec is WriteCommand { Budget.IsNever: true } && !WriteCost.HasWatchers(pass.Services.Store))
         {
             return Add(ref pass, args.Raw, cost: default);
         }

@@ -80,7 +80,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     /// <summary>Its commands of which <see cref="CommandCost.CopiesKeys"/> is true.</summary>
     public int Copies { get; private set; }
 
-    /// <summary>One of its commands <see cref="WriteCommand.NeedsBudget"/>.</summary>
+    /// <summary>One of its writes would have a budget of its own.</summary>
     public bool HasBudgetedWrite { get; private set; }
 
     /// <summary>To estimate its cost would keep others waiting.</summary>
@@ -145,7 +145,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
         Newest = Newest?.Level >= spec.Level ? Newest : spec;
         HasWrites |= spec is WriteCommand;
         TakesSpace |= spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace);
-        HasBudgetedWrite |= spec is WriteCommand write && write.NeedsBudget(args);
+        HasBudgetedWrite |= spec is WriteCommand write && write.Budget.AppliesTo(args);
         Copies += CommandCost.CopiesKeys(spec) ? 1 : 0;
         _cost.Add(spec, args);
         return true;

@@ -32,12 +32,14 @@ internal static class SourceCommands
             IsSecret = static (args, at) => IsUrl(args[at]),
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
+            Budget = BudgetRule.Exempt,
         },
         new WriteCommand("RAFT|UNFOLLOW", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
             "Keeps the keys of the other Redis, and lets clients write again.", EndFollowing)
         {
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
+            Budget = BudgetRule.Exempt,
         },
     ];
 

@@ -200,7 +200,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
     {
         (db.UsesSecondLevelForms, reply.FollowsRedis70) = (Level >= ClusterLevel.Second, Level < ClusterLevel.Second);
         var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state, Level = Level };
-        if (Level < ClusterLevel.Second || !command.NeedsBudget(args))
+        if (Level < ClusterLevel.Second || !command.Budget.AppliesTo(args))
         {
             command.Run(ref write);
             return;

@@ -108,7 +108,6 @@ public class CommandTableTests
         Refused("is a read in flags", new LocalCommand("A", 1, CommandFlags.ReadOnly, "g", "s", Nothing));
         Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { NeverRidesInBatch = true } });
         Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { MayQueue = (_, _, _, _) => true } });
-        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Cost = new() { IsNeverRefused = true } });
         Refused("its kind ignores", new AsyncCommand("A", 1, KeySpec.None, flags, "g", "s", _ => default) { Routing = new() { IsIndependent = true } });
         Refused("writes no key", Write(1, KeySpec.None));
         Refused("does not say what", Write(2, KeySpec.At(1)));

@@ -153,6 +153,6 @@ public sealed class SortedSetCostTests : IDisposable
         var args = new CommandArgs(raw, ranges);
         Assert.True(CommandTable.Default.TryFindRow(args, out var spec));
         using var view = _store.Store.OpenView();
-        return CommandCost.OfValues(spec, args, view);
+        return CommandCost.Estimate(spec, args, view) - CommandCost.OfArguments(args);
     }
 }

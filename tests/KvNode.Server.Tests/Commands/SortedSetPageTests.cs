@@ -54,7 +54,7 @@ public sealed class SortedSetPageTests : IDisposable
         Assert.True(CommandTable.Default.TryFindRow(args, out var spec));
         using var view = _runner.Store.Store.OpenView();
         using var reply = new RespWriter(2);
-        Assert.Equal(0, CommandCost.OfValues(spec, args, view));
+        Assert.Equal(0, CommandCost.Estimate(spec, args, view) - CommandCost.OfArguments(args));
         view.Layers.Steps = 0;
         var read = new ReadContext(args, view, reply, _runner.Cursors) { State = new(CommandTable.Default), Level = _runner.Level };
         ((ReadCommand)spec).Run(ref read);

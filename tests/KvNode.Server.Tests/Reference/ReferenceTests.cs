@@ -1,5 +1,7 @@
+using System.Reflection;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;
@@ -117,6 +119,22 @@ public sealed class ReferenceTests : IDisposable
         Assert.True(missing.Length == 0, $"budgets.txt lacks these lines:\n{string.Join('\n', missing)}");
     }
 
+    [Fact]
+    public void NoEstimateChangesABudget()
+    {
+        var recorded = File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "budgets.txt"));
+        Assert.Equal(recorded, recorded.Select(static line => BudgetLineOf(line.Split(' ', 3)[2], WithOtherEstimates)), StringComparer.Ordinal);
+    }
+
+    /// <summary>A script of level 1 pays by these facts. A row that needs other ones first copies the old ones to its <c>Level1</c>.</summary>
+    [Fact]
+    public void EachRowOfTheFirstLevelKeepsTheFactsOfItsPrice()
+    {
+        var rows = CommandTable.Default.All.Where(static row => row is ReadCommand or WriteCommand && row.Level == ClusterLevel.First);
+        string[] lines = [.. rows.Select(PriceLineOf).Order(StringComparer.Ordinal)];
+        Assert.Equal(File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "prices.txt")), lines, StringComparer.Ordinal);
+    }
+
     /// <summary>A script can find out whether a command exists, even one that it may not call.</summary>
     [Fact]
     public void EachCommandHasTheLevelOfTheReleaseThatBroughtIt()
@@ -149,9 +167,39 @@ public sealed class ReferenceTests : IDisposable
         return Enumerable.Range(Math.Abs(row.Arity), 2).Where(row.ArityFits).Select(count => string.Join(' ', name.Concat(Enumerable.Repeat("1", count - name.Length))));
     }
 
-    private static string BudgetLineOf(string command)
+    private static string PriceLineOf(CommandSpec row)
+    {
+        (string Word, bool Holds)[] facts =
+        [
+            ("work", (row.Level1.Work ?? row.Cost.Work) is not null),
+            ("option", row.Cost.OptionWork is not null),
+            ("length", row.Cost.LengthAfter is not null),
+            ("copies", row.Cost.CopiesValue),
+            ("leaves-items", row.Cost.LeavesItems),
+            ("fast", row.Flags.HasFlag(CommandFlags.Fast)),
+            ("slow", row.Flags.HasFlag(CommandFlags.Slow)),
+        ];
+        string[] numbers = [row.Name, $"{row.Cost.PlainArgumentsMax}", $"{(int)row.KeyAccess}", $"{(int)row.KeyRules.FurtherAccess}"];
+        return string.Join(' ', numbers.Concat(facts.Where(static fact => fact.Holds).Select(static fact => fact.Word)));
+    }
+
+    /// <summary>A copy of the row that differs in all that a scheduler looks at.</summary>
+    private static WriteCommand WithOtherEstimates(WriteCommand row)
+    {
+        const BindingFlags Private = BindingFlags.Instance | BindingFlags.NonPublic;
+        var copy = (WriteCommand)typeof(object).GetMethod(nameof(MemberwiseClone), Private)!.Invoke(row, null)!;
+        var cost = new CostRules { Work = row.Cost.Work is null ? CommandCost.OfScript : null };
+        typeof(CommandSpec).GetProperty(nameof(CommandSpec.Cost))!.SetValue(copy, cost);
+        typeof(CommandSpec).GetField($"<{nameof(CommandSpec.Flags)}>k__BackingField", Private)!.SetValue(copy, row.Flags ^ CommandFlags.Fast);
+        return copy;
+    }
+
+    private static string BudgetLineOf(string command) => BudgetLineOf(command, static row => row);
+
+    private static string BudgetLineOf(string command, Func<WriteCommand, WriteCommand> change)
     {
         var row = RowOf(Replay.WordsOf(command), out var args) ?? throw new InvalidOperationException($"no write: {command}");
-        return $"{(row.NeedsBudget(args) ? "budget" : "free")} {(row.IsNeverRefused ? "free" : "budget")} {command}";
+        var budget = change(row).Budget;
+        return $"{(budget.AppliesTo(args) ? "budget" : "free")} {(budget.IsExempt ? "free" : "budget")} {command}";
     }
 }

@@ -20,6 +20,7 @@ internal static class BagCommands
             Complexity = "O(N) where N is the number of members given.",
             Level = BagType.FirstLevel,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Check = PairsFit,
             Event = KeyEvent.Plain("bagset"),
         },
@@ -29,6 +30,7 @@ internal static class BagCommands
             Complexity = "O(N) where N is the number of members given.",
             Level = BagType.FirstLevel,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Emptying("bagdel"),
         },
         new ReadCommand("BAGCOUNT", 3, KeySpec.At(1), CommandFlags.Fast, Group, "Returns the count of a member.", Count)

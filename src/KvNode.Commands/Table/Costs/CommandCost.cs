@@ -96,10 +96,6 @@ internal static class CommandCost
         }
     }
 
-    /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
-    public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram) =>
-        Estimate(spec, args, view, level) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.PipelinedCostMax : 0);
-
     /// <summary>The part that does not depend on what is stored.</summary>
     public static long OfArguments(CommandArgs args) => OfArguments(args.Count);
 

@@ -23,9 +23,6 @@ internal readonly struct CostRules()
     /// long that takes.</summary>
     public bool AppliesSlowly { get; init; }
 
-    /// <summary>No budget ends this write, because users need it to get rid of data, or to change the budget.</summary>
-    public bool IsNeverRefused { get; init; }
-
     /// <summary>Whether the reply of a write is the whole string of its key. Null for most.</summary>
     public Func<CommandArgs, bool>? ReturnsString { get; init; }
 

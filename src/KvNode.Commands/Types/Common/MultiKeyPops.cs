@@ -52,13 +52,14 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
     }
 
     /// <summary>BLPOP or BRPOP.</summary>
-    public WriteCommand BlockingRow(string name, string summary, string complexity, string since, CommandFlags flags, bool isFront) =>
+    public WriteCommand BlockingRow(string name, string summary, string complexity, string since, CommandFlags flags, BudgetRule budget, bool isFront) =>
         new(name, -3, new KeySpec(1, -2, 1), flags | CommandFlags.Blocking, group, summary, (ref cx) => PopOne(ref cx, isFront))
         {
             Syntax = "key [key ...] timeout",
             Complexity = complexity,
             Since = since,
             KeyAccess = Takes,
+            Budget = budget,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
             Wait = Wait,
             Event = KeyEvent.Emptying((isFront ? front : back).Event),

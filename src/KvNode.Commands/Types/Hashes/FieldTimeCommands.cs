@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Hashes;
 
@@ -52,12 +53,13 @@ internal static class FieldTimeCommands
             Event = keyEvent,
 
             // A long value is read each time that its field is named, so the arguments do not bound the work.
-            Cost = new()
-            {
-                OptionWork = new(static args => args.Count > CommandCost.FewArguments, static (args, _) => (long)args.Count * CommandCost.StepCost),
-            },
+            Budget = BudgetRule.WithOption(NamesManyFields),
+            Cost = new() { OptionWork = new(NamesManyFields, static (args, _) => (long)args.Count * CommandCost.StepCost) },
             Level = ClusterLevel.Second,
         };
+
+    // PERSISTED: the answer decides whether the write has a budget.
+    private static bool NamesManyFields(CommandArgs args) => args.Count > 16;
 
     private static WriteCommand Expire(string name, string amount, string summary, ExpiryUnit unit) =>
         Write(name, -6, $"key {amount} [NX | XX | GT | LT] {Fields}", "7.4.0", summary, KeyAccess.Update, (ref cx) => Expire(ref cx, unit), KeyEvent.None);

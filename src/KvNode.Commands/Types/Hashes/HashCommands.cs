@@ -59,6 +59,7 @@ internal static class HashCommands
             Complexity = isLong ? "O(N) where N is the number of fields." : "O(1)",
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
+            Budget = BudgetRule.Never,
             Check = check,
             Event = keyEvent,
         };

@@ -26,7 +26,7 @@ internal static class BlockingListCommands
     }
 
     private static WriteCommand PopRow(string name, string summary, bool isFront) =>
-        Pops.BlockingRow(name, summary, "O(N) where N is the number of keys.", "2.0.0", CommandFlags.None, isFront);
+        Pops.BlockingRow(name, summary, "O(N) where N is the number of keys.", "2.0.0", CommandFlags.None, BudgetRule.Always, isFront);
 
     private static WriteCommand MoveRow(string name, int arity, string syntax, string since, WaitTime tryReadTime, WriteHandler run) =>
         new(name, arity, new KeySpec(1, 2, 1), CommandFlags.Blocking | CommandFlags.DenyOutOfSpace, "list",

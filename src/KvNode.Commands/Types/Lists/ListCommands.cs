@@ -96,6 +96,7 @@ internal static class ListCommands
             Since = mayCreate ? "1.0.0" : "2.2.0",
             Routing = new() { Pushes = mayCreate ? new(ListType.Tag, static args => args.Count - 2, IsExact: true) : null },
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            Budget = BudgetRule.Never,
             Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain(isFront ? "lpush" : "rpush"),
         };
@@ -121,6 +122,7 @@ internal static class ListCommands
             Syntax = "key [count]",
             Complexity = "O(N) where N is the number of elements returned.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = BudgetRule.WithMoreThanKey,
             Cost = new()
             {
                 LeavesItems = true,

@@ -22,6 +22,7 @@ internal static class SetCommands
             Syntax = "key [count]",
             Complexity = "O(N) where N is the number of members passed.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = BudgetRule.WithMoreThanKey,
             Tips = ["nondeterministic_output"],
             Cost = new() { Work = EstimateDraw },
             Level1 = new() { Work = DrawsByName.EstimateWork },
@@ -31,6 +32,7 @@ internal static class SetCommands
         {
             Syntax = "source destination member",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = BudgetRule.Never,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
             Event = NotifyMove,
         },
@@ -61,6 +63,7 @@ internal static class SetCommands
             Syntax = syntax,
             Complexity = "O(N) where N is the number of members.",
             KeyAccess = KeyAccess.ReadWrite | access,
+            Budget = BudgetRule.Never,
             Event = keyEvent,
         };
 

@@ -36,6 +36,7 @@ internal static class SortedSetCommands
             Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
             Since = "1.2.0",
             KeyAccess = KeyAccess.ReadWrite | access,
+            Budget = BudgetRule.Never,
             Cost = new() { MemberStep = access.HasFlag(KeyAccess.Update) ? 2 : 0 },
             Event = keyEvent,
         };

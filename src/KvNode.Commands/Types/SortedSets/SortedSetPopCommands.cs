@@ -103,7 +103,7 @@ internal static class SortedSetPopCommands
     }
 
     private static WriteCommand BlockingPop(string name, string summary, bool isFront) =>
-        Pops.BlockingRow(name, summary, "O(log(N)) where N is the number of members.", "5.0.0", CommandFlags.Fast, isFront);
+        Pops.BlockingRow(name, summary, "O(log(N)) where N is the number of members.", "5.0.0", CommandFlags.Fast, BudgetRule.Never, isFront);
 
     private static WriteCommand Pop(string name, string summary, bool isLast) =>
         new(name, -2, KeySpec.At(1), CommandFlags.Fast, Group, summary, (ref cx) => PopOfOne(ref cx, isLast))
@@ -112,6 +112,7 @@ internal static class SortedSetPopCommands
             Complexity = "O(log(N)*M) where N is the number of members and M that of members taken out.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = BudgetRule.WithMoreThanKey,
             Cost = new()
             {
                 PassesRemovedOnly = static _ => true,

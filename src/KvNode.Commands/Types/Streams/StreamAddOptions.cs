@@ -48,7 +48,8 @@ internal struct StreamAddOptions
             : (most, _idMin.Value.Previous);
     }
 
-    /// <summary>False for the common forms of XADD, which trim nothing or at most <see cref="ApproximateMax"/> entries.</summary>
+    /// <summary>False for the common forms of XADD, which trim nothing or at most <see cref="ApproximateMax"/> entries.
+    /// PERSISTED: the answer decides whether XADD has a budget.</summary>
     public static bool MayTrimMany(CommandArgs args) =>
         !IsId(args[2]) && !(args.Count > 5 && args[3] is [(byte)'~'] && IsId(args[5]) && args[2] is [(byte)'M' or (byte)'m', ..]);
 

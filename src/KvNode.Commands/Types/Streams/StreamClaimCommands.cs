@@ -26,6 +26,7 @@ internal static class StreamClaimCommands
             Complexity = "O(log N) with N being the number of messages in the PEL of the consumer group.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Tips = ["nondeterministic_output"],
             Event = StreamGroupCommands.NotifyNewConsumer,
         },

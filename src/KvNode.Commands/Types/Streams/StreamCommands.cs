@@ -32,6 +32,7 @@ internal static class StreamCommands
             Since = "5.0.0",
             Routing = new() { Pushes = new(StreamType.Tag, static _ => 1) },
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.WithOption(StreamAddOptions.MayTrimMany),
             KeyRules = new() { Notes = "UPDATE instead of INSERT because of the optional trimming feature" },
             Tips = ["nondeterministic_output"],
             Cost = new() { OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)) },
@@ -54,6 +55,7 @@ internal static class StreamCommands
             Complexity = "O(1) for each entry.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Plain("xdel"),
         },
         new WriteCommand("XTRIM", -4, KeySpec.At(1), CommandFlags.None, "stream", "Deletes the first entries; returns how many.", Trim)
@@ -83,6 +85,7 @@ internal static class StreamCommands
             Syntax = "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Plain("xsetid"),
         },
     ];

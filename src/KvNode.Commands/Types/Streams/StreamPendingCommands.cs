@@ -18,6 +18,7 @@ internal static class StreamPendingCommands
             Complexity = "O(1) for each message ID processed.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.None,
         },
         new ReadCommand("XPENDING", -3, KeySpec.At(1), CommandFlags.None, "stream",

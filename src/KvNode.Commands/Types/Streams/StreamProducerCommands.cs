@@ -19,6 +19,7 @@ internal static class StreamProducerCommands
             Since = "8.6.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.WithMoreThanKey,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = static (args, db) => EstimateMessages(args[1], db) },
             Event = KeyEvent.None,
         },
@@ -29,6 +30,7 @@ internal static class StreamProducerCommands
             Since = "8.6.2",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.None,
         },
     ];

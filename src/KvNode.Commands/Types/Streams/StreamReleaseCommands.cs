@@ -18,6 +18,7 @@ internal static class StreamReleaseCommands
             Since = "8.8.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.None,
         },
     ];

@@ -23,6 +23,7 @@ internal static class BoundedCounterCommands
             Since = "8.8.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = Notify,
         },
     ];

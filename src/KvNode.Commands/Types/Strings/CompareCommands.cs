@@ -18,6 +18,7 @@ internal static class CompareCommands
             Complexity = "O(N) where N is the length of the value.",
             Since = "8.4.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
+            Budget = BudgetRule.Never,
             Check = ConditionFits,
             Level1 = new()
             {
@@ -38,6 +39,7 @@ internal static class CompareCommands
             Since = "9.0.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Deleted,
             KeyRules = new() { AccessWith = static (_, _) => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete },
         },

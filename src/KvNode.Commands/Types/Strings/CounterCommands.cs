@@ -25,6 +25,7 @@ internal static class CounterCommands
             Complexity = "O(N) where N is the length of the new value.",
             Since = "2.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            Budget = BudgetRule.Never,
             Cost = new()
             {
                 CopiesValue = true,
@@ -42,6 +43,7 @@ internal static class CounterCommands
             Syntax = syntax,
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Plain(keyEvent),
         };
 

@@ -20,6 +20,7 @@ internal static class RangeCommands
             Complexity = "O(N) where N is the length of the part.",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Cost = new()
             {
                 CopiesValue = true,

@@ -18,6 +18,7 @@ internal static class StringSetCommands
             Syntax = "key value [NX | XX | IFEQ old-value | IFNE old-value | IFDEQ digest | IFDNE digest | IFREV revision] [GET] " +
                 "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
+            Budget = BudgetRule.Never,
             KeyRules = new()
             {
                 Notes = "RW and ACCESS due to the optional `GET` argument",
@@ -41,6 +42,7 @@ internal static class StringSetCommands
         {
             Syntax = "key value",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Insert,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Plain("set"),
         },
         SetExpiring("SETEX", "seconds", "2.0.0", "Sets the string value of a key, and lets it expire after so many seconds.", ExpiryUnit.Seconds),
@@ -51,6 +53,7 @@ internal static class StringSetCommands
         {
             Syntax = "key value",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Plain("set"),
             Cost = new() { ReturnsString = static _ => true },
         },
@@ -60,6 +63,7 @@ internal static class StringSetCommands
             Syntax = "key",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Budget = BudgetRule.Never,
             Event = KeyEvent.Deleted,
             Cost = new() { ReturnsString = static _ => true },
         },
@@ -69,6 +73,7 @@ internal static class StringSetCommands
             Syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             KeyRules = new() { Notes = "RW and UPDATE because it changes the TTL" },
             Cost = new() { ReturnsString = static _ => true, CopiesValue = true },
             Check = ExpiryFits,
@@ -82,6 +87,7 @@ internal static class StringSetCommands
             Syntax = $"key {amount} value",
             Since = since,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Cost = new() { IsBlind = static _ => true },
             Event = NotifySet,
         };

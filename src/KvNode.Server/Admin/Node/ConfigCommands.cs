@@ -47,6 +47,7 @@ internal static class ConfigCommands
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
+            Budget = BudgetRule.Exempt,
         },
         new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
             "Lets this node's statistics begin anew.", ResetStatistics),

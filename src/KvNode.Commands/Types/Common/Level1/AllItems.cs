@@ -1,4 +1,5 @@
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -14,7 +15,7 @@ internal static class AllItems
         var cost = 0L;
         for (var i = first; i <= last && i < args.Count; i++)
         {
-            cost += db.ItemsOf(args[i]).Kind == ValueKind.String ? 0 : CommandCost.OfItems(db, args[i]);
+            cost += db.ItemsOf(args[i]).Kind == ValueKind.String ? 0 : ItemPrice.OfAll(db, args[i]);
         }
 
         return cost;
@@ -35,6 +36,6 @@ internal static class AllItems
             items += db.CountItems(args[i]);
         }
 
-        return items * CommandCost.StepCost;
+        return items * ItemPrice.Step;
     }
 }

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Sets;
@@ -17,7 +18,7 @@ internal static class WholeSets
     public static long OfStore(CommandArgs args, KeyspaceView db) => Estimate(args, db, countAt: 2, isStored: true);
 
     /// <summary>ZLEXCOUNT.</summary>
-    public static long OfCount(CommandArgs args, KeyspaceView db) => db.ItemsOf(args[1]).Count / 2 * CommandCost.StepCost;
+    public static long OfCount(CommandArgs args, KeyspaceView db) => db.ItemsOf(args[1]).Count / 2 * ItemPrice.Step;
 
     /// <summary>False: at this level the members take more than so many bytes. A union counts a member for each set that has it.</summary>
     public static bool Fit(MemberSources sources, int level, long bytesMax, WorkMeter meter)
@@ -57,7 +58,7 @@ internal static class WholeSets
         {
             var items = db.ItemsOf(args[i]);
             var members = items.Kind == SortedSetType.Tag ? items.Count / 2 : items.Count;
-            cost += isStored ? (members * StoredCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * CommandCost.StepCost;
+            cost += isStored ? (members * StoredCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * ItemPrice.Step;
         }
 
         return cost;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -19,7 +20,7 @@ internal static class StreamEstimates
         using var nobody = new RespWriter();
         var cost = 0L;
         _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, ClusterLevel.First, out var request);
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= ItemPrice.LongWalk; i++)
         {
             var stream = db.Stream(args[i]);
             if (stream.IsWrongType || !stream.TryGetGroup(args[request.GroupAt], out var group))

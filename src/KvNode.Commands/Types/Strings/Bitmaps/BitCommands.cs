@@ -19,6 +19,7 @@ internal static class BitCommands
             Syntax = "key offset value",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Budget = BudgetRule.Never,
             Cost = new()
             {
                 CopiesValue = true,

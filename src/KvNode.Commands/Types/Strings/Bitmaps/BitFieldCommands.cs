@@ -21,6 +21,7 @@ internal static class BitFieldCommands
             Complexity = "O(1) for each subcommand.",
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
+            Budget = BudgetRule.Never,
             KeyRules = new()
             {
                 Notes = "This command allows both access and modification of the key",

@@ -17,6 +17,7 @@ internal static class HyperLogLogCommands
             Complexity = "O(1) for each element.",
             Since = "2.8.9",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            Budget = BudgetRule.Never,
             Cost = new() { CopiesValue = true, GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes) },
             Event = KeyEvent.Plain("pfadd"),
         },
