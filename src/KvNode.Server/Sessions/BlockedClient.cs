@@ -158,7 +158,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private async ValueTask<byte[]?> ReadFirstAsync(PendingCommand command, Waiter waiter)
     {
         using var reply = connection.NewReply();
-        await reader.ReadAsync(view => invoker.Read(command, view, reply), Fix, reply, isSlow: false);
+        _ = await reader.ReadAsync(view => invoker.Read(command, view, reply), Fix, reply, isSlow: false);
         waiter.IsBlocked = WaitingClients.IsNothing(reply.Written);
         return waiter.IsBlocked ? null : reply.Written.ToArray();
 
@@ -171,23 +171,18 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     {
         var began = Stopwatch.GetTimestamp();
         using var reply = new RespWriter(client.Protocol) { BytesMax = (int)Math.Min(services.Proposer.ReplyBytesMax, services.Options.OutputBufferBytesMax) };
-        try
+        using (var view = reader.OpenView())
         {
-            using var view = reader.OpenView();
             if (services.Engine.Redirects || connection.Login.UsersRevision != services.Executor.State.Users.Revision)
             {
                 return false;
             }
 
-            services.Executor.Read((ReadCommand)waiter.Spec, CommandReader.Parse(raw), view, reply);
-            if (reader.IsOld(view))
+            var read = new WokenRead(services.Executor, (ReadCommand)waiter.Spec, raw);
+            if (ReadAttempt.Run(ref read, view, reply, reader).Outcome != ReadOutcome.Done)
             {
                 return false;
             }
-        }
-        catch (ReplyTooLargeException)
-        {
-            return false;
         }
 
         services.Stats.Reads.Add(new RequestSplit(TimeSpan.Zero, TimeSpan.Zero, TimeSpan.Zero, Stopwatch.GetElapsedTime(began)), 1);
@@ -271,6 +266,11 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
 
         return reply.Written.ToArray();
+    }
+
+    private readonly struct WokenRead(Executor executor, ReadCommand command, byte[] raw) : IRead
+    {
+        public void Run(StoreReadView view, RespWriter reply) => executor.Read(command, CommandReader.Parse(raw), view, reply);
     }
 
     /// <summary>The replies to the command of a client that waits, each time that it runs.</summary>

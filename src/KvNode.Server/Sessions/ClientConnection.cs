@@ -208,27 +208,7 @@ internal sealed class ClientConnection : IDisposable
     public ValueTask<T> ReadAsync<T>(Func<T> read, RespWriter? reply, SlowQueue first = SlowQueue.Short)
     {
         var slowRead = _slowRead ??= new SlowRead(_services.SlowCommandPool, this);
-        var replyAt = reply?.Length ?? 0;
-        return WithPatienceAsync(gone => slowRead.RunAsync(first, Run, gone));
-
-        T Run()
-        {
-            try
-            {
-                return read();
-            }
-            catch (ReadInterruptedException) when (reply is not null)
-            {
-                reply.Truncate(replyAt);
-                if (replyAt == 0)
-                {
-                    // A read that waits keeps no large buffer.
-                    reply.Reset();
-                }
-
-                throw;
-            }
-        }
+        return WithPatienceAsync(gone => slowRead.RunAsync(first, read, reply, gone));
     }
 
     /// <summary>Gives the memory of the last slow read to others, once the client has taken its reply.</summary>

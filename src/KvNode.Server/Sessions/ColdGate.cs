@@ -43,7 +43,7 @@ internal sealed class ColdGate(SessionServices services)
     /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the caller holds the command.</summary>
     /// <param name="behind">The bytes that the client has sent after it. The pages of these commands are read at the same time.</param>
     /// <param name="view">With the client's database. It may have another one afterwards.</param>
-    public Warmth Poll(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
+    public Warmth Poll(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, StoreReadView view)
     {
         var pages = view.Cold = _request.Pages;
         var warmth = Find(spec, args, view);
@@ -101,7 +101,7 @@ internal sealed class ColdGate(SessionServices services)
         view.Cold = null;
     }
 
-    private Warmth Find(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    private Warmth Find(CommandSpec spec, CommandArgs args, StoreReadView view)
     {
         var isCollection = KeyWarmer.NamesKeys(spec) && KeyWarmer.Warm(spec, args, view);
         if (view.Cold!.Count > 0 || (spec.Flags.HasFlag(CommandFlags.Fast) && spec.Cost.Work is null))
@@ -123,24 +123,15 @@ internal sealed class ColdGate(SessionServices services)
     }
 
     /// <summary>Only the command itself knows which items it reads. So its estimate runs, and then a read runs with a reply that is dropped.</summary>
-    private void Rehearse(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    private void Rehearse(CommandSpec spec, CommandArgs args, StoreReadView view)
     {
         var reply = t_dropped ??= new RespWriter();
         reply.BytesMax = CommandLimits.PromptBytesMax;
         reply.ItemsMax = Limits.PromptItemsMax;
-        try
-        {
-            if (CommandTable.Fits(spec, args, reply, services.RespLimits.ValueBytesMax)
-                && CommandCost.EstimateAtOnce(spec, args, view) <= CommandLimits.PromptCostMax && spec is ReadCommand read)
-            {
-                services.Executor.Rehearse(read, args, view, reply);
-            }
-        }
-        catch (Exception e) when (e is LongWalkException or ReplyTooLargeException)
-        {
-            // The view has noted a cold page, or the command will get a thread of its own.
-        }
 
+        // The outcome does not matter: the view has noted a cold page, or the command will get a thread of its own.
+        var rehearsal = new Rehearsal(services, spec, args);
+        _ = ReadAttempt.Run(ref rehearsal, view, reply, clock: null);
         reply.Reset();
     }
 
@@ -152,6 +143,20 @@ internal sealed class ColdGate(SessionServices services)
         {
             commands = commands[consumed..];
             _ = KeyWarmer.WarmNext(services.Table, args, view);
+        }
+    }
+
+    private readonly ref struct Rehearsal(SessionServices services, CommandSpec spec, CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        public void Run(StoreReadView view, RespWriter reply)
+        {
+            if (CommandTable.Fits(spec, _args, reply, services.RespLimits.ValueBytesMax)
+                && CommandCost.EstimateAtOnce(spec, _args, view) <= CommandLimits.PromptCostMax && spec is ReadCommand read)
+            {
+                services.Executor.Rehearse(read, _args, view, reply);
+            }
         }
     }
 }

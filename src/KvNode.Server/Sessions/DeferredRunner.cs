@@ -242,17 +242,10 @@ internal sealed class DeferredRunner(
         var beganMs = Environment.TickCount64;
         for (var waitedMs = 0L; ; waitedMs = Environment.TickCount64 - beganMs)
         {
-            try
+            var notReady = await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply, waitedMs), reply, isSlow, command.Queue);
+            if (notReady is null || !await new PostponedRead(services, connection, reader, notReady).TryWaitAsync(command, reply))
             {
-                await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply, waitedMs), reply, isSlow, command.Queue);
                 return;
-            }
-            catch (ReadNotReadyException e)
-            {
-                if (!await new PostponedRead(services, connection, reader, e).TryWaitAsync(command, reply))
-                {
-                    return;
-                }
             }
         }
     }

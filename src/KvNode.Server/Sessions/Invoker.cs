@@ -222,7 +222,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         if (!needsClock && outer.Spec.Flags.HasFlag(CommandFlags.ReadOnly))
         {
             // It waits for no event, so the barrier above covers all its reads.
-            await reader.ReadAsync(view => Read(command, view, reply), accept: null, reply, isSlow: true);
+            _ = await reader.ReadAsync(view => Read(command, view, reply), accept: null, reply, isSlow: true);
             return reply.Written.ToArray();
         }
 

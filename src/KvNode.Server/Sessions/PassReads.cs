@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -13,20 +14,19 @@ internal static class PassReads
 {
     public static Turn Read(ref Pass pass, ReadCommand command, CommandArgs args)
     {
-        try
+        if (command.Cost.Work is { } work)
         {
-            if (command.Cost.Work is { } work && IsLong(work, args, pass.Estimates()))
+            var estimate = new WorkEstimate(work, args);
+            var outcome = ReadAttempt.Run(ref estimate, pass.Estimates(), pass.Reply, clock: null).Outcome;
+            if (outcome == ReadOutcome.Cold)
+            {
+                return AwaitPages(ref pass, command, args);
+            }
+
+            if (outcome != ReadOutcome.Done || estimate.Cost > CommandLimits.PromptCostMax)
             {
                 return pass.Defer(command, args, isSlow: true);
             }
-        }
-        catch (ColdPageException)
-        {
-            return AwaitPages(ref pass, command, args);
-        }
-        catch (LongWalkException)
-        {
-            return pass.Defer(command, args, isSlow: true);
         }
 
         if (command.CursorAt > 0 && pass.Services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _))
@@ -49,19 +49,6 @@ internal static class PassReads
         return pass.HasView || reader.CanReadLocally || (!pass.IsSupervised && reader.WaitsForRounds(mayRide: reader.MixesWrites));
     }
 
-    private static bool IsLong(CommandWork work, CommandArgs args, StoreReadView view)
-    {
-        view.Cold = Pass.LackedPages;
-        try
-        {
-            return work(args, view) > CommandLimits.PromptCostMax;
-        }
-        finally
-        {
-            view.Cold = null;
-        }
-    }
-
     public static Turn ReadNow(ref Pass pass, ReadCommand command, CommandArgs args)
     {
         if (!pass.HasView && !pass.Session.Reader.CanReadLocally)
@@ -71,44 +58,32 @@ internal static class PassReads
 
         var view = pass.View();
         pass.FetchAhead(args, view);
-        var mark = pass.Reply.Length;
-        try
+        var read = new PromptRead(pass.Services.Executor, command, args);
+        switch (ReadAttempt.Run(ref read, view, pass.Reply, pass.Session.Reader).Outcome)
         {
-            if (command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast))
-            {
-                pass.Services.Executor.Read(command, args, view, pass.Reply);
-            }
-            else
-            {
-                using var quota = PromptQuota.Begin(view);
-                pass.Services.Executor.Read(command, args, view, pass.Reply);
-            }
-
-            if (!pass.Session.Reader.IsOld(view))
-            {
+            case ReadOutcome.Done:
                 pass.Reads++;
                 return Turn.Next;
-            }
-
-            pass.Reply.Truncate(mark);
-
-            // A plain lookup has just found all its pages. A walk may go further when the expired keys are gone.
-            pass.MayBeCold = !(command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast)) && view.HasColdPages;
-            var turn = EnqueueRead(ref pass, command, args, isOld: true);
-            pass.MayBeCold = false;
-            return turn;
-        }
-        catch (ColdPageException)
-        {
-            pass.Reply.Truncate(mark);
-            return AwaitPages(ref pass, command, args);
-        }
-        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException or ReadInterruptedException)
-        {
-            pass.Reply.Truncate(mark);
-            return pass.Defer(command, args, isSlow: true);
+            case ReadOutcome.Expired:
+                return EnqueueExpired(ref pass, command, args, view);
+            case ReadOutcome.Cold:
+                return AwaitPages(ref pass, command, args);
+            default:
+                return pass.Defer(command, args, isSlow: true);
         }
     }
+
+    private static Turn EnqueueExpired(ref Pass pass, ReadCommand command, CommandArgs args, StoreReadView view)
+    {
+        // A lookup has just found all its pages. A walk may go further when the expired keys are gone.
+        pass.MayBeCold = !IsLookup(command) && view.HasColdPages;
+        var turn = EnqueueRead(ref pass, command, args, isOld: true);
+        pass.MayBeCold = false;
+        return turn;
+    }
+
+    /// <summary>The read only looks up the keys that it names, as GET does, so it needs no quota.</summary>
+    private static bool IsLookup(ReadCommand command) => command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast);
 
     /// <summary>Goes on with the read that was held for a round.</summary>
     /// <param name="haveUsersChanged">Since the read was admitted.</param>
@@ -228,5 +203,50 @@ internal static class PassReads
         pass.Owe(isWrite: false);
         pass.Sink.LastReads = pass.Lane.AddRead(pass.Sink, raw, needsClock, pass.Sink.LastReads);
         return true;
+    }
+
+    private readonly ref struct PromptRead(Executor executor, ReadCommand command, CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public void Run(StoreReadView view, RespWriter reply)
+        {
+            if (IsLookup(command))
+            {
+                executor.Read(command, _args, view, reply);
+            }
+            else
+            {
+                RunWithinQuota(view, reply);
+            }
+        }
+
+        private void RunWithinQuota(StoreReadView view, RespWriter reply)
+        {
+            using var quota = PromptQuota.Begin(view);
+            executor.Read(command, _args, view, reply);
+        }
+    }
+
+    /// <summary>The estimate of a read walks the store too, so it can meet a cold page as the read can.</summary>
+    private ref struct WorkEstimate(CommandWork work, CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        public long Cost { get; private set; }
+
+        public void Run(StoreReadView view, RespWriter reply)
+        {
+            view.Cold = Pass.LackedPages;
+            try
+            {
+                Cost = work(_args, view);
+            }
+            finally
+            {
+                view.Cold = null;
+            }
+        }
     }
 }

@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -51,19 +52,20 @@ internal static class PassTransactions
                 return pass.Defer(command, args);
             }
 
-            var view = pass.View();
-            Transaction.FindKeys(args, view);
-            if (pass.Session.Reader.IsOld(view))
+            var lookup = new WatchLookup(args);
+            var outcome = ReadAttempt.Run(ref lookup, pass.View(), pass.Reply, pass.Session.Reader).Outcome;
+            if (outcome == ReadOutcome.Done)
             {
-                return pass.Defer(command, args);
+                var confirmation = new WatchConfirmation(pass.Session.Transaction, args);
+                outcome = ReadAttempt.Run(ref confirmation, pass.View(), pass.Reply, clock: null).Outcome;
             }
 
-            pass.Session.Transaction.Watch(args, view, pass.Reply);
-            return Turn.Next;
-        }
-        catch (ColdPageException)
-        {
-            return pass.Defer(command, args, isSlow: true);
+            return outcome switch
+            {
+                ReadOutcome.Done => Turn.Next,
+                ReadOutcome.Expired => pass.Defer(command, args),
+                _ => pass.Defer(command, args, isSlow: true),
+            };
         }
         finally
         {
@@ -117,24 +119,37 @@ internal static class PassTransactions
             return transaction.Watches.Count == 0 && PassReads.TryAddRead(ref pass, raw, needsClock);
         }
 
-        var mark = pass.Reply.Length;
-        try
+        // After any other outcome the transaction is read again where it keeps nobody waiting.
+        var read = new TransactionRead(pass.Services.Executor, transaction);
+        if (ReadAttempt.Run(ref read, pass.View(), pass.Reply, pass.Session.Reader).Outcome != ReadOutcome.Done)
         {
-            var view = pass.View();
-            using var quota = PromptQuota.Begin(view);
-            pass.Services.Executor.ReadTransaction(transaction.Seal(), view, pass.Reply);
-            if (!pass.Session.Reader.IsOld(view))
-            {
-                pass.Reads++;
-                return true;
-            }
-        }
-        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException or ReadInterruptedException)
-        {
-            // It is read again where it keeps nobody waiting.
+            return false;
         }
 
-        pass.Reply.Truncate(mark);
-        return false;
+        pass.Reads++;
+        return true;
+    }
+
+    private readonly ref struct WatchLookup(CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        public void Run(StoreReadView view, RespWriter reply) => Transaction.FindKeys(_args, view);
+    }
+
+    private readonly ref struct WatchConfirmation(Transaction transaction, CommandArgs args) : IRead
+    {
+        private readonly CommandArgs _args = args;
+
+        public void Run(StoreReadView view, RespWriter reply) => transaction.Watch(_args, view, reply);
+    }
+
+    private readonly struct TransactionRead(Executor executor, QueuedTransaction transaction) : IRead
+    {
+        public void Run(StoreReadView view, RespWriter reply)
+        {
+            using var quota = PromptQuota.Begin(view);
+            executor.ReadTransaction(transaction.Seal(), view, reply);
+        }
     }
 }

@@ -17,7 +17,6 @@ internal sealed class PostponedRead(SessionServices services, ClientConnection c
     /// <returns>True: the read runs again. False: the reply is complete.</returns>
     public async ValueTask<bool> TryWaitAsync(PendingCommand command, RespWriter reply)
     {
-        reply.Reset();
         await connection.EndReadAsync();
         var began = Stopwatch.GetTimestamp();
         _ = Interlocked.Increment(ref services.Stats.SlowReadsWaiting);

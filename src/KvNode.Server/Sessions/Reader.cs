@@ -160,19 +160,24 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     /// <param name="read">May run several times. It has no effect but on the reply.</param>
     /// <param name="accept">Runs once, after the read that counts, with its view and on its thread.</param>
     /// <param name="isSlow">It needs a thread that keeps nobody waiting.</param>
-    public async ValueTask ReadAsync(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
+    /// <returns>Null: the command is answered. Otherwise the read needs a later state, and the reply is empty.</returns>
+    public async ValueTask<ReadNotReadyException?> ReadAsync(
+        Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
     {
-        if (!await TryAsync(mayBeOld: false) && await TryMoveClockAsync(reply))
+        var result = await AttemptAsync(clock: this);
+        if (result.Outcome == ReadOutcome.Expired && await TryMoveClockAsync(reply))
         {
-            _ = await TryAsync(mayBeOld: true);
+            result = await AttemptAsync(clock: null);
         }
 
-        ValueTask<bool> TryAsync(bool mayBeOld) =>
-            isSlow ? connection.ReadAsync(() => TryRead(read, accept, reply, mayBeOld), reply, first) : new(TryRead(read, accept, reply, mayBeOld));
+        return result.Cause as ReadNotReadyException;
+
+        ValueTask<AttemptResult> AttemptAsync(Reader? clock) =>
+            isSlow ? connection.ReadAsync(() => Attempt(read, accept, reply, clock), reply, first) : new(Attempt(read, accept, reply, clock));
     }
 
     /// <summary>The same, and sends the reply from the thread that has made it, because it may be long.</summary>
-    public ValueTask ReadAndSendAsync(Action<StoreReadView> read, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
+    public ValueTask<ReadNotReadyException?> ReadAndSendAsync(Action<StoreReadView> read, RespWriter reply, bool isSlow, SlowQueue first = SlowQueue.Short)
     {
         return ReadAsync(read, Send, reply, isSlow, first);
 
@@ -220,28 +225,32 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     private ReadRounds RoundsOf(SocketLoop loop) =>
         LazyInitializer.EnsureInitialized(ref services.Rounds[loop.Index], () => new ReadRounds(services.Engine, loop));
 
-    // False: there is no reply, for it would be old.
-    private bool TryRead(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool mayBeOld)
+    private AttemptResult Attempt(Action<StoreReadView> run, Action<StoreReadView>? accept, RespWriter reply, Reader? clock)
     {
         using var view = OpenView();
-        try
+        var read = new DeferredRead(run);
+        var result = ReadAttempt.Run(ref read, view, reply, clock);
+        if (result.Outcome == ReadOutcome.Done)
         {
-            read(view);
-            if (!mayBeOld && IsOld(view))
-            {
-                reply.Reset();
-                return false;
-            }
-
             using var uninterrupted = ReadQuota.Enter(null);
             accept?.Invoke(view);
-        }
-        catch (ReplyTooLargeException e)
-        {
-            connection.CutOff(e.Message);
-            reply.Reset();
+            return result;
         }
 
-        return true;
+        Invariant.Check(result.Outcome != ReadOutcome.Cold, "the view of a deferred read waits for the disk");
+        if (result.Outcome == ReadOutcome.TooLong)
+        {
+            // No other place allows a longer reply.
+            connection.CutOff(result.Cause!.Message);
+        }
+
+        // A read that waits keeps no large buffer.
+        reply.Reset();
+        return result;
+    }
+
+    private readonly struct DeferredRead(Action<StoreReadView> run) : IRead
+    {
+        public void Run(StoreReadView view, RespWriter reply) => run(view);
     }
 }

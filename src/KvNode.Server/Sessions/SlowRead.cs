@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>Takes the slow reads of one client through the queues of the <see cref="SlowCommandPool"/>, by the work and the memory that they report.</summary>
@@ -21,15 +23,16 @@ internal sealed class SlowRead(SlowCommandPool pool, ClientConnection connection
 
     /// <summary>Its memory stays reserved for the reply, until <see cref="Release"/> or the next read.</summary>
     /// <param name="read">May run several times.</param>
+    /// <param name="reply">It loses what an interrupted run has added.</param>
     /// <exception cref="OperationCanceledException">The client went away.</exception>
-    public async ValueTask<T> RunAsync<T>(SlowQueue first, Func<T> read, CancellationToken gone)
+    public async ValueTask<T> RunAsync<T>(SlowQueue first, Func<T> read, RespWriter? reply, CancellationToken gone)
     {
         _needed = first;
         while (true)
         {
             Release();
             await EnterAsync(gone);
-            if (await pool.Threads.RunAsync(() => TryRun(read)) is (true, var result))
+            if (await pool.Threads.RunAsync(() => TryRun(read, reply)) is (true, var result))
             {
                 return result;
             }
@@ -123,8 +126,9 @@ internal sealed class SlowRead(SlowCommandPool pool, ClientConnection connection
         }
     }
 
-    private (bool IsDone, T Result) TryRun<T>(Func<T> read)
+    private (bool IsDone, T Result) TryRun<T>(Func<T> read, RespWriter? reply)
     {
+        var replyAt = reply?.Length ?? 0;
         Array.Clear(_parts);
         (_bytes, _work, _beganMs) = (0, 0, Environment.TickCount64);
         _ = Interlocked.Increment(ref pool.Stats.SlowReadsRunning);
@@ -135,6 +139,13 @@ internal sealed class SlowRead(SlowCommandPool pool, ClientConnection connection
         }
         catch (ReadInterruptedException)
         {
+            reply?.Truncate(replyAt);
+            if (replyAt == 0)
+            {
+                // A read that waits keeps no large buffer.
+                reply?.Reset();
+            }
+
             return default;
         }
         finally

@@ -125,7 +125,7 @@ internal sealed class Transaction(
             if (await reader.TryPassBarrierAsync(reader.Level, command, reply))
             {
                 await tracked;
-                await reader.ReadAsync(view => FindKeys(command.Args, view), view => Watch(command.Args, view, reply), reply, isSlow: false);
+                _ = await reader.ReadAsync(view => FindKeys(command.Args, view), view => Watch(command.Args, view, reply), reply, isSlow: false);
             }
         }
 
@@ -299,7 +299,7 @@ internal sealed class Transaction(
         }
         else
         {
-            await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
+            _ = await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
         }
 
         connection.Timer.EndReads(1);
