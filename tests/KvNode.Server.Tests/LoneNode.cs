@@ -266,7 +266,7 @@ internal sealed class LoneNode : IDisposable
         public Session Session => _session;
 
         /// <summary>A command waits at the gate.</summary>
-        public bool IsHeld => _session.Held.Reason != HoldReason.None;
+        public bool IsHeld => _session.Held.Wait is not null;
 
         /// <summary>The last command that the gate has admitted.</summary>
         public string LastCommand => _session.Info.LastCommand;

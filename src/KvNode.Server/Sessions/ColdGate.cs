@@ -37,6 +37,9 @@ internal sealed class ColdGate(SessionServices services)
     /// <summary>The calls of <see cref="Poll"/>.</summary>
     public long Checks { get; private set; }
 
+    /// <summary>How often the held read has met a cold page, this time included.</summary>
+    public int Fetches { get; set; }
+
     /// <summary>One of the client's last commands lacked a page, so it is cheaper to check the next ones ahead.</summary>
     public bool ExpectsMisses => Checks < _expectsMissesUntil;
 

@@ -17,6 +17,9 @@ internal sealed class DeferredRunner(
     SessionServices services, ClientConnection connection, Reader reader, Gate gate, Invoker invoker, ReplySink sink, Transaction transaction,
     BlockedClient blocked, HeldCommand held)
 {
+    /// <summary>The wait that runs the session's <see cref="Session.Pending"/> command.</summary>
+    public static IWait Wait { get; } = new DeferredWait();
+
     public ValueTask RunAsync(PendingCommand command) =>
         gate.MayMeetHandOver(command.Spec) ? RunOrHoldAsync(command) : RunAsync(command, mayRepeat: false);
 
@@ -44,7 +47,8 @@ internal sealed class DeferredRunner(
         }
         else
         {
-            held.Hold(command.Args, HoldReason.Pause);
+            // The next pass brings it to the gate, which waits for the hand-over.
+            held.Hold(command.Args, BackPressure.Wait);
         }
     }
 
@@ -268,5 +272,13 @@ internal sealed class DeferredRunner(
                 return;
             }
         }
+    }
+
+    private sealed class DeferredWait : IWait
+    {
+        // A command that waits for an event, such as BLPOP, ends the barrier itself.
+        public bool EndsBarrier => false;
+
+        public ValueTask WaitAsync(Session session) => session.RunPendingAsync();
     }
 }

@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
@@ -11,9 +10,11 @@ using KvNode.Server.Admin;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>All reasons for which a client's command does not run. The methods stand in the order in which they are asked.</summary>
-/// <remarks>A method that refuses has written the error, unless it has held the command until the node has caught up. A user that may do
-/// everything costs one comparison a command.</remarks>
+/// <summary>The reasons for which a client's command does not run: its name, its user's rights, its size, the cluster level and its slot. The gate
+/// decides by this node's state, which may be behind. A client can send ACL SETUSER to one node, and its next command to another. So the gate
+/// holds a command that it would refuse until the node has caught up, and then looks again.</summary>
+/// <remarks>The methods stand in the order in which they are asked. A method that refuses has written the error, unless it has held the command. A user
+/// that may do everything costs one comparison a command.</remarks>
 internal sealed class Gate(SessionServices services, ClientState client, Reader reader, HeldCommand held)
 {
     private readonly SlotGate _slots = new(services, client);
@@ -21,48 +22,19 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     // The node has caught up since it received the last bytes.
     private bool _hasCaughtUp;
 
-    // The present command has waited for the node's size to settle.
-    private bool _hasWaitedForSize;
-
-    /// <summary>False: neither <see cref="IsPaused"/> nor <see cref="AdmitsInNodeState"/> need be asked.</summary>
-    public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || services.Node.IsSizeUnsettled || IsNodeReadOnly;
-
     /// <summary>The cluster's level, as far as this node knows it.</summary>
     public int Level => services.Engine.ClusterLevel;
 
     /// <summary>An estimate that is so high, beside the arguments, need not go on.</summary>
     public long CostMax => EstimateLimits.CostMax(services.RespLimits.ValueBytesMax);
 
-    private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
-
-    /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
-    public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && !services.IsSentinelPort && services.Node.Pause.Holds(
-        writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write) || spec.Acl.HasFlag(AclCategories.Write)
-        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyRules.CountAt > 0 && !DeclaresNoWrites(spec, args))
-        || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
-
-    /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
-    /// <param name="hasOutstanding">Earlier commands of the client have not run yet, and may make room.</param>
-    public bool AdmitsInNodeState(CommandSpec spec, CommandArgs args, RespWriter reply, bool hasOutstanding)
+    /// <summary>Refuses a write for the state of this node, such as a full one, unless that state may be out of date.</summary>
+    public void RefuseByState(CommandSpec spec, CommandArgs args, RespWriter reply, ReadOnlySpan<byte> error)
     {
-        (var hasWaited, _hasWaitedForSize) = (_hasWaitedForSize, false);
-        if (!hasWaited && client.WantsReplies && (services.Node.IsSizeUnsettled || (hasOutstanding && services.Node.IsFull)) && MayTakeSpace(spec, args))
+        if (!TryHoldRefused(args))
         {
-            _hasWaitedForSize = true;
-            held.Hold(args, HoldReason.CatchUp);
-            return false;
+            _ = Reject(spec, reply, error);
         }
-
-        var refusal = IsNodeReadOnly && spec.ShownFlags.HasFlag(CommandFlags.Write) ? RespError.ReadOnlyReplica
-            : services.Node.IsFull && TakesSpace(spec, args) ? RespError.OutOfMemory
-            : default;
-        if (!refusal.IsEmpty && !TryHoldRefused(args))
-        {
-            Reject(spec);
-            reply.Error(refusal);
-        }
-
-        return refusal.IsEmpty;
     }
 
     /// <summary>Every command passes here: name and arity, login, rights, limits and options, a subscriber's few commands, the cluster level, slots.</summary>
@@ -141,14 +113,10 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public bool AdmitsCost(long cost, long costOfArguments, ReadOnlySpan<byte> errorCode, RespWriter reply) =>
         Level >= ClusterLevel.Second || EstimateLimits.CostFits(cost - costOfArguments, services.RespLimits.ValueBytesMax, errorCode, reply);
 
-    /// <summary>For a command that is held with <see cref="HoldReason.CatchUp"/>.</summary>
+    /// <summary>Applies the writes that are acknowledged by now, as far as this node can. Until more bytes come, each refusal is final.</summary>
     public async ValueTask CatchUpAsync()
     {
-        // The command may wait for a later entry, such as an eviction.
-        reader.Shared.Expire();
         _ = await reader.TryCatchUpAsync(reader.Level);
-        await services.Node.SettleSizeAsync();
-        await _slots.WaitAsync();
         _hasCaughtUp = true;
     }
 
@@ -170,22 +138,6 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     private static bool RejectAsDown(CommandSpec spec, RespWriter reply, string reason) =>
         Reject(spec, reply, Encoding.UTF8.GetBytes($"CLUSTERDOWN {reason.ReplaceLineEndings(" ")}"));
 
-    private bool DeclaresNoWrites(CommandSpec spec, CommandArgs args)
-    {
-        using var view = services.Store.OpenView();
-        return ScriptCommands.DeclaresNoWrites(spec, args, view);
-    }
-
-    private bool MayTakeSpace(CommandSpec spec, CommandArgs args) => TakesSpace(spec, args) || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting));
-
-    private bool TakesSpace(CommandSpec spec, CommandArgs args) => spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || TakesSpaceWithin(spec, args)
-        || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.TakesSpace);
-
-    /// <summary>Nothing tells a script within another command that there is no space.</summary>
-    private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.Reach.InnerCommandAt > 0
-        && services.Table.TryFindForClients(args.From(spec.Reach.InnerCommandAt), out var inner)
-        && (inner.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || (inner is WriteCommand && inner.Acl.HasFlag(AclCategories.Scripting)));
-
     private CommandSpec? AdmitWithinRights(CommandArgs args, RespWriter reply)
     {
         if (services.Table.Resolve(args, reply) is not { } spec)
@@ -198,7 +150,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return CommandTable.AdmitResolved(spec, args, reply, services.RespLimits.ValueBytesMax);
         }
 
-        if (held.Reason != HoldReason.CatchUp)
+        if (held.Wait is null)
         {
             Reject(spec);
         }
@@ -239,7 +191,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return false;
         }
 
-        held.Hold(args, HoldReason.CatchUp);
+        held.Hold(args, CatchUpWait.Instance);
         return true;
     }
 
@@ -262,7 +214,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
         if (_slots.MustWait(table))
         {
-            held.Hold(args, HoldReason.CatchUp);
+            held.Hold(args, SlotWait.Instance);
         }
         else if (!_slots.MayPassLater(table) || !TryHoldRefused(args))
         {
@@ -300,7 +252,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return RejectAsDown(spec, reply, reason);
         }
 
-        held.Hold(args, HoldReason.CatchUp);
+        held.Hold(args, SlotWait.Instance);
         return false;
     }
 
@@ -343,5 +295,25 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         var hold = status.LevelHold > 0 && status.LevelHold < level ? $"; this node runs with --hold-cluster-level {status.LevelHold}" : "";
         return reply.Refuse(Encoding.UTF8.GetBytes(
             $"ERR {part}'{spec.DisplayName}' needs cluster level {level}; {MemberCommands.OldestOf(status)} is at {status.Level}{hold}"));
+    }
+
+    /// <summary>The wait of a command that this node would refuse, until the node has the writes that could allow it.</summary>
+    private sealed class CatchUpWait : IWait
+    {
+        public static readonly CatchUpWait Instance = new();
+
+        public bool EndsBarrier => true;
+
+        public ValueTask WaitAsync(Session session) => session.Gate.CatchUpAsync();
+    }
+
+    /// <summary>The wait of a command whose slot is being handed over, or whose shard has not passed the check at its start.</summary>
+    private sealed class SlotWait : IWait
+    {
+        public static readonly SlotWait Instance = new();
+
+        public bool EndsBarrier => true;
+
+        public ValueTask WaitAsync(Session session) => session.Gate._slots.WaitAsync();
     }
 }

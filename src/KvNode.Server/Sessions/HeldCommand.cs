@@ -3,76 +3,44 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>The reason why a <see cref="HeldCommand"/> waits.</summary>
-internal enum HoldReason
-{
-    /// <summary>No command is held.</summary>
-    None,
-
-    /// <summary>The <see cref="StartupGate"/> is closed. The command still has the name that its client sent.</summary>
-    Startup,
-
-    /// <summary>Its pages are not in memory.</summary>
-    ColdPages,
-
-    /// <summary>The replies before it, and the end of CLIENT PAUSE if there is one.</summary>
-    Pause,
-
-    /// <summary>This node's state refuses it, and may be behind. Or its slot is being handed over.</summary>
-    CatchUp,
-
-    /// <summary>The replies before it, and the moves of waiting clients that earlier writes have set off: see <see cref="WaitingMoves"/>.</summary>
-    Moves,
-
-    /// <summary>It is an admitted read, and waits for its loop's read barrier: see <see cref="ReadRounds"/>.</summary>
-    Round,
-
-    /// <summary>It is an admitted read that has met a cold page, and waits for it.</summary>
-    Fetch,
-}
-
-/// <summary>A command that has been read and has not run. The next pass begins with it: as if it had just come, unless it is admitted.</summary>
+/// <summary>A command that has been read and has not run, because it must wait. The parser cannot give it again, and its buffer may be gone after the
+/// pass. So this class keeps a copy, and the next pass begins with it.</summary>
 internal sealed class HeldCommand
 {
     private ArgRange[] _ranges = [];
     private byte[] _bytes = [];
     private int _length;
 
-    public HoldReason Reason { get; private set; }
+    /// <summary>The reason for which the command is held; null: none is.</summary>
+    public IWait? Wait { get; private set; }
 
-    /// <summary>The row of a command that is held with <see cref="HoldReason.Round"/> or <see cref="HoldReason.Fetch"/>.</summary>
+    /// <summary>The row of a read that has passed the gate already; null for a command that will pass it again.</summary>
     public ReadCommand? Admitted { get; private set; }
 
-    /// <summary>How often the read of <see cref="HoldReason.Fetch"/> has waited for pages, this time included.</summary>
-    public int Fetches { get; private set; }
-
-    public void HoldForFetch(ReadCommand command, CommandArgs args, int fetches)
+    public void Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
     {
-        Hold(args, HoldReason.Fetch);
-        Admitted = command;
-        Fetches = fetches;
-    }
+        if (_bytes.Length < args.Raw.Length)
+        {
+            _bytes = new byte[args.Raw.Length];
+        }
 
-    public void HoldForRound(ReadCommand command, CommandArgs args)
-    {
-        Hold(args, HoldReason.Round);
-        Admitted = command;
-    }
-
-    public void Hold(CommandArgs args, HoldReason reason)
-    {
         // A command that is held once more may lie in this buffer already.
-        _bytes = _bytes.Length < args.Raw.Length ? new byte[args.Raw.Length] : _bytes;
         args.Raw.CopyTo(_bytes);
-        (_length, Reason) = (args.Raw.Length, reason);
+        _length = args.Raw.Length;
+        Wait = wait;
+        Admitted = admitted;
     }
 
-    /// <summary>Gives the command back. Its bytes stay until another one is held.</summary>
+    /// <summary>Gives the command back. Its bytes and its row stay until another one is held.</summary>
     public CommandArgs Release()
     {
         _ = CommandReader.TryParse(_bytes.AsSpan(0, _length), ref _ranges, out var args, out _);
-        Reason = HoldReason.None;
-        _bytes = _bytes.Length > Limits.HeldCommandBytesKept ? [] : _bytes;
+        Wait = null;
+        if (_bytes.Length > Limits.HeldCommandBytesKept)
+        {
+            _bytes = [];
+        }
+
         return args;
     }
 }

@@ -12,6 +12,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 {
     public readonly Session Session = session;
     public readonly SessionServices Services = session.Services;
+    public readonly ClientConnection Connection = session.Connection;
     public readonly ClientState Client = session.Client;
     public readonly ReplySink Sink = session.Sink;
 
@@ -23,6 +24,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 
     private readonly ReplyQueue _replies = session.Connection.Replies;
     private readonly ref ReadOnlySequence<byte> _received = ref received;
+    private readonly long _beganMs = session.Info.LastActiveMs = Environment.TickCount64;
 
     // To slice a sequence costs as much as to parse a command. So it loses the parsed bytes only when the pass or the segment ends.
     private int _parsedBytes;
@@ -52,8 +54,11 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>The reads that were answered here.</summary>
     public int Reads { get; set; }
 
-    /// <summary>A monitor sees the commands, the node holds up or refuses some, or the client does not want or caches replies. Other clients do not pay
-    /// for it: a pass asks once whether there is any of this.</summary>
+    /// <summary>A bit for each of the <see cref="RareChecks"/> that is on.</summary>
+    public uint Checks { get; set; }
+
+    /// <summary>A check is on that <see cref="RareCheck.Supervises"/>: a monitor sees the commands, the node holds up or refuses some, or the client
+    /// does not want or caches replies.</summary>
     public bool IsSupervised { get; set; }
 
     /// <summary>The present command may need pages that are not in memory, so it must not ride in a batch.</summary>
@@ -62,8 +67,8 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>How often the present read has met a cold page, and has waited for it.</summary>
     public int Fetches { get; set; }
 
-    /// <summary>The command that has ended the pass with <see cref="Turn.Deferred"/>.</summary>
-    public PendingCommand? Pending { get; set; }
+    /// <summary>The wait with which the pass has ended; null unless its turn is <see cref="Turn.Wait"/>.</summary>
+    public IWait? Wait { get; private set; }
 
     /// <summary>No operation of the client is before the present command, so it may be answered here.</summary>
     public readonly bool Direct => !_adding && _replies.Outstanding == 0;
@@ -85,10 +90,33 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         return status != ReadStatus.NeedMore || _received.IsSingleSegment ? status : TryReadNextSegment(parser, out args);
     }
 
-    public Turn Defer(CommandSpec spec, scoped CommandArgs args, bool isSlow = false)
+    /// <summary>Ends the pass after the present command. The next one runs after the wait.</summary>
+    public Turn WaitFor(IWait wait)
     {
-        Pending = new PendingCommand(spec, args.Raw.ToArray(), isSlow);
-        return Turn.Deferred;
+        Wait = wait;
+        return Turn.Wait;
+    }
+
+    /// <summary>Makes the next command wait until the present one is answered.</summary>
+    /// <param name="turn">That of the present command, which may have ended the pass already.</param>
+    public Turn WaitForReplies(Turn turn) => turn is Turn.Next or Turn.Yield ? WaitFor(BackPressure.Wait) : turn;
+
+    /// <summary>Ends the pass before the present command has run. After the wait, the command goes on at <see cref="IWait.Resume"/>.</summary>
+    /// <param name="admitted">The row of a read that will not pass the gate again.</param>
+    public Turn Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
+    {
+        Session.Held.Hold(args, wait, admitted);
+        return WaitFor(wait);
+    }
+
+    /// <summary>Ends the pass. The admitted command runs by itself, when nothing of its client is outstanding.</summary>
+    public Turn Defer(CommandSpec spec, scoped CommandArgs args, bool isSlow = false) => Defer(new PendingCommand(spec, args.Raw.ToArray(), isSlow));
+
+    /// <inheritdoc cref="Defer(CommandSpec, CommandArgs, bool)"/>
+    public Turn Defer(PendingCommand command)
+    {
+        Session.Pending = command;
+        return WaitFor(DeferredRunner.Wait);
     }
 
     /// <summary>The view for answers. The caller has made sure that the client may read locally.</summary>
@@ -179,7 +207,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         Reply.Reset();
     }
 
-    /// <summary>Sends what was answered here and lets go of everything the pass held.</summary>
+    /// <summary>Sends what was answered here, lets go of everything the pass held, and counts its commands.</summary>
     public void End()
     {
         DropParsed();
@@ -196,6 +224,15 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         if (Reads > 0 || _hasAddedRead)
         {
             Session.Reader.NotePipeline(Commands, _hasAddedWrite);
+        }
+
+        Client.EndPass();
+        Connection.Timer.EndReads(Reads);
+        if (Commands > 0)
+        {
+            _ = Services.Stats.CommandsProcessed.Add(Commands);
+            Client.Info.Commands += Commands;
+            Services.Executor.EndStretch(Environment.TickCount64 - _beganMs);
         }
     }
 

@@ -12,7 +12,7 @@ internal static class PassMessages
 {
     public static Turn Publish(ref Pass pass, WriteCommand command, TopicKind kind, CommandArgs args)
     {
-        if (pass.Session.Connection.IsPublisherSentAway)
+        if (pass.Connection.IsPublisherSentAway)
         {
             pass.Reply.Integer(0);
             return Turn.Next;

@@ -85,42 +85,6 @@ internal static class PassReads
     /// <summary>The read only looks up the keys that it names, as GET does, so it needs no quota.</summary>
     private static bool IsLookup(ReadCommand command) => command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast);
 
-    /// <summary>Goes on with the read that was held for a round.</summary>
-    /// <param name="haveUsersChanged">Since the read was admitted.</param>
-    public static Turn EndRound(ref Pass pass, ReadCommand command, CommandArgs args, bool haveUsersChanged)
-    {
-        var login = pass.Session.Connection.Login;
-        if (haveUsersChanged && !pass.Services.Executor.Rights.Admits(login, command, args, pass.Reply))
-        {
-            return Turn.Next;
-        }
-
-        if (pass.Session.Reader.Round is { Status: ProposalStatus.Committed })
-        {
-            login.ConfirmIfValid();
-        }
-
-        pass.Services.Proposer.Latency?.NoteIfSlow(command, args, pass.Sink, pass.Session.Connection.Timer.Waits);
-        return ReadNow(ref pass, command, args);
-    }
-
-    /// <summary>Goes on with the read that was held for its pages.</summary>
-    /// <inheritdoc cref="EndRound"/>
-    public static Turn EndFetch(ref Pass pass, ReadCommand command, CommandArgs args, bool haveUsersChanged)
-    {
-        if (haveUsersChanged && !pass.Services.Executor.Rights.Admits(pass.Session.Connection.Login, command, args, pass.Reply))
-        {
-            return Turn.Next;
-        }
-
-        pass.MayBeCold = true;
-        pass.Fetches = pass.Session.Held.Fetches;
-        var turn = Read(ref pass, command, args);
-        pass.MayBeCold = false;
-        pass.Fetches = 0;
-        return turn;
-    }
-
     /// <summary>The read has met a cold page. It runs again when that has come, or on a thread that may wait if it is likely to meet many more.</summary>
     private static Turn AwaitPages(ref Pass pass, ReadCommand command, CommandArgs args)
     {
@@ -135,8 +99,8 @@ internal static class PassReads
         }
 
         gate.Request(lacked, command, args, pass.Following, pass.Estimates());
-        pass.Session.Held.HoldForFetch(command, args, pass.Fetches + 1);
-        return Turn.Cold;
+        gate.Fetches = pass.Fetches + 1;
+        return pass.Hold(args, FetchWait.Instance, command);
     }
 
     /// <summary>The read must wait until a leader has confirmed what is newest.</summary>
@@ -165,8 +129,7 @@ internal static class PassReads
             return EnqueueRead(ref pass, command, args);
         }
 
-        session.Held.HoldForRound(command, args);
-        return Turn.Round;
+        return pass.Hold(args, RoundWait.Instance, command);
     }
 
     /// <param name="isOld">The state's clock is known to be behind a key that the command found.</param>
@@ -203,6 +166,52 @@ internal static class PassReads
         pass.Owe(isWrite: false);
         pass.Sink.LastReads = pass.Lane.AddRead(pass.Sink, raw, needsClock, pass.Sink.LastReads);
         return true;
+    }
+
+    /// <summary>The wait for the read barrier that all clients of a socket loop share: see <see cref="ReadRounds"/>.</summary>
+    private sealed class RoundWait : IWait
+    {
+        public static readonly RoundWait Instance = new();
+
+        public bool FollowsReplies => false;
+
+        public bool EndsBarrier => false;
+
+        public ValueTask WaitAsync(Session session) => session.Reader.WhenRoundEndsAsync();
+
+        public Turn Resume(ref Pass pass, CommandArgs args)
+        {
+            var command = pass.Session.Held.Admitted!;
+            if (pass.Session.Reader.Round is { Status: ProposalStatus.Committed })
+            {
+                pass.Connection.Login.ConfirmIfValid();
+            }
+
+            pass.Services.Proposer.Latency?.NoteIfSlow(command, args, pass.Sink, pass.Connection.Timer.Waits);
+            return ReadNow(ref pass, command, args);
+        }
+    }
+
+    /// <summary>The wait for the cold pages that a read has met.</summary>
+    private sealed class FetchWait : IWait
+    {
+        public static readonly FetchWait Instance = new();
+
+        public bool FollowsReplies => false;
+
+        public bool EndsBarrier => false;
+
+        public ValueTask WaitAsync(Session session) => session.ColdGate.FetchAsync();
+
+        public Turn Resume(ref Pass pass, CommandArgs args)
+        {
+            pass.MayBeCold = true;
+            pass.Fetches = pass.Session.ColdGate.Fetches;
+            var turn = Read(ref pass, pass.Session.Held.Admitted!, args);
+            pass.MayBeCold = false;
+            pass.Fetches = 0;
+            return turn;
+        }
     }
 
     private readonly ref struct PromptRead(Executor executor, ReadCommand command, CommandArgs args) : IRead

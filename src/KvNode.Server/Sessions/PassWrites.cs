@@ -66,7 +66,7 @@ internal static class PassWrites
         pass.Settle();
         pass.EndAdding();
         pass.Services.Proposer.AddLargeWrite(sink, raw, cost);
-        return Turn.Full;
+        return pass.WaitFor(BackPressure.Wait);
     }
 
     /// <summary>A script that is known to read only needs no log entry.</summary>
@@ -75,8 +75,7 @@ internal static class PassWrites
         var scripts = pass.Services.Executor.State.Scripts;
         if (scripts.KnowsReaders && ScriptCommands.AsRead(spec, args, scripts, pass.Estimates()) is { } read)
         {
-            pass.Pending = new PendingCommand(ReadRowOf(ref pass, spec), read, isSlow: CommandCost.IsLong(args));
-            return Turn.Deferred;
+            return pass.Defer(new PendingCommand(ReadRowOf(ref pass, spec), read, isSlow: CommandCost.IsLong(args)));
         }
 
         if (pass.Session.Gate.MustRunAlone(spec, args))

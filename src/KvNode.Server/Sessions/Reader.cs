@@ -89,6 +89,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     /// <summary>The read barrier of all clients of this one's loop. The caller goes on there, and <see cref="Round"/> has the outcome.</summary>
     public ValueTask WhenRoundEndsAsync()
     {
+        connection.Timer.NoteRound();
         _roundEnded ??= new Readiness();
         (_rounds ??= RoundsOf(connection.Socket!.Loop)).Join(this);
         return _roundEnded.WaitAsync(CancellationToken.None);

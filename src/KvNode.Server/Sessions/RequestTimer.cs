@@ -10,6 +10,7 @@ internal sealed class RequestTimer(ServerStats stats)
 {
     private long _beganAt;
     private TimeSpan _barrier;
+    private bool _isInRound;
 
     /// <summary>Of the commands that the session has received and not dealt with. 0: none have come.</summary>
     public long ArrivedAt { get; private set; }
@@ -24,11 +25,23 @@ internal sealed class RequestTimer(ServerStats stats)
         _beganAt += ticks;
     }
 
-    /// <summary>A pass or a deferred command begins. The time until now was in the queue.</summary>
-    public void Begin(long now) => (_beganAt, _barrier) = (now, TimeSpan.Zero);
+    /// <summary>A pass or a deferred command begins. The time until now was in the queue, unless the last pass has ended for a round.</summary>
+    public void Begin(long now)
+    {
+        if (_isInRound)
+        {
+            _isInRound = false;
+            _barrier = Stopwatch.GetElapsedTime(_beganAt, now);
+        }
+        else
+        {
+            _beganAt = now;
+            _barrier = TimeSpan.Zero;
+        }
+    }
 
-    /// <summary>A pass goes on after a read barrier, for which it has waited since its begin.</summary>
-    public void BeginAfterRound(long now) => _barrier = Stopwatch.GetElapsedTime(_beganAt, now);
+    /// <summary>The pass waits for a read barrier. The next one goes on with its commands, and counts the time since this one began as that of the barrier.</summary>
+    public void NoteRound() => _isInRound = true;
 
     /// <summary>The stages of the present commands until they began to run.</summary>
     public RequestSplit Waits => new(Stopwatch.GetElapsedTime(ArrivedAt, _beganAt), TimeSpan.Zero, _barrier, TimeSpan.Zero);

@@ -13,7 +13,7 @@ namespace KvNode.Server.Sessions;
 /// With nothing outstanding, the <see cref="Dispatcher"/> runs commands at once. After a write has been handed to the proposer, operations are
 /// outstanding: further writes and reads join the proposer's open batch, and the apply thread answers them. Commands that depend
 /// on nothing before them run at once all the same; the rest waits until nothing is outstanding (<see cref="DeferredRunner"/>). The
-/// <see cref="ReplyQueue"/> keeps all replies in order.
+/// <see cref="ReplyQueue"/> keeps all replies in order. A pass that cannot go on hands over an <see cref="IWait"/>, and the next pass follows that.
 /// </remarks>
 internal sealed class Session : IDisposable
 {
@@ -23,7 +23,9 @@ internal sealed class Session : IDisposable
     private readonly DeferredRunner _deferred;
     private ReadOnlySequence<byte> _received;
     private bool _hasInput;
-    private PendingCommand? _pending;
+
+    // The wait with which the last pass has ended, if any.
+    private IWait? _wait;
     private int _secondsBehind;
     private long _servedAtMs = long.MinValue;
     private long _sendsSeen;
@@ -57,6 +59,9 @@ internal sealed class Session : IDisposable
 
     public HeldCommand Held { get; } = new();
 
+    /// <summary>The command that a pass has deferred, until it has run.</summary>
+    public PendingCommand? Pending { get; set; }
+
     public Gate Gate { get; }
 
     /// <summary>Made when the session first meets a store with cold pages.</summary>
@@ -69,7 +74,7 @@ internal sealed class Session : IDisposable
     public BlockedClient Blocked { get; }
 
     /// <summary>A command has waited in vain at the <see cref="StartupGate"/>. No later one runs, because that may have been SELECT or MULTI.</summary>
-    public bool IsTurnedAway { get; private set; }
+    public bool IsTurnedAway { get; set; }
 
     /// <summary>The commands that have run outside of a pass. Only tests of cost read it.</summary>
     public long Deferred { get; private set; }
@@ -111,6 +116,26 @@ internal sealed class Session : IDisposable
         }
     }
 
+    /// <summary>Runs the <see cref="Pending"/> command. Nothing is outstanding.</summary>
+    public async ValueTask RunPendingAsync()
+    {
+        var command = Pending!;
+        await WhenNotOverloadedAsync();
+        if (command.Spec.Wait is not null && _received.IsEmpty)
+        {
+            // Thousands of clients may be blocked, and need no buffer meanwhile.
+            ReturnInput();
+        }
+
+        Deferred++;
+        command.Pipeline = _received.First;
+        await _deferred.RunAsync(command);
+        Pending = null;
+        Reader.EndCommand();
+        await WhenDrainedAsync();
+        Connection.ReleaseReplyRoom();
+    }
+
     /// <summary>Gives buffers back; after <see cref="RunAsync"/> has ended.</summary>
     public void Dispose()
     {
@@ -137,7 +162,7 @@ internal sealed class Session : IDisposable
     public long IdleMs(long nowMs)
     {
         var sends = Connection.Socket?.ResumedSends ?? 0;
-        if (Connection.Replies.Outstanding > 0 || _pending is not null || Held.Reason != HoldReason.None || sends != _sendsSeen
+        if (Connection.Replies.Outstanding > 0 || Pending is not null || Held.Wait is not null || sends != _sendsSeen
             || Client.IsSubscriber || Info.IsMonitor || Client.NextOwner is not null)
         {
             (_servedAtMs, _sendsSeen) = (nowMs, sends);
@@ -157,7 +182,8 @@ internal sealed class Session : IDisposable
             if (!hasWaited && Connection.IsTurnOver)
             {
                 // Input that arrives while the session works is there at once, so the session could go on for ever.
-                await PauseAsync();
+                await Task.Yield();
+                _ = Connection.BeginTurn();
             }
 
             var isLastInput = TakeInput(await reading);
@@ -170,23 +196,26 @@ internal sealed class Session : IDisposable
             _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
             _ = Services.Stats.NetReads.Add();
             var turn = IsTooLate ? Turn.Close : RunPass(now);
-            while (turn is not (Turn.NeedMore or Turn.Close))
+            while (turn is Turn.Yield or Turn.Wait)
             {
-                if (turn == Turn.Round)
+                if (_wait is { FollowsReplies: true })
                 {
-                    await Reader.WhenRoundEndsAsync();
-                    Connection.Timer.BeginAfterRound(Connection.BeginTurn());
-                    turn = output.Closed ? Turn.Close : ContinuePass();
-                    continue;
+                    await WaitBehindRepliesAsync(_wait);
+                    now = Stopwatch.GetTimestamp();
+                }
+                else
+                {
+                    // A round is awaited here, because a further async method would allocate for each read.
+                    await (_wait is null ? YieldAsync() : WaitAsync(_wait));
+                    now = Connection.BeginTurn();
+                    if (output.Behind)
+                    {
+                        await WaitBehindRepliesAsync(BackPressure.Wait);
+                        now = Stopwatch.GetTimestamp();
+                    }
                 }
 
-                if (turn == Turn.Cold)
-                {
-                    await ColdGate.FetchAsync();
-                    _ = Connection.BeginTurn();
-                }
-
-                turn = turn == Turn.Cold && !output.Behind && !output.Closed ? RunPass() : await ResumeAsync(turn);
+                turn = Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass(now);
             }
 
             Info.Subscriptions?.EndAnnounced();
@@ -224,104 +253,63 @@ internal sealed class Session : IDisposable
         }
     }
 
-    private async ValueTask PauseAsync()
-    {
-        await Task.Yield();
-        _ = Connection.BeginTurn();
-    }
-
-    private Turn RunPass() => RunPass(Stopwatch.GetTimestamp());
+    private static async ValueTask YieldAsync() => await Task.Yield();
 
     // One pass over what has been received; never waits.
     private Turn RunPass(long now)
     {
         Connection.Timer.Begin(now);
-        return ContinuePass();
-    }
-
-    private Turn ContinuePass()
-    {
-        var dispatcher = new Dispatcher(this, ref _received);
+        var pass = new Pass(this, ref _received);
         var turn = Turn.Close;
         try
         {
-            return turn = dispatcher.Run();
+            turn = Dispatcher.Run(ref pass);
         }
         finally
         {
-            // The reads behind a command that waits do not get the error of an earlier round.
-            Reader.Round = turn is Turn.Pause or Turn.Cold ? Reader.Round : null;
-            _pending = dispatcher.Pending;
-            dispatcher.End();
-        }
-    }
+            // Only a short wait leaves the commands behind it the outcome of the last round, which may be an error.
+            _wait = pass.Wait;
+            if (turn != Turn.Yield && _wait is not { FollowsReplies: false })
+            {
+                Reader.Round = null;
+            }
 
-    private async ValueTask<Turn> ResumeAsync(Turn turn)
-    {
-        var output = Connection.Output;
-        if (turn == Turn.Pause && !output.Behind)
-        {
-            await PauseAsync();
-            return output.Closed ? Turn.Close : RunPass();
+            pass.End();
         }
 
-        if (_pending is { Spec.Routing.IsForSubscribers: false })
+        if (Pending is { Spec.Routing.IsForSubscribers: false })
         {
             // An announced SUBSCRIBE was refused, and this command may wait for long.
             Info.Subscriptions?.EndAnnounced();
         }
 
+        return turn;
+    }
+
+    private ValueTask WaitAsync(IWait wait)
+    {
+        if (wait.EndsBarrier)
+        {
+            Reader.Shared.Expire();
+        }
+
+        return wait.WaitAsync(this);
+    }
+
+    private async ValueTask WaitBehindRepliesAsync(IWait wait)
+    {
         await WhenDrainedAsync();
-        if (Held.Reason == HoldReason.Startup)
-        {
-            IsTurnedAway = !await Services.Startup.WaitAsync(Connection.Gone);
-        }
-        else if (Held.Reason == HoldReason.CatchUp)
-        {
-            await Gate.CatchUpAsync();
-        }
-        else if (Held.Reason == HoldReason.Moves)
-        {
-            _ = await Reader.TryCatchUpAsync(Reader.Level);
-            await Services.Waiting.WhenMovedAsync().WaitAsync(TimeSpan.FromSeconds(Limits.MovesWaitSeconds)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-        else if (Held.Reason == HoldReason.Pause)
-        {
-            // A write of a client that has gone would come over those of others.
-            Info.IsPaused = Services.Node.Pause.IsOn;
-            if (Info.IsPaused)
-            {
-                Reader.Shared.Expire();
-            }
+        await WaitAsync(wait);
+        await WhenNotOverloadedAsync();
+    }
 
-            _ = await Services.Node.Pause.WaitAsync(Info.Ended);
-            Info.IsPaused = false;
-        }
-
+    private async ValueTask WhenNotOverloadedAsync()
+    {
         var backoff = new Backoff(minMs: 1, OverloadPauseMillisecondsMax);
-        while (Connection.IsOverloaded && !output.Closed)
+        while (Connection.IsOverloaded && !Connection.Output.Closed && !Connection.ClosesAfterReply)
         {
             await Task.Delay(backoff.Next());
         }
-
-        if (turn == Turn.Deferred)
-        {
-            if (_pending!.Spec.Wait is not null && _received.IsEmpty)
-            {
-                // Thousands of clients may be blocked, and need no buffer meanwhile.
-                ReturnInput();
-            }
-
-            Deferred++;
-            _pending.Pipeline = _received.First;
-            await _deferred.RunAsync(_pending);
-            _pending = null;
-            Reader.EndCommand();
-            await WhenDrainedAsync();
-            Connection.ReleaseReplyRoom();
-        }
-
-        return Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass();
     }
 
     // A client that is slow to take its replies holds up its next commands itself.

@@ -126,7 +126,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         return _start is not null;
     }
 
-    /// <summary>Waits for the end of the hand-over or the start check that holds up the command, if there is one.</summary>
+    /// <summary>Waits for the end of the hand-over or the start check that holds up the command.</summary>
     public async ValueTask WaitAsync()
     {
         if (_start is { } start)
@@ -134,8 +134,11 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
             _start = null;
             await WaitForAsync(start.Passed, start.Since);
         }
+        else
+        {
+            await WaitWhileAsync(MustWait);
+        }
 
-        await WaitWhileAsync(MustWait);
         _stopped = null;
     }
 

@@ -55,13 +55,13 @@ public sealed class DispatcherTests
     private static long BytesAllocatedBy(Session session, ReadOnlySequence<byte> received)
     {
         var before = GC.GetAllocatedBytesForCurrentThread();
-        for (var turn = Turn.Pause; turn != Turn.NeedMore;)
+        for (var turn = Turn.Yield; turn != Turn.NeedMore;)
         {
-            Assert.True(turn == Turn.Pause);
+            Assert.True(turn == Turn.Yield);
             session.Connection.BeginTurn();
-            var dispatcher = new Dispatcher(session, ref received);
-            turn = dispatcher.Run();
-            dispatcher.End();
+            var pass = new Pass(session, ref received);
+            turn = Dispatcher.Run(ref pass);
+            pass.End();
         }
 
         return GC.GetAllocatedBytesForCurrentThread() - before;

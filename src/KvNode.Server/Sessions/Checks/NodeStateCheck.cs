@@ -1,0 +1,80 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Refuses a write while the node is read-only, or beyond <c>maxmemory</c>. The size may be about to change: an eviction can be on its way,
+/// or a DEL can stand before the write in the same pipeline. Redis would have finished both. So the write first waits until the size has settled,
+/// and only then gets its answer.</summary>
+internal sealed class NodeStateCheck : RareCheck, IWait
+{
+    public override bool Supervises => true;
+
+    // The size may depend on a later entry, such as an eviction.
+    public bool EndsBarrier => true;
+
+    public override bool IsOn(Session session)
+    {
+        var services = session.Services;
+        return services.Node.IsFull || services.Node.IsSizeUnsettled || services.Executor.State.IsReadOnly;
+    }
+
+    public override Turn Run(ref Pass pass, CheckedCall call)
+    {
+        if (call.Row is not { } row)
+        {
+            return call.Proceed(ref pass);
+        }
+
+        var node = pass.Services.Node;
+        var maySizeChange = node.IsSizeUnsettled || (!pass.Direct && node.IsFull);
+        if (maySizeChange && call.Waited != this && pass.Client.WantsReplies && (TakesSpace(ref pass, row, call.Args) || IsScript(row)))
+        {
+            return pass.Hold(call.Args, this);
+        }
+
+        if (pass.Services.Executor.State.IsReadOnly && row.ShownFlags.HasFlag(CommandFlags.Write))
+        {
+            return Refuse(ref pass, row, call.Args, RespError.ReadOnlyReplica);
+        }
+
+        if (node.IsFull && TakesSpace(ref pass, row, call.Args))
+        {
+            return Refuse(ref pass, row, call.Args, RespError.OutOfMemory);
+        }
+
+        return call.Proceed(ref pass);
+    }
+
+    public async ValueTask WaitAsync(Session session)
+    {
+        await session.Gate.CatchUpAsync();
+        await session.Services.Node.SettleSizeAsync();
+    }
+
+    private static Turn Refuse(ref Pass pass, CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> error)
+    {
+        var replyAt = pass.Reply.Length;
+        pass.Session.Gate.RefuseByState(spec, args, pass.Reply, error);
+        return Dispatcher.EndRefused(ref pass, args[0], replyAt);
+    }
+
+    private static bool IsScript(CommandSpec spec) => spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting);
+
+    private static bool TakesSpace(ref Pass pass, CommandSpec spec, CommandArgs args)
+    {
+        if (spec is TransactionCommand { Step: TransactionStep.Execute })
+        {
+            return pass.Client.Queued.TakesSpace;
+        }
+
+        if (spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace))
+        {
+            return true;
+        }
+
+        // Nothing tells a script within another command that there is no space.
+        return spec.Reach.InnerCommandAt > 0 && pass.Services.Table.TryFindForClients(args.From(spec.Reach.InnerCommandAt), out var inner)
+            && (inner.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || IsScript(inner));
+    }
+}

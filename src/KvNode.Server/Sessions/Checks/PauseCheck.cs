@@ -1,0 +1,49 @@
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Holds commands during CLIENT PAUSE: all of them, or the writes. Operators pause clients to move them to another server, and write there
+/// meanwhile. So the commands behind a pause take a new read barrier.</summary>
+internal sealed class PauseCheck : RareCheck, IWait
+{
+    public override bool Supervises => true;
+
+    public bool EndsBarrier => true;
+
+    public override bool IsOn(Session session) => session.Services.Node.Pause.IsOn && !session.Services.IsSentinelPort;
+
+    public override Turn Run(ref Pass pass, CheckedCall call)
+    {
+        var isPaused = call.Row is { } row && pass.Services.Node.Pause.Holds(CountsAsWrite(ref pass, row, call.Args));
+        return isPaused ? pass.Hold(call.Args, this) : call.Proceed(ref pass);
+    }
+
+    public async ValueTask WaitAsync(Session session)
+    {
+        var pause = session.Services.Node.Pause;
+        session.Info.IsPaused = pause.IsOn;
+
+        // The session ends with its client, because the write of a client that has gone would replace those of others.
+        _ = await pause.WaitAsync(session.Info.Ended);
+        session.Info.IsPaused = false;
+    }
+
+    /// <summary>Redis holds up scripts and messages too: they may reach its replicas.</summary>
+    private static bool CountsAsWrite(ref Pass pass, CommandSpec spec, CommandArgs args)
+    {
+        if ((spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write) || spec.Acl.HasFlag(AclCategories.Write))
+        {
+            return true;
+        }
+
+        if (spec is WriteCommand && ScriptCommands.RunsScript(spec))
+        {
+            using var view = pass.Services.Store.OpenView();
+            return !ScriptCommands.DeclaresNoWrites(spec, args, view);
+        }
+
+        return spec is TransactionCommand { Step: TransactionStep.Execute } && pass.Client.Queued.HasWrites;
+    }
+}

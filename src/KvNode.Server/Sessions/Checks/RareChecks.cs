@@ -1,0 +1,63 @@
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The list of all <see cref="RareCheck"/>s. Most of the time none is on: the node has started, nobody has paused it, no monitor listens.
+/// So a pass asks each check once, and notes the answers as bits. A GET then pays one comparison for all of them, however many there are.</summary>
+internal static class RareChecks
+{
+    /// <summary>In the order in which a command meets them.</summary>
+    private static readonly RareCheck[] All =
+    [
+        new StartupCheck(),
+        new RenameCheck(),
+        new ColdCheck(),
+        new PauseCheck(),
+        new NodeStateCheck(),
+        new MovesCheck(),
+        new ReplyModeCheck(),
+        new MonitorCheck(),
+    ];
+
+    private static readonly uint Supervising = BitsOf(static check => check.Supervises);
+
+    // A command that is held behind these has its true name already, which must not be translated a second time.
+    private static readonly uint OfSentName = BitsOf(static check => check is StartupCheck or RenameCheck);
+
+    public static RareCheck At(int position) => All[position];
+
+    /// <summary>Finds the checks that are on for this pass.</summary>
+    public static void Begin(ref Pass pass)
+    {
+        var all = All;
+        var checks = 0u;
+        for (var i = 0; i < all.Length; i++)
+        {
+            if (all[i].IsOn(pass.Session))
+            {
+                checks |= 1u << i;
+            }
+        }
+
+        pass.Checks = checks;
+        pass.IsSupervised = checks != 0 && (checks & Supervising) != 0;
+    }
+
+    /// <summary>Takes a command, under the name that its client has sent, through the checks and on to the gate.</summary>
+    public static Turn Run(ref Pass pass, CommandArgs args) => new CheckedCall(pass.Services.Table, args, pass.Checks, waited: null).Proceed(ref pass);
+
+    /// <summary>The same for a command that has waited.</summary>
+    public static Turn RunAgain(ref Pass pass, CommandArgs args, IWait waited) =>
+        new CheckedCall(pass.Services.Table, args, pass.Checks & ~OfSentName, waited).Proceed(ref pass);
+
+    private static uint BitsOf(Func<RareCheck, bool> holds)
+    {
+        var bits = 0u;
+        for (var i = 0; i < All.Length; i++)
+        {
+            bits |= holds(All[i]) ? 1u << i : 0;
+        }
+
+        return bits;
+    }
+}

@@ -1,0 +1,49 @@
+using System.Reflection;
+using KvNode.Server.Sessions;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>The properties of all waits of a session. A new wait adds its line, and its author so decides about both.</summary>
+public sealed class SessionWaitTests
+{
+    private static readonly (string Name, bool FollowsReplies, bool EndsBarrier)[] Table =
+    [
+        ("BackPressure", true, false),
+        ("CatchUpWait", true, true),
+        ("ColdCheck", false, false),
+        ("DeferredWait", true, false),
+        ("FetchWait", false, false),
+        ("MovesCheck", true, false),
+        ("NodeStateCheck", true, true),
+        ("PauseCheck", true, true),
+        ("RoundWait", false, false),
+        ("SlotWait", true, true),
+        ("StartupCheck", true, false),
+    ];
+
+    private static IEnumerable<Type> Types => typeof(IWait).Assembly.GetTypes().Where(static type => !type.IsAbstract);
+
+    [Fact]
+    public void EachWaitHasThePropertiesOfItsLine()
+    {
+        var waits = Types.Where(static type => type.IsAssignableTo(typeof(IWait))).OrderBy(static type => type.Name, StringComparer.Ordinal)
+            .Select(static type => (IWait)Activator.CreateInstance(type, nonPublic: true)!);
+        Assert.Equal(Table, waits.Select(static wait => (wait.GetType().Name, wait.FollowsReplies, wait.EndsBarrier)));
+    }
+
+    /// <summary>All sessions of all nodes in a process share one instance.</summary>
+    [Fact]
+    public void NoWaitOrCheckHasAField() => Assert.Empty(
+        from type in Types
+        where type.IsAssignableTo(typeof(IWait)) || type.IsAssignableTo(typeof(RareCheck))
+        from member in type.GetFields(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
+        select $"{type.Name}.{member.Name}");
+
+    [Fact]
+    public void EachCheckIsInTheList()
+    {
+        var checks = Types.Where(static type => type.IsAssignableTo(typeof(RareCheck))).ToHashSet();
+        Assert.Equal(checks, [.. Enumerable.Range(0, checks.Count).Select(static position => RareChecks.At(position).GetType())]);
+    }
+}
