@@ -32,7 +32,7 @@ internal static class KeyCommands
         new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.None, "generic", "Returns a key, drawn at random.", Random)
         {
             Reach = new() { HasUnnamedKeys = true },
-            Routing = new() { NeverRidesInBatch = true },
+            NeverRidesInBatch = true,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",

@@ -1,4 +1,6 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
@@ -36,6 +38,13 @@ internal sealed class ReadCommand(
     /// <summary>Position of the argument that is a cursor of <see cref="ScanCursors"/>; 0 for none. Another node may
     /// have given it out.</summary>
     public int CursorAt { get; init; }
+
+    /// <summary>The work of writing the reply, if neither <see cref="CostRules.Work"/> nor the values of the keys show it.</summary>
+    public CommandWork? ReplyWork { get; init; }
+
+    /// <summary>The read may turn out long, which no estimate shows. So it never runs in a batch among other clients' writes, and a
+    /// transaction with it counts as long.</summary>
+    public bool NeverRidesInBatch { get; init; }
 }
 
 /// <summary>Reads one view and may produce a reply of any size: it writes in pieces and waits whenever the client is slow.</summary>
@@ -139,6 +148,19 @@ internal sealed class LocalCommand(
     : CommandSpec(name, arity, keys, flags, group, summary)
 {
     public LocalHandler Run { get; } = run;
+
+    /// <summary>The command runs after every write that was acknowledged before it, as a read does, and by itself. While this node cannot know these
+    /// writes, it runs all the same.</summary>
+    public bool IsAfterWrites { get; init; }
+
+    /// <summary>The command does not depend on the ones before it, so it need not wait for their replies.</summary>
+    public bool IsIndependent { get; init; }
+
+    /// <summary>The command runs at once after MULTI too.</summary>
+    public bool IsNeverQueued { get; init; }
+
+    /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
+    public AsyncHandler? RunAtBalancerPort { get; init; }
 }
 
 /// <summary>May wait for anything, and run other commands. The connection's next commands wait until it has ended.</summary>
@@ -147,6 +169,9 @@ internal sealed class AsyncCommand(
     : CommandSpec(name, arity, keys, flags, group, summary)
 {
     public AsyncHandler Run { get; } = run;
+
+    /// <summary>Looks at the command after MULTI. False after the error has been written: nothing of the transaction runs then.</summary>
+    public Func<CommandArgs, ClientInfo, IFeatureHost, RespWriter, bool>? MayQueue { get; init; }
 }
 
 /// <summary>The step that a <see cref="TransactionCommand"/> takes.</summary>

@@ -39,13 +39,7 @@ internal static class CommandRules
         Require(row, row is not WriteCommand || row.LogForm is null || row.Cost.AppliesSlowly, "has a form for the log that the gate does not ask for");
         Require(row, row is not WriteCommand { Budget.IsNever: true } || !(row.Cost.AppliesSlowly || row.Flags.HasFlag(CommandFlags.Slow)), "is slow, and never has a budget");
         Require(row, row is not ContainerCommand || row.Subcommands.Length > 0, "is a container of nothing");
-        Require(row, !HasRuleOfOtherKind(row), "has a rule that its kind ignores");
     }
-
-    private static bool HasRuleOfOtherKind(CommandSpec row) =>
-        (row is not ReadCommand && (row.Cost.ReplyWork is not null || row.Routing.NeverRidesInBatch))
-        || (row is not LocalCommand && (row.Routing.IsAfterWrites || row.Routing.IsIndependent || row.Routing.IsNeverQueued || row.Routing.RunAtBalancerPort is not null))
-        || (row is not AsyncCommand && row.Routing.MayQueue is not null);
 
     private static void CheckKeys(CommandSpec row)
     {

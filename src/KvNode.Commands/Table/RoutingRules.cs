@@ -1,6 +1,4 @@
-using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
-using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
@@ -35,24 +33,4 @@ internal readonly struct RoutingRules
 
     /// <summary>A local command that is scheduled as a slow read: its <see cref="ReadQuota"/> may interrupt it, and then it runs again.</summary>
     public bool IsRepeatable { get; init; }
-
-    /// <summary>A read that may turn out long, which no estimate shows. So it never runs in a batch among other clients' writes, and a
-    /// transaction with it counts as long.</summary>
-    public bool NeverRidesInBatch { get; init; }
-
-    /// <summary>A local command that runs after every write that was acknowledged before it, as a read does, and by itself. While this node cannot know these
-    /// writes, it runs all the same.</summary>
-    public bool IsAfterWrites { get; init; }
-
-    /// <summary>A local command that does not depend on the ones before it, so it need not wait for their replies.</summary>
-    public bool IsIndependent { get; init; }
-
-    /// <summary>A local command that runs at once after MULTI too.</summary>
-    public bool IsNeverQueued { get; init; }
-
-    /// <summary>Runs in place of a local command at <c>--balancer-addr</c>, where that concerns all members. Null for most.</summary>
-    public AsyncHandler? RunAtBalancerPort { get; init; }
-
-    /// <summary>Looks at an asynchronous command after MULTI. False after the error has been written: nothing of the transaction runs then.</summary>
-    public Func<CommandArgs, ClientInfo, IFeatureHost, RespWriter, bool>? MayQueue { get; init; }
 }

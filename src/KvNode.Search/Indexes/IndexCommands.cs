@@ -33,10 +33,7 @@ internal static class IndexCommands
             Reach = new() { DryRun = (in cx, user, args) => DryRun(cx, user, [name.ToBytes(), .. args.CopyFrom(1)]) },
 
             // It runs after the transaction's writes, and would delete those that the client has put behind it.
-            Routing = new()
-            {
-                MayQueue = (args, _, _, reply) => !DeletesDocuments(name, args) || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
-            },
+            MayQueue = (args, _, _, reply) => !DeletesDocuments(name, args) || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
         };
 
     private static bool DeletesDocuments(string verb, CommandArgs args) => verb switch

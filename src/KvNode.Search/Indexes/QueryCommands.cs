@@ -52,7 +52,7 @@ internal static class QueryCommands
             Complexity = arity == 2 ? "O(1)" : "O(N) where N is the number of matches.",
             Level = level,
             Reach = new() { DryRun = DryRun },
-            Routing = new() { NeverRidesInBatch = true },
+            NeverRidesInBatch = true,
         };
 
     private static string UserOf(RespWriter reply) => ClientInfo.Behind(reply)?.User ?? User.DefaultName;

@@ -104,7 +104,7 @@ internal sealed class DeferredRunner(
         {
             WarmIfSlow(command);
             StreamIfLong(command);
-            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null, Routing.IsRepeatable: false } local && !invoker.AsksMembers(local))
+            if (command.Spec is LocalCommand { IsAfterWrites: false, Routing.CatchesUp: null, Routing.IsRepeatable: false } local && !invoker.AsksMembers(local))
             {
                 invoker.RunLocal(local, command.Args, reply);
             }
@@ -204,13 +204,13 @@ internal sealed class DeferredRunner(
     /// <summary>Runs a local command that comes after the writes of others, or that may run again.</summary>
     private async ValueTask RunLocalAsync(LocalCommand local, PendingCommand command, RespWriter reply)
     {
-        if (local.Routing.IsAfterWrites)
+        if (local.IsAfterWrites)
         {
             invoker.AnnounceSubscriptions(command);
         }
 
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
-        if (local.Routing.IsAfterWrites && await reader.BarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
+        if (local.IsAfterWrites && await reader.BarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
         {
             connection.CutOff("this node catches up, and would send old messages");
             return;

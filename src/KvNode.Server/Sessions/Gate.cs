@@ -74,7 +74,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     }
 
     public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec is not AsyncCommand { Routing.MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
+        (spec is not AsyncCommand { MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
         && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || Reject(spec, reply, "ERR Command not allowed inside a transaction"u8))
         && AreQueuedReadsKnownToAll(spec, reply);
 

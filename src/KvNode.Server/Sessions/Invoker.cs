@@ -18,7 +18,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     private bool HasLeader => services.Engine.Status.LeaderId != 0;
 
     /// <summary>The command waits for other nodes, so it needs <see cref="RunLocalAsync"/>.</summary>
-    public bool AsksMembers(CommandSpec command) => services.IsBalancerPort && command.Routing.RunAtBalancerPort is not null;
+    public bool AsksMembers(CommandSpec command) => services.IsBalancerPort && command is LocalCommand { RunAtBalancerPort: not null };
 
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
@@ -116,7 +116,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         {
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
-            var run = command.Spec.Routing.RunAtBalancerPort ?? ((AsyncCommand)command.Spec).Run;
+            var run = (command.Spec as LocalCommand)?.RunAtBalancerPort ?? ((AsyncCommand)command.Spec).Run;
             await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
             {
                 Client = client.Info,

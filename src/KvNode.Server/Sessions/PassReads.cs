@@ -91,7 +91,7 @@ internal static class PassReads
         var gate = pass.Session.ColdGate;
         var lacked = Pass.LackedPages;
         gate.NoteMiss();
-        var isLong = lacked.Count == 0 || pass.Fetches == ColdPages.RoundsMax || command.Routing.NeverRidesInBatch;
+        var isLong = lacked.Count == 0 || pass.Fetches == ColdPages.RoundsMax || command.NeverRidesInBatch;
         if (isLong || pass.IsSupervised || !pass.Direct)
         {
             lacked.Clear();
@@ -123,7 +123,7 @@ internal static class PassReads
 
         // A walk that rides needs an estimate first, which costs almost as much as the walk.
         var prefersRound = !command.Flags.HasFlag(CommandFlags.Fast) && !session.Reader.MixesWrites;
-        var mayRide = !prefersRound && !pass.MayBeCold && !command.Routing.NeverRidesInBatch;
+        var mayRide = !prefersRound && !pass.MayBeCold && !command.NeverRidesInBatch;
         if (pass.IsSupervised || !session.Reader.WaitsForRounds(mayRide))
         {
             return EnqueueRead(ref pass, command, args);
@@ -147,7 +147,7 @@ internal static class PassReads
     /// <summary>The thread that would run it applies everybody's writes: it has no time to copy long values.</summary>
     private static bool IsTooLongAmongWrites(ref Pass pass, ReadCommand command, CommandArgs args) =>
         (pass.Services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Cost.Work is not null)
-        && (command.Routing.NeverRidesInBatch || command.Cost.ReplyWork is not null || CommandCost.ReadsValues(command, args))
+        && (command.NeverRidesInBatch || command.ReplyWork is not null || CommandCost.ReadsValues(command, args))
         && CommandCost.EstimateAtOnce(command, args, pass.Estimates()) > CommandLimits.PromptCostMax;
 
     public static bool TryAddRead(ref Pass pass, ReadOnlySpan<byte> raw, bool needsClock)

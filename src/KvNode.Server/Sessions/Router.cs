@@ -60,12 +60,12 @@ internal static class Router
     public static Route Of(CommandSpec spec, CommandArgs args, RouteFacts facts) => spec switch
     {
         TransactionCommand => Route.TransactionStep,
-        not LocalCommand { Routing.IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
+        not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
         WriteCommand => OfWrite(spec, args, facts),
         ReadCommand or LocalCommand when IsSlow(spec, args, facts) => Route.Slow,
         ReadCommand { Cost.Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
-        LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null } local when !facts.HasOutstanding || local.Routing.IsIndependent => Route.Local,
+        LocalCommand { IsAfterWrites: false, Routing.CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
         _ => Route.Alone,
     };
 
@@ -92,5 +92,5 @@ internal static class Router
     // Of a subscriber's commands, all but the independent ones may end every subscription.
     private static bool IsSlow(CommandSpec spec, CommandArgs args, RouteFacts facts) =>
         CommandCost.IsLong(args) || spec.Flags.HasFlag(CommandFlags.Slow)
-        || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { Routing.IsIndependent: true });
+        || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
 }

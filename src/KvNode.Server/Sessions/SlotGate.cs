@@ -53,7 +53,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         }
 
         // SUNSUBSCRIBE may name the channels of any slot.
-        var check = spec is LocalCommand { Routing.IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
+        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
         var isCrossSlot = check.IsCrossSlot;
         if (spec is TransactionCommand { Step: TransactionStep.Begin } && !client.Queued.IsOpen)
         {

@@ -26,12 +26,12 @@ internal static class SubscribesAhead
         for (var i = 0; i < Limits.SubscribesAheadMax && CommandReader.TryParse(pipeline, ranges, out var args, out var consumed); i++)
         {
             pipeline = pipeline[consumed..];
-            if (args.Count == 0 || !table.TryFindForClients(args, out var spec) || spec.Routing is not { IsForSubscribers: true, IsNeverQueued: false })
+            if (args.Count == 0 || !table.TryFindForClients(args, out var spec) || !spec.Routing.IsForSubscribers || spec is LocalCommand { IsNeverQueued: true })
             {
                 break;
             }
 
-            if (spec.Routing.IsAfterWrites && client.Login.Rights.Check(spec, args, out _) == Denial.None)
+            if (spec is LocalCommand { IsAfterWrites: true } && client.Login.Rights.Check(spec, args, out _) == Denial.None)
             {
                 AddTopics(spec, args, client, keys);
             }

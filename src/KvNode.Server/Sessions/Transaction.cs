@@ -371,7 +371,7 @@ internal sealed class Transaction(
             return;
         }
 
-        if (local.Routing.IsAfterWrites)
+        if (local.IsAfterWrites)
         {
             // Messages are kept until the reply has left.
             connection.Replies.Stream([]);

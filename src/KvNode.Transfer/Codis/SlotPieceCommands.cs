@@ -49,7 +49,7 @@ internal static class SlotPieceCommands
             "Selects the database into which another server moves keys.", Select)
         {
             Syntax = "index",
-            Routing = new() { IsIndependent = true },
+            IsIndependent = true,
         },
         new AsyncCommand("SLOTSRESTORE-ASYNC-AUTH", 2, KeySpec.None, CommandFlags.NoScript | CommandFlags.Fast | CommandFlags.NoAuth, Group,
             "Logs in a server that moves keys here.", LoginAsync)

@@ -15,13 +15,10 @@ internal static class ReplicaOfCommands
         {
             Syntax = "host port",
             Since = since,
-            Routing = new()
-            {
-                CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
 
-                // A Sentinel's transaction also disconnects all clients, so none of it may run.
-                MayQueue = static (args, client, node, reply) => SentinelOrders.MayRun(args[1], args[2], client, node, reply),
-            },
+            // A Sentinel's transaction also disconnects all clients, so none of it may run.
+            MayQueue = static (args, client, node, reply) => SentinelOrders.MayRun(args[1], args[2], client, node, reply),
             IsSecret = static (args, at) => SourceCommands.IsUrl(args[at]),
             Check = static (args, reply) => !SourceCommands.IsUrl(args[1])
                 || reply.Refuse("ERR Invalid master host: it is a name or an IP address, and no URL. The settings masteruser and masterauth hold the login"u8),

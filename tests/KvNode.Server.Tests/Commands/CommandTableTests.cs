@@ -86,13 +86,15 @@ public class CommandTableTests
     }
 
     [Fact]
-    public void AllKindsOfRowsTogetherHaveAtMost25SettableProperties()
+    public void AllRowsShareFewPropertiesAndEachKindAddsAtMostFive()
     {
-        var names = typeof(CommandSpec).Assembly.GetTypes().Where(typeof(CommandSpec).IsAssignableFrom)
-            .SelectMany(static kind => kind.GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
-            .Where(static property => property.SetMethod is { IsPrivate: false }).Select(static property => property.Name).ToList();
-        Assert.Contains(nameof(WriteCommand.Event), names);
-        Assert.True(names.Count <= 25, $"put a new property into one of the groups: {string.Join(", ", names)}");
+        foreach (var kind in typeof(CommandSpec).Assembly.GetTypes().Where(typeof(CommandSpec).IsAssignableFrom))
+        {
+            var names = kind.GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
+                .Where(static property => property.SetMethod is { IsPrivate: false }).Select(static property => property.Name).ToList();
+            Assert.True(kind != typeof(WriteCommand) || names.Contains(nameof(WriteCommand.Event)));
+            Assert.True(names.Count <= (kind == typeof(CommandSpec) ? 21 : 5), $"put a new property into one of the groups: {string.Join(", ", names)}");
+        }
     }
 
     [Fact]
@@ -106,9 +108,7 @@ public class CommandTableTests
         Refused("lacks a summary", new LocalCommand("A", 1, flags, "g", "", Nothing));
         Refused("is a write in flags", new LocalCommand("A", 1, CommandFlags.Write, "g", "s", Nothing));
         Refused("is a read in flags", new LocalCommand("A", 1, CommandFlags.ReadOnly, "g", "s", Nothing));
-        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { NeverRidesInBatch = true } });
-        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { MayQueue = (_, _, _, _) => true } });
-        Refused("its kind ignores", new AsyncCommand("A", 1, KeySpec.None, flags, "g", "s", _ => default) { Routing = new() { IsIndependent = true } });
+        Refused("never has a budget", new WriteCommand("A", 1, KeySpec.None, CommandFlags.Slow, "g", "s", static (ref _) => { }) { Budget = BudgetRule.Never });
         Refused("writes no key", Write(1, KeySpec.None));
         Refused("does not say what", Write(2, KeySpec.At(1)));
         Refused("without its first key", Read(1, KeySpec.At(1), ""));

@@ -87,8 +87,14 @@ internal static class CommandCost
     {
         try
         {
-            return Estimate(spec, args, view, level) + (spec.Cost.ReplyWork?.Invoke(args, view) ?? 0)
-                + (spec.Routing.NeverRidesInBatch ? CommandLimits.PromptCostMax + 1 : 0);
+            var cost = Estimate(spec, args, view, level);
+            if (spec is ReadCommand read)
+            {
+                cost += read.ReplyWork?.Invoke(args, view) ?? 0;
+                cost += read.NeverRidesInBatch ? CommandLimits.PromptCostMax + 1 : 0;
+            }
+
+            return cost;
         }
         catch (LongWalkException)
         {

@@ -13,9 +13,6 @@ internal readonly struct CostRules()
     /// <summary>Instead of <see cref="Work"/>, for a write that only an option makes long. Calls without the option need no estimate.</summary>
     public OptionWork? OptionWork { get; init; }
 
-    /// <summary>The work of writing a read's reply, if neither <see cref="Work"/> nor the values of the keys show it.</summary>
-    public CommandWork? ReplyWork { get; init; }
-
     /// <summary>A write with more arguments has its cost estimated, <see cref="Work"/> included.</summary>
     public int PlainArgumentsMax { get; init; } = CommandCost.FewArguments;
 

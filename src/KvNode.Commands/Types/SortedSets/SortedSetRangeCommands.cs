@@ -54,12 +54,8 @@ internal static class SortedSetRangeCommands
             Syntax = syntax,
             Complexity = Cost,
             Since = since,
-            Cost = new()
-            {
-                LeavesItems = true,
-                Work = (args, db) => MemberRange.EstimatePassed(args, db, form),
-                ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
-            },
+            Cost = new() { LeavesItems = true, Work = (args, db) => MemberRange.EstimatePassed(args, db, form) },
+            ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
             Long = (ref cx) => Begin(ref cx, form),
         };
 

@@ -45,7 +45,7 @@ internal static class ClientCommands
             Complexity = complexity,
             HiddenFlags = flags & CommandFlags.NoMulti,
             Tips = tips ?? [],
-            Routing = new() { RunAtBalancerPort = atBalancerPort },
+            RunAtBalancerPort = atBalancerPort,
         };
 
     private static CommandSpec[] Subcommands() =>

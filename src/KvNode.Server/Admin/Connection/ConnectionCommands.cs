@@ -26,29 +26,32 @@ internal static class ConnectionCommands
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = static (args, reply) => args.Count <= 2 || RespError.WrongArity(reply, "ping"u8),
             RunInScript = static (args, _, reply) => Pong(args, reply),
-            Routing = new() { IsIndependent = true, IsForSubscribers = true },
+            IsIndependent = true,
+            Routing = new() { IsForSubscribers = true },
         },
         new LocalCommand("ECHO", 2, Anytime, "connection", "Returns the message.", static (ref cx) => cx.Reply.Bulk(cx.Args[1]))
         {
             Syntax = "message",
             RunInScript = static (args, _, reply) => reply.Bulk(args[1]),
-            Routing = new() { IsIndependent = true },
+            IsIndependent = true,
         },
         new LocalCommand("QUIT", -1, Handshake, "connection",
             "Closes the connection after everything asked before has been answered.", Quit)
         {
-            Routing = new() { IsNeverQueued = true, IsForSubscribers = true },
+            IsNeverQueued = true,
+            Routing = new() { IsForSubscribers = true },
         },
         new LocalCommand("RESET", 1, Handshake, "connection", "Makes this connection as it was when it began.", Reset)
         {
             Since = "6.2.0",
-            Routing = new() { IsForSubscribers = true, IsNeverQueued = true },
+            IsNeverQueued = true,
+            Routing = new() { IsForSubscribers = true },
         },
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
             Syntax = "index",
             RunInScript = SelectInScript,
-            Routing = new() { IsIndependent = true },
+            IsIndependent = true,
         },
         new LocalCommand("READONLY", 1, Anytime, "cluster",
             "Lets this connection read from this node's own state, which may be old. In cluster mode the leader ignores it.",

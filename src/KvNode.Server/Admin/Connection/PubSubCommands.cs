@@ -70,7 +70,8 @@ internal static class PubSubCommands
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            Routing = new() { IsAfterWrites = isAfterWrites, IsForSubscribers = true },
+            IsAfterWrites = isAfterWrites,
+            Routing = new() { IsForSubscribers = true },
         };
 
     private static LocalCommand Unsubscribe(string name, string operand, string summary, TopicKind kind) =>

@@ -39,7 +39,7 @@ internal static class TransactionCommands
         new LocalCommand("UNWATCH", 1, Anytime, "transactions", "Forgets the watched keys.", Unwatch)
         {
             Since = "2.2.0",
-            Routing = new() { IsIndependent = true },
+            IsIndependent = true,
         },
     ];
 

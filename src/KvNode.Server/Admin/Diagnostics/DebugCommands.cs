@@ -19,7 +19,7 @@ internal static class DebugCommands
     [
         new LocalCommand("MONITOR", 1, Anytime | CommandFlags.NoMulti, "server", "Shows this connection every command of this node's clients.", Monitor)
         {
-            Routing = new() { IsAfterWrites = true },
+            IsAfterWrites = true,
             HiddenFlags = CommandFlags.NoMulti,
         },
         new AsyncCommand("DEBUG", -2, KeySpec.None, Anytime, "server", "Helps to test clients. --enable-debug-command allows it.", DebugAsync)

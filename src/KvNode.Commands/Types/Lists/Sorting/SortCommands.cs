@@ -40,7 +40,7 @@ internal static class SortCommands
             Since = "7.0.0",
             Acl = Categories,
             Cost = new() { LeavesItems = true, Work = Estimate },
-            Routing = new() { NeverRidesInBatch = true },
+            NeverRidesInBatch = true,
             Reach = new() { NeedsAllKeys = ReadsOtherKeys },
             ShardRefusal = RefuseOtherSlots,
         },
