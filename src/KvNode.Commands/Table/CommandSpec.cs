@@ -109,9 +109,9 @@ internal abstract class CommandSpec(
     /// <summary>Only nodes write it to the log. The row's table finds it out.</summary>
     public bool IsOfNodes { get; set; }
 
-    /// <summary>It reads or writes the keys that it names, and only long arguments or values can make that take long. The row's table
-    /// finds it out.</summary>
-    public bool IsPlain { get; private set; }
+    /// <summary>The command reads or writes the keys that it names, and only long arguments or values can make that take long. So a short call
+    /// need not be sized or routed. The row's table finds it out.</summary>
+    public bool HasShortCut { get; private set; }
 
     /// <summary>Refuses bad options before anything is logged or read; false after it has written the error.</summary>
     public ArgumentCheck? Check { get; init; }
@@ -154,7 +154,7 @@ internal abstract class CommandSpec(
     /// <summary>Looks once at all that the row says, so that no call has to.</summary>
     public void FindWay()
     {
-        IsPlain = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
+        HasShortCut = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
             && Cost.Work is null && Cost.OptionWork is null && Reach.LeavesDatabase is null && !Cost.CopiesValue
             && KeyRules.CountAt == 0 && !Routing.IsForSubscribers
             && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));

@@ -7,16 +7,16 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
-/// <summary>The facts about a write or a transaction before it runs. The default is a plain write.</summary>
+/// <summary>What a batch and the <see cref="Pacer"/> know of a write or a transaction, from its <see cref="CallSize"/>. The default fits a SET.</summary>
 /// <param name="Estimate">In the unit of <see cref="CommandCost"/>.</param>
-/// <param name="IsLong">Applying it may take long, whatever its estimate says.</param>
+/// <param name="IsLong">Its entry gets the flag <see cref="EntryHeader.IsLong"/>, whatever its estimate says.</param>
 /// <param name="IsPaced">Its own length does not bound its work, so a client's write goes through the <see cref="Pacer"/>.</param>
 internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPaced)
 {
     private const int EstimatePerLoad = 4;
 
-    // A plain write has an estimate only because other keys have long values.
-    private const long PlainEstimateMax = 32 * 1024;
+    // A write such as APPEND has an estimate only because some key has a long value. Up to this one, its own value is short.
+    private const long ShortValuesEstimateMax = 32 * 1024;
 
     // Below cluster level 4 no batch stops early. So it takes only about 100 writes that may be long, or 8 copies.
     private const long UnstoppedEstimateMin = EstimatePerLoad * CommandLimits.BatchLoadMax / 128;
@@ -29,14 +29,12 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     public static WriteCost Of(long estimate, bool isLong = false) => new(estimate, isLong, IsPaced: false);
 
     /// <summary>For a client's write.</summary>
-    /// <param name="estimate">0: it is plain.</param>
     /// <param name="isWatched">See <see cref="IsWatched"/>.</param>
-    public static WriteCost Of(CommandSpec spec, CommandArgs args, long estimate, bool isWatched)
+    public static WriteCost Of(WriteCommand write, CommandArgs args, in CallSize size, bool isWatched)
     {
-        var isLong = ((WriteCommand)spec).Budget.AppliesTo(args) || spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow)
-            || (isWatched && spec.Cost.IsBlind is null);
-        var mayCostMuch = estimate > PlainEstimateMax || (estimate > 0 && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: false));
-        return new WriteCost(estimate, isLong, IsPaced: isLong || isWatched || mayCostMuch);
+        var isLong = write.Budget.AppliesTo(args) || write.Cost.AppliesSlowly || write.Flags.HasFlag(CommandFlags.Slow) || (isWatched && write.Cost.IsBlind is null);
+        var mayCostMuch = size.Estimate > ShortValuesEstimateMax || (size.Estimate > 0 && size.Bound == WorkBound.None);
+        return new WriteCost(size.Estimate, isLong, IsPaced: isLong || isWatched || mayCostMuch);
     }
 
     /// <summary>An index or a feed can make any write costly.</summary>

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -67,7 +66,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
 
     /// <summary>A reply in pieces cannot be made again, so the clock moves before it if it may hold an expired key. To look up thousands of keys
     /// would keep others waiting.</summary>
-    private bool NeedsClock() => services.Store.IsDue(services.Engine.TimeMs) && (CommandCost.IsLong(command.Args) || reader.MayBeOld(command));
+    private bool NeedsClock() => services.Store.IsDue(services.Engine.TimeMs) && (CallSize.AreLong(command.Args) || reader.MayBeOld(command));
 
     /// <returns>False after the reply says that another shard has the keys.</returns>
     private async ValueTask<bool> TryWalkAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime)

@@ -142,7 +142,7 @@ internal sealed class DeferredRunner(
     private async ValueTask WriteAsync(PendingCommand command)
     {
         using var refusal = connection.NewReply();
-        if (!await connection.TryReserveReplyAsync(command.ReplyBytes, refusal))
+        if (!await connection.TryReserveReplyAsync(command.Size.ReplyBytes, refusal))
         {
             connection.Replies.Answer(refusal.Written);
             return;
@@ -241,8 +241,8 @@ internal sealed class DeferredRunner(
 
         await FetchCursorAsync(read, command);
 
-        // A plain one that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
-        var isSlow = !read.IsPlain || command.IsSlow;
+        // A read with a short cut that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
+        var isSlow = !read.HasShortCut || command.IsSlow;
         var beganMs = Environment.TickCount64;
         for (var waitedMs = 0L; ; waitedMs = Environment.TickCount64 - beganMs)
         {

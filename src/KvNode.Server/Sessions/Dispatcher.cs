@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -64,7 +64,7 @@ internal static class Dispatcher
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        if (Router.IsPlain(spec, args) && !client.Queued.IsOpen)
+        if (Router.TakesShortCut(spec, args) && !client.Queued.IsOpen)
         {
             if (spec is ReadCommand read)
             {
@@ -77,7 +77,7 @@ internal static class Dispatcher
             }
         }
 
-        if (spec is WriteCommand { Routing.Publishes: { } kind } publish && !client.Queued.IsOpen && !CommandCost.IsLong(args) && !pass.Services.Executor.Channels.IsBehind)
+        if (spec is WriteCommand { Routing.Publishes: { } kind } publish && !client.Queued.IsOpen && !CallSize.AreLong(args) && !pass.Services.Executor.Channels.IsBehind)
         {
             return PassMessages.Publish(ref pass, publish, kind, args);
         }
@@ -183,9 +183,8 @@ internal static class Dispatcher
             IsInTransaction: client.Queued.IsOpen,
             HasOutstanding: !pass.Direct,
             HasManySubscriptions: client.Info.Subscriptions is { Total: > CommandLimits.PromptArgumentsMax },
-            HoldsLongValues: pass.Services.Store.HoldsLongValues,
             AreSubscribersBehind: spec.Flags.HasFlag(CommandFlags.PubSub) && pass.Services.Node.Channels.IsBehind);
-        return Router.Of(spec, args, facts) switch
+        return Router.Of(spec, args, pass.SizeOf(spec, args), facts) switch
         {
             Route.TransactionStep => PassTransactions.RunStep(ref pass, (TransactionCommand)spec, args),
             Route.Queue => Enqueue(ref pass, spec, args),

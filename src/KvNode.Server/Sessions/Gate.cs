@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -98,9 +99,15 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         }
 
         using var view = reader.OpenView();
-        command.Cost = CommandCost.Estimate(command.Spec, command.Args, view, Level);
-        command.ReplyBytes = services.Store.HoldsLongValues ? ReplyRoom.Estimate(command.Spec, command.Args, view) : 0;
-        if (AdmitsCost(command.Cost, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
+        var size = CallSize.Of(command.Spec, command.Args, services.Store.HoldsLongValues);
+        var estimate = size.EstimateOn(view, command.Spec, command.Args, Level);
+        if (services.Store.HoldsLongValues)
+        {
+            _ = size.ReplyBytesOn(view, command.Spec, command.Args);
+        }
+
+        command.Size = size;
+        if (AdmitsCost(estimate, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
         {
             return true;
         }

@@ -160,11 +160,10 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         services.Executor.Read((ReadCommand)spec!, args, view, reply, waitedMs: waitedMs);
     }
 
-    /// <param name="estimate">0: the write is plain.</param>
-    public WriteCost CostOf(CommandSpec spec, CommandArgs args, long estimate)
+    public WriteCost CostOf(CommandSpec spec, CommandArgs args, in CallSize size)
     {
         var isWatched = WriteCost.HasWatchers(services.Store) && WriteCost.IsWatched(spec, args, client.Info.Database, services.Executor.State.Feature<ProjectionSet>());
-        var cost = WriteCost.Of(spec, args, estimate, isWatched);
+        var cost = WriteCost.Of((WriteCommand)spec, args, size, isWatched);
         return cost.IsLong ? cost.AtLevel(gate.Level, CommandCost.CopiesKeys(spec)) : cost;
     }
 
@@ -172,7 +171,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     public void Propose(PendingCommand write, IReplySink sink)
     {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
-        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, CostOf(write.Spec, write.Args, write.Cost));
+        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, CostOf(write.Spec, write.Args, write.Size));
     }
 
     /// <summary>False: the asynchronous command may wait for an event, or have another node write. The commands behind it must see that.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -41,6 +42,11 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
 
     // The keys of the commands up to this number have been fetched.
     private int _fetchedUntil;
+
+    // The size of the command with this number and row. A write that only reads gets another row on its way.
+    private CallSize _size;
+    private int _sizedCommand;
+    private CommandSpec? _sizedRow;
 
     /// <summary>A read or an estimate on this thread notes here the cold pages that end it.</summary>
     public static ColdPages LackedPages => t_lacked ??= new ColdPages();
@@ -88,6 +94,20 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         Following = Following[taken..];
         _parsedBytes += taken;
         return status != ReadStatus.NeedMore || _received.IsSingleSegment ? status : TryReadNextSegment(parser, out args);
+    }
+
+    /// <summary>The size of the present command. It is found once, when somebody first asks.</summary>
+    [UnscopedRef]
+    public ref CallSize SizeOf(CommandSpec spec, scoped CommandArgs args)
+    {
+        if (_sizedCommand != Commands || _sizedRow != spec)
+        {
+            _size = CallSize.Of(spec, args, Services.Store.HoldsLongValues);
+            _sizedCommand = Commands;
+            _sizedRow = spec;
+        }
+
+        return ref _size;
     }
 
     /// <summary>Ends the pass after the present command. The next one runs after the wait.</summary>

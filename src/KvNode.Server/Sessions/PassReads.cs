@@ -83,7 +83,7 @@ internal static class PassReads
     }
 
     /// <summary>The read only looks up the keys that it names, as GET does, so it needs no quota.</summary>
-    private static bool IsLookup(ReadCommand command) => command.IsPlain && command.Flags.HasFlag(CommandFlags.Fast);
+    private static bool IsLookup(ReadCommand command) => command.HasShortCut && command.Flags.HasFlag(CommandFlags.Fast);
 
     /// <summary>The read has met a cold page. It runs again when that has come, or on a thread that may wait if it is likely to meet many more.</summary>
     private static Turn AwaitPages(ref Pass pass, ReadCommand command, CommandArgs args)
@@ -135,7 +135,7 @@ internal static class PassReads
     /// <param name="isOld">The state's clock is known to be behind a key that the command found.</param>
     public static Turn EnqueueRead(ref Pass pass, ReadCommand command, CommandArgs args, bool isOld = false)
     {
-        if (pass.MayBeCold || IsTooLongAmongWrites(ref pass, command, args))
+        if (pass.MayBeCold || !FitsInBatch(ref pass, command, args))
         {
             return pass.Defer(command, args, isSlow: true);
         }
@@ -144,11 +144,18 @@ internal static class PassReads
         return TryAddRead(ref pass, args.Raw, needsClock) ? Turn.Next : pass.Defer(command, args);
     }
 
-    /// <summary>The thread that would run it applies everybody's writes: it has no time to copy long values.</summary>
-    private static bool IsTooLongAmongWrites(ref Pass pass, ReadCommand command, CommandArgs args) =>
-        (pass.Services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Cost.Work is not null)
-        && (command.NeverRidesInBatch || command.ReplyWork is not null || CommandCost.ReadsValues(command, args))
-        && CommandCost.EstimateAtOnce(command, args, pass.Estimates()) > CommandLimits.PromptCostMax;
+    /// <summary>The thread that would run the read applies everybody's writes: it has no time to copy long values.</summary>
+    private static bool FitsInBatch(ref Pass pass, ReadCommand command, CommandArgs args)
+    {
+        if (IsLookup(command) && !pass.Services.Store.HoldsLongValues)
+        {
+            // The short cut of GET needs no size.
+            return true;
+        }
+
+        ref var size = ref pass.SizeOf(command, args);
+        return size.IsBounded || size.EstimateOn(pass.Estimates(), command, args, ClusterLevel.OfThisProgram) <= CommandLimits.PromptCostMax;
+    }
 
     public static bool TryAddRead(ref Pass pass, ReadOnlySpan<byte> raw, bool needsClock)
     {

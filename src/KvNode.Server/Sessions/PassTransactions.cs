@@ -33,9 +33,10 @@ internal static class PassTransactions
 
     private static Turn Watch(ref Pass pass, TransactionCommand command, CommandArgs args)
     {
-        if (!pass.Direct || CommandCost.IsLong(args) || !pass.Session.Reader.CanReadLocally)
+        var size = pass.SizeOf(command, args);
+        if (!pass.Direct || size.HasLongArguments || !pass.Session.Reader.CanReadLocally)
         {
-            return pass.Defer(command, args, isSlow: CommandCost.IsLong(args));
+            return pass.Defer(command, args, isSlow: size.HasLongArguments);
         }
 
         var watches = pass.Client.Queued.Watches;
@@ -77,8 +78,8 @@ internal static class PassTransactions
     /// <returns>False: it is long, costs much, or holds commands about the node or the connection.</returns>
     private static bool TryExecute(ref Pass pass, QueuedTransaction transaction)
     {
-        var isPlain = transaction.IsPlain(pass.Services.Store.HoldsLongValues);
-        if (transaction.Locals.Count > 0 || transaction.Length >= CommandLimits.LargeCommandBytes || (!isPlain && transaction.IsLong))
+        var size = transaction.SizeWith(pass.Services.Store.HoldsLongValues);
+        if (transaction.Locals.Count > 0 || transaction.Length >= CommandLimits.LargeCommandBytes || (!size.IsBounded && size.HasLongArguments))
         {
             return false;
         }
@@ -89,7 +90,7 @@ internal static class PassTransactions
             return false;
         }
 
-        var cost = isPlain ? transaction.CostOfArguments
+        var cost = size.IsBounded ? transaction.CostOfArguments
             : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.PipelinedCostMax, pass.Session.Gate.Level);
         return transaction.HasWrites ? TryWrite(ref pass, transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(ref pass, transaction);
     }

@@ -10,23 +10,28 @@ namespace KvNode.Server.Sessions;
 /// <summary>Adds a write or a script of a pass to its lane, with its estimated cost.</summary>
 internal static class PassWrites
 {
-    /// <param name="estimate">0: it is plain.</param>
-    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, long estimate = 0)
+    /// <summary>Adds a write whose arguments bound its work.</summary>
+    public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
-        // The bytes of a large one take a way of their own, on which it could pass the writes before it.
-        if (pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct)
-            || (!pass.Direct && !TryCountReply(ref pass, spec, args)))
+        if (!MayJoinBatch(ref pass, spec, args))
         {
             return pass.Defer(spec, args);
         }
 
-        if (estimate == 0 && spec is WriteCommand { Budget.IsNever: true } && !WriteCost.HasWatchers(pass.Services.Store))
+        if (spec is WriteCommand { Budget.IsNever: true } && !WriteCost.HasWatchers(pass.Services.Store))
         {
+            // The short cut of SET needs no size.
             return Add(ref pass, args.Raw, cost: default);
         }
 
-        return Add(ref pass, args.Raw, pass.Session.Invoker.CostOf(spec, args, estimate));
+        return Add(ref pass, args.Raw, pass.Session.Invoker.CostOf(spec, args, pass.SizeOf(spec, args)));
     }
+
+    // The bytes of a large write take a way of their own, on which it could pass the writes before it.
+    private static bool MayJoinBatch(ref Pass pass, CommandSpec spec, CommandArgs args) =>
+        !pass.Services.Proposer.ExpectsRefusal && (pass.Direct || (args.Raw.Length < CommandLimits.LargeCommandBytes && TryCountReply(ref pass, spec, args)));
+
+    private static long ReplyBytesOf(ref Pass pass, CommandSpec spec, CommandArgs args) => pass.SizeOf(spec, args).ReplyBytesOn(pass.Estimates(), spec, args);
 
     /// <returns>False: the client must take its replies first. Beyond its output buffer it would be cut off, and lose what it has popped.</returns>
     private static bool TryCountReply(ref Pass pass, CommandSpec spec, CommandArgs args)
@@ -34,18 +39,18 @@ internal static class PassWrites
         if (spec.Cost.ReturnsString?.Invoke(args) == true)
         {
             // Any number of clients can ask for the same string again and again.
-            pass.Sink.PoppedBytes += ReplyRoom.Estimate(spec, args, pass.Estimates());
+            pass.Sink.PoppedBytes += ReplyBytesOf(ref pass, spec, args);
             return pass.Sink.PoppedBytes <= Math.Min(Limits.ReservedReplyBytesMin, pass.Services.Options.OutputBufferBytesMax / 4);
         }
 
-        if (!ReplyRoom.IsPop(spec))
+        if (!ReplyEstimate.IsPop(spec))
         {
             return true;
         }
 
         if (pass.Outstanding >= Limits.UncountedPopsMax)
         {
-            pass.Sink.PoppedBytes += ReplyRoom.Estimate(spec, args, pass.Estimates());
+            pass.Sink.PoppedBytes += ReplyBytesOf(ref pass, spec, args);
         }
 
         return pass.Sink.PoppedBytes <= pass.Services.Options.OutputBufferBytesMax / 4;
@@ -72,23 +77,24 @@ internal static class PassWrites
     /// <summary>A script that is known to read only needs no log entry.</summary>
     public static Turn RunScript(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
+        var size = pass.SizeOf(spec, args);
         var scripts = pass.Services.Executor.State.Scripts;
         if (scripts.KnowsReaders && ScriptCommands.AsRead(spec, args, scripts, pass.Estimates()) is { } read)
         {
-            return pass.Defer(new PendingCommand(ReadRowOf(ref pass, spec), read, isSlow: CommandCost.IsLong(args)));
+            return pass.Defer(new PendingCommand(ReadRowOf(ref pass, spec), read, isSlow: size.HasLongArguments));
         }
 
         if (pass.Session.Gate.MustRunAlone(spec, args))
         {
-            return pass.Defer(spec, args, isSlow: CommandCost.IsLong(args));
+            return pass.Defer(spec, args, isSlow: size.HasLongArguments);
         }
 
-        if (!CommandCost.IsPlain(spec, args, pass.Services.Store.HoldsLongValues))
+        if (!size.IsBounded)
         {
             return WriteWithinCost(ref pass, spec, args);
         }
 
-        return NeedsReplyRoom(ref pass, spec, args) ? pass.Defer(spec, args, isSlow: true) : WriteLogForm(ref pass, spec, args, estimate: 0);
+        return NeedsReplyRoom(ref pass, spec, args) ? pass.Defer(spec, args, isSlow: true) : WriteLogForm(ref pass, spec, args);
     }
 
     private static bool NeedsReplyRoom(ref Pass pass, CommandSpec spec, CommandArgs args)
@@ -98,30 +104,26 @@ internal static class PassWrites
             return false;
         }
 
-        return ReplyRoom.Estimate(spec, args, pass.Estimates()) >= Limits.ReservedReplyBytesMin;
+        return ReplyBytesOf(ref pass, spec, args) >= Limits.ReservedReplyBytesMin;
     }
 
     /// <summary>A write whose work its own length does not bound; one that costs very much waits by itself.</summary>
     public static Turn WriteWithinCost(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
-        if ((CommandCost.ReadsValues(spec, args) || spec.Cost.Work is not null) && CommandCost.IsLong(args))
+        ref var size = ref pass.SizeOf(spec, args);
+        var isEstimateLong = size.HasLongArguments && (CommandCost.ReadsValues(spec, args) || spec.Cost.Work is not null);
+        if (isEstimateLong || NeedsReplyRoom(ref pass, spec, args))
         {
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        var view = pass.Estimates();
-        if (NeedsReplyRoom(ref pass, spec, args))
-        {
-            return pass.Defer(spec, args, isSlow: true);
-        }
-
-        var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level);
+        var estimate = size.EstimateOn(pass.Estimates(), spec, args, pass.Session.Gate.Level);
         if (estimate > CommandLimits.PipelinedCostMax)
         {
             return pass.Defer(spec, args, isSlow: !spec.Cost.AppliesSlowly);
         }
 
-        return spec.Wait is null || TryCountDelivery(ref pass, estimate) ? WriteLogForm(ref pass, spec, args, estimate) : pass.Defer(spec, args);
+        return spec.Wait is null || TryCountDelivery(ref pass, estimate) ? WriteLogForm(ref pass, spec, args) : pass.Defer(spec, args);
     }
 
     /// <summary>As <see cref="TryCountReply"/>, for XREADGROUP. Its estimate ends early for a long reply, and lacks the client's outstanding entries.</summary>
@@ -132,16 +134,16 @@ internal static class PassWrites
     }
 
     /// <summary>Adds a write that may stand in the log otherwise than the client sent it.</summary>
-    private static Turn WriteLogForm(ref Pass pass, CommandSpec spec, CommandArgs args, long estimate)
+    private static Turn WriteLogForm(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
-        if (pass.Client.LogFormOf(spec, args) is not { } raw)
+        var form = pass.Client.LogFormOf(spec, args);
+        var mayJoin = form is null ? MayJoinBatch(ref pass, spec, args) : form.Length < CommandLimits.LargeCommandBytes && !pass.Services.Proposer.ExpectsRefusal;
+        if (!mayJoin)
         {
-            return Write(ref pass, spec, args, estimate);
+            return pass.Defer(spec, args);
         }
 
-        return raw.Length >= CommandLimits.LargeCommandBytes || pass.Services.Proposer.ExpectsRefusal
-            ? pass.Defer(spec, args)
-            : Add(ref pass, raw, pass.Session.Invoker.CostOf(spec, args, estimate));
+        return Add(ref pass, form ?? args.Raw, pass.Session.Invoker.CostOf(spec, args, pass.SizeOf(spec, args)));
     }
 
     public static CommandSpec ReadRowOf(ref Pass pass, CommandSpec write)

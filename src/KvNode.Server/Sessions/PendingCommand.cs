@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -26,11 +27,8 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
     /// <summary>Some of the received bytes behind it. Valid while it runs.</summary>
     public ReadOnlyMemory<byte> Pipeline { get; set; }
 
-    /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
-    public long Cost { get; set; }
-
-    /// <inheritdoc cref="ReplyRoom.Estimate"/>
-    public long ReplyBytes { get; set; }
+    /// <summary>Of a write, once the <see cref="Gate"/> has estimated it on a new view.</summary>
+    public CallSize Size { get; set; }
 
     /// <summary>Of a read: its client takes the reply in pieces.</summary>
     public bool IsStreamed { get; set; } = spec is ReadCommand { Long: not null, ReplyBytes: null };

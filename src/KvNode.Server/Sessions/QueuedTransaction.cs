@@ -71,9 +71,6 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
 
     public long HeldBytes => _bytes.Length + _localBytes + watches.HeldBytes;
 
-    /// <inheritdoc cref="TransactionCost.IsPlain"/>
-    public bool IsPlain(bool storeHoldsLongValues) => _cost.IsPlain(storeHoldsLongValues);
-
     /// <inheritdoc cref="CostRules.AppliesSlowly"/>
     public bool AppliesSlowly => _cost.AppliesSlowly;
 
@@ -83,11 +80,11 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     /// <summary>One of its writes would have a budget of its own.</summary>
     public bool HasBudgetedWrite { get; private set; }
 
-    /// <summary>To estimate its cost would keep others waiting.</summary>
-    public bool IsLong => _arguments > CommandLimits.PromptArgumentsMax || _length > CommandLimits.PromptBytesMax;
-
-    /// <summary>Its cost when it is plain. A few arguments cost no more than the way to the log.</summary>
+    /// <summary>Its cost while its arguments bound its work. A few arguments cost no more than the way to the log.</summary>
     public long CostOfArguments => _arguments <= CommandCost.FewArguments ? 0 : CommandCost.OfArguments(_arguments);
+
+    /// <summary>The size of all its commands together.</summary>
+    public CallSize SizeWith(bool holdsLongValues) => CallSize.OfTransaction(_arguments, _length, _cost.Bound, holdsLongValues);
 
     /// <summary>The header and the commands, valid until the next call. The header has the changes of watched keys until now. So a transaction
     /// that only reads opens its view first.</summary>

@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -39,37 +40,34 @@ internal enum Route
     Slow,
 }
 
-/// <summary>The facts that decide the route of a command, beside its row and its arguments.</summary>
+/// <summary>The facts that decide the route of a command, beside its row, its arguments and its size.</summary>
 /// <param name="IsInTransaction">The client has said MULTI.</param>
 /// <param name="HasOutstanding">Operations before it are not answered yet.</param>
 /// <param name="HasManySubscriptions">To end all of them takes long.</param>
-/// <param name="HoldsLongValues">A value in the store may be long.</param>
 /// <param name="AreSubscribersBehind">A further message must wait.</param>
-internal readonly record struct RouteFacts(
-    bool IsInTransaction = false, bool HasOutstanding = false, bool HasManySubscriptions = false, bool HoldsLongValues = false,
-    bool AreSubscribersBehind = false);
+internal readonly record struct RouteFacts(bool IsInTransaction, bool HasOutstanding, bool HasManySubscriptions, bool AreSubscribersBehind);
 
 /// <summary>Chooses the way of a command. It looks at no state: what needs a view, the <see cref="Dispatcher"/> decides on that way.</summary>
 internal static class Router
 {
     /// <summary>The short cut of GET, SET and their like. Outside of a transaction such a read has <see cref="Route.Read"/>. Such a write joins
     /// the batch while the store holds no long value.</summary>
-    public static bool IsPlain(CommandSpec spec, CommandArgs args) =>
-        spec.IsPlain && args.Count <= CommandCost.FewArguments && args.Raw.Length <= CommandLimits.PromptBytesMax;
+    public static bool TakesShortCut(CommandSpec spec, CommandArgs args) =>
+        spec.HasShortCut && args.Count <= CommandCost.FewArguments && args.Raw.Length <= CommandLimits.PromptBytesMax;
 
-    public static Route Of(CommandSpec spec, CommandArgs args, RouteFacts facts) => spec switch
+    public static Route Of(CommandSpec spec, CommandArgs args, in CallSize size, RouteFacts facts) => spec switch
     {
         TransactionCommand => Route.TransactionStep,
         not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
-        WriteCommand => OfWrite(spec, args, facts),
-        ReadCommand or LocalCommand when IsSlow(spec, args, facts) => Route.Slow,
+        WriteCommand => OfWrite(spec, args, size, facts),
+        ReadCommand or LocalCommand when size.HasLongArguments || WalksMuch(spec, facts) => Route.Slow,
         ReadCommand { Cost.Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
         LocalCommand { IsAfterWrites: false, Routing.CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
         _ => Route.Alone,
     };
 
-    private static Route OfWrite(CommandSpec spec, CommandArgs args, RouteFacts facts)
+    private static Route OfWrite(CommandSpec spec, CommandArgs args, in CallSize size, RouteFacts facts)
     {
         // A new setting, such as maxmemory, decides about the next command of the same pipeline.
         if ((facts.AreSubscribersBehind && spec.Flags.HasFlag(CommandFlags.PubSub)) || (!spec.HasKeys && spec.Flags.HasFlag(CommandFlags.Admin)))
@@ -82,15 +80,20 @@ internal static class Router
             return Route.ReadForm;
         }
 
-        var isPlain = CommandCost.IsPlain(spec, args, facts.HoldsLongValues);
-        return !isPlain && spec.Wait?.TryReadTime(args, out _) == true ? Route.Alone
-            : spec.Cost.AppliesSlowly ? Route.Script
-            : isPlain ? Route.Write
-            : Route.EstimatedWrite;
+        if (!size.IsBounded && spec.Wait?.TryReadTime(args, out _) == true)
+        {
+            return Route.Alone;
+        }
+
+        if (spec.Cost.AppliesSlowly)
+        {
+            return Route.Script;
+        }
+
+        return size.IsBounded ? Route.Write : Route.EstimatedWrite;
     }
 
-    // Of a subscriber's commands, all but the independent ones may end every subscription.
-    private static bool IsSlow(CommandSpec spec, CommandArgs args, RouteFacts facts) =>
-        CommandCost.IsLong(args) || spec.Flags.HasFlag(CommandFlags.Slow)
-        || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
+    /// <summary>The command walks many keys or many subscriptions. Of a subscriber's commands, all but the independent ones may end every subscription.</summary>
+    private static bool WalksMuch(CommandSpec spec, RouteFacts facts) =>
+        spec.Flags.HasFlag(CommandFlags.Slow) || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
 }

@@ -4,6 +4,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -16,7 +17,7 @@ internal static class SubscribesAhead
     public static byte[][] TopicsOf(PendingCommand command, CommandTable table, ClientState client)
     {
         var keys = new HashSet<byte[]>(KeyComparer.Instance);
-        if (!CommandCost.IsLong(command.Args))
+        if (!CallSize.AreLong(command.Args))
         {
             AddTopics(command.Spec, command.Args, client, keys);
         }

@@ -24,6 +24,8 @@ internal sealed class Transaction(
 
     private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid;
 
+    private CallSize Size => _queued.SizeWith(services.Store.HoldsLongValues);
+
     private int ArgumentsMax => gate.Level < ClusterLevel.Second ? EstimateLimits.TransactionArgumentsMax : Limits.TransactionArgumentsMax;
 
     /// <summary>Takes a step that needs no store.</summary>
@@ -137,7 +139,7 @@ internal sealed class Transaction(
     public WriteCost CostOf(long estimate)
     {
         var isLong = _queued.AppliesSlowly || _queued.HasBudgetedWrite || WriteCost.HasWatchers(services.Store);
-        var isPaced = isLong || !_queued.IsPlain(services.Store.HoldsLongValues);
+        var isPaced = isLong || !Size.IsBounded;
         return new WriteCost(estimate, isLong, isPaced).AtLevel(gate.Level, _queued.Copies > 0);
     }
 
@@ -153,7 +155,7 @@ internal sealed class Transaction(
         connection.Replies.Expect(1);
         try
         {
-            var cost = _queued.IsPlain(services.Store.HoldsLongValues) ? _queued.CostOfArguments : await connection.RunAsync(isSlow: true, Estimate);
+            var cost = Size.IsBounded ? _queued.CostOfArguments : await connection.RunAsync(isSlow: true, Estimate);
             var isAdmitted = !_queued.HasWrites || await TryPrepareWriteAsync(cost, reply);
             if (isAdmitted && _queued.Locals.Count > 0)
             {

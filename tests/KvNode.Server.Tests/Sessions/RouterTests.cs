@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using Xunit;
 
@@ -53,11 +54,11 @@ public sealed class RouterTests
     [Fact]
     public void TheShortCutLeadsWhereTheRouteDoes()
     {
-        foreach (var spec in CommandTable.Default.All.Where(static spec => spec.IsPlain))
+        foreach (var spec in CommandTable.Default.All.Where(static spec => spec.HasShortCut))
         {
             var args = Parse(spec.Name + string.Concat(Enumerable.Repeat(" 1", Math.Abs(spec.Arity) - 1)));
-            Assert.True(Router.IsPlain(spec, args));
-            Assert.Equal((spec.Name, spec is ReadCommand ? Route.Read : Route.Write), (spec.Name, Router.Of(spec, args, default)));
+            Assert.True(Router.TakesShortCut(spec, args));
+            Assert.Equal((spec.Name, spec is ReadCommand ? Route.Read : Route.Write), (spec.Name, Router.Of(spec, args, CallSize.Of(spec, args, holdsLongValues: false), default)));
         }
     }
 
@@ -65,7 +66,7 @@ public sealed class RouterTests
     {
         var args = Parse(command);
         Assert.True(CommandTable.Default.TryFindForClients(args, out var spec));
-        return Router.Of(spec, args, new RouteFacts(Has("multi"), Has("outstanding"), Has("subscriptions"), Has("long"), Has("behind")));
+        return Router.Of(spec, args, CallSize.Of(spec, args, Has("long")), new RouteFacts(Has("multi"), Has("outstanding"), Has("subscriptions"), Has("behind")));
 
         bool Has(string fact) => facts.Contains(fact, StringComparison.Ordinal);
     }

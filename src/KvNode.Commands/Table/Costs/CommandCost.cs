@@ -23,12 +23,21 @@ internal static class CommandCost
     /// <summary>For the rows that run or compile scripts. Only a run shows their work.</summary>
     public static CommandWork OfScript { get; } = static (_, _) => 0;
 
-    /// <summary>True when the command's own length bounds its work, or it looks at one value that is not long: there is nothing to
-    /// estimate.</summary>
-    public static bool IsPlain(CommandSpec spec, CommandArgs args, bool storeHoldsLongValues) =>
-        args.Count <= spec.Cost.PlainArgumentsMax && spec.Cost.OptionWork?.IsGiven(args) != true && !spec.Cost.CopiesValue
-        && !spec.Flags.HasFlag(CommandFlags.Slow)
-        && (!ReadsValues(spec, args) || (!storeHoldsLongValues && spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0));
+    /// <summary>What bounds the work of a write, or of any command within a transaction.</summary>
+    public static WorkBound BoundOf(CommandSpec spec, CommandArgs args)
+    {
+        if (args.Count > spec.Cost.PlainArgumentsMax || spec.Cost.OptionWork?.IsGiven(args) == true || spec.Cost.CopiesValue || spec.Flags.HasFlag(CommandFlags.Slow))
+        {
+            return WorkBound.None;
+        }
+
+        if (!ReadsValues(spec, args))
+        {
+            return WorkBound.Arguments;
+        }
+
+        return spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0 ? WorkBound.ShortValues : WorkBound.None;
+    }
 
     /// <summary>It makes a value from other keys, which stay: so each such command can need their time and memory again.</summary>
     public static bool CopiesKeys(CommandSpec spec) => spec is WriteCommand && (spec.KeyRules.TargetWordFrom > 0
@@ -45,10 +54,6 @@ internal static class CommandCost
 
         return size;
     }
-
-    /// <summary>True when even the estimate would keep others waiting.</summary>
-    public static bool IsLong(CommandArgs args) =>
-        args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;
 
     public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
     {

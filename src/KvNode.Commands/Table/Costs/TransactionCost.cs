@@ -22,18 +22,23 @@ internal struct TransactionCost
     /// <inheritdoc cref="CostRules.AppliesSlowly"/>
     public bool AppliesSlowly { get; private set; }
 
+    /// <summary>Of all commands together.</summary>
+    public readonly WorkBound Bound => _readers switch
+    {
+        _ when _isCostly => WorkBound.None,
+        0 => WorkBound.Arguments,
+        <= FewReaders => WorkBound.ShortValues,
+        _ => WorkBound.None,
+    };
+
     public void Add(CommandSpec spec, CommandArgs args)
     {
         var readsValues = CommandCost.ReadsValues(spec, args);
         _readers += readsValues ? 1 : 0;
         AppliesSlowly |= spec.Cost.AppliesSlowly;
-        _isCostly |= !CommandCost.IsPlain(spec, args, storeHoldsLongValues: false) || spec.Cost.LengthAfter is not null || spec.Cost.Work is not null
+        _isCostly |= CommandCost.BoundOf(spec, args) == WorkBound.None || spec.Cost.LengthAfter is not null || spec.Cost.Work is not null
             || (readsValues && spec is ReadCommand && !spec.Flags.HasFlag(CommandFlags.Fast));
     }
-
-    /// <summary>True when the length of the commands bounds their work, or they look at a few values that are not long.</summary>
-    public readonly bool IsPlain(bool storeHoldsLongValues) =>
-        !_isCostly && _readers <= (storeHoldsLongValues ? 0 : FewReaders);
 
     /// <summary>Looks at every key of the commands.</summary>
     /// <param name="commands">As the log has them, without the transaction's header.</param>

@@ -2,6 +2,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -56,7 +57,7 @@ internal sealed class ColdCheck : RareCheck, IWait
     private static bool MayNeedPages(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
         var store = pass.Services.Store;
-        return (spec.HasKeys || spec is ReadCommand) && !CommandCost.IsLong(args)
+        return (spec.HasKeys || spec is ReadCommand) && !CallSize.AreLong(args)
             && (KeyWarmer.LooksUpKeys(spec, args, store.ReadsReplacedKeys) || (store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
     }
 }

@@ -18,7 +18,7 @@ internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, 
             return new WaiterRun(waiter, raw, cost, ReplyBytes: cost);
         }
 
-        return new WaiterRun(waiter, raw, cost, holdsLongValues ? ReplyRoom.Estimate(waiter.Spec, command, view) : 0);
+        return new WaiterRun(waiter, raw, cost, holdsLongValues ? ReplyEstimate.Of(waiter.Spec, command, view) : 0);
     }
 }
 

@@ -1,0 +1,14 @@
+namespace KvNode.Commands.Table.Costs;
+
+/// <summary>What bounds the work of a command or a transaction, as far as its rows and arguments show without a look at the store.</summary>
+internal enum WorkBound
+{
+    /// <summary>Its arguments do, as those of SET.</summary>
+    Arguments,
+
+    /// <summary>It looks at few values, as APPEND does. So its work is small while the store holds no long value.</summary>
+    ShortValues,
+
+    /// <summary>Only an estimate can tell, as for SORT.</summary>
+    None,
+}

@@ -1,0 +1,58 @@
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>Estimates the reply of a write before it enters the log. A read whose reply is too long can run again, but a GETDEL of 500 MB cannot:
+/// its reply is the only copy of the value. So the session first makes room for such a reply, and needs to know how much.</summary>
+internal static class ReplyEstimate
+{
+    private const int SampledItems = 4;
+    private const KeyAccess Pops = KeyAccess.Access | KeyAccess.Delete;
+
+    /// <summary>Its reply may be the only copy of what it removes.</summary>
+    public static bool IsPop(CommandSpec spec) => (spec.KeyAccess & Pops) == Pops;
+
+    /// <summary>The stored bytes that a write may return, by its largest key.</summary>
+    public static long Of(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var returnsString = spec.Group.Values == GroupValues.Strings && spec.KeyAccess.HasFlag(KeyAccess.Access) && spec.Cost.Parts is null;
+        var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
+        var isScript = ScriptCommands.RunsScript(spec);
+        if (!(returnsString || returnsItems || isScript) || spec.Cost.IsBlind?.Invoke(args) == true)
+        {
+            return 0;
+        }
+
+        try
+        {
+            if (isScript)
+            {
+                return OfOneItem(spec, args, view);
+            }
+
+            return returnsString ? CommandCost.OfLargestKey(spec, args, view) : Math.Max(spec.Cost.Work?.Invoke(args, view) ?? 0, OfOneItem(spec, args, view));
+        }
+        catch (LongWalkException)
+        {
+            return Limits.ReservedReplyBytesMin;
+        }
+    }
+
+    /// <summary>A string counts as one item.</summary>
+    private static long OfOneItem(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var most = 0L;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            var isString = view.TryGet(args[at], out var value, out var kind) && kind == ValueKind.String;
+            var (items, bytes) = isString ? (1L, value.Length) : view.SampleItems(args[at], SampledItems);
+            most = Math.Max(most, bytes / Math.Max(items, 1));
+        }
+
+        return most;
+    }
+}
