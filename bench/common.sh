@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What the parts of bench/run.sh share: starting and stopping servers, the gate, one measurement, medians. Sourced.
+# What the benchmarks share: waiting for servers and stopping them, the gate, one measurement, medians. Sourced.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

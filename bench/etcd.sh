@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three nodes of etcd for cluster.sh and feed.sh, and their client. Sourced after clusters.sh or stores.sh.
+# Three nodes of etcd for cluster.sh and feed.sh, and their client. Sourced after stores.sh.
 set -euo pipefail
 
 ETCD=${ETCD:-etcd}
@@ -14,11 +14,8 @@ etcd_ok() { # port
     [[ $answer = *'"health":"true"'* ]]
 }
 
-start_etcd_nodes() { # microseconds added to each sync
-    local delay=$1 name cluster='' peer=() trace=() i=0
-    # A Go program makes its system calls without the C library, which slowsync.so needs.
-    [ "$delay" = 0 ] ||
-        trace=(strace -f --seccomp-bpf -qq -o /dev/null -e trace=fdatasync,fsync -e "inject=fdatasync,fsync:delay_exit=$delay")
+start_etcd_nodes() {
+    local name cluster='' peer=() i=0
     for name in ${group[etcd]}; do
         port[$name]=$(free_port)
         port[$name-peer]=$(free_port)
@@ -27,22 +24,18 @@ start_etcd_nodes() { # microseconds added to each sync
     done
     etcd_ports=''
     for name in ${group[etcd]}; do
-        launch "$name" "${trace[@]}" "$ETCD" --name "$name" --data-dir "$work/$name" --log-level error \
+        launch "$name" "$ETCD" --name "$name" --data-dir "$work/$name" --log-level error \
             --listen-client-urls "http://127.0.0.1:${port[$name]}" --advertise-client-urls "http://127.0.0.1:${port[$name]}" \
             --listen-peer-urls "${peer[i]}" --initial-advertise-peer-urls "${peer[i]}" \
             --initial-cluster "$cluster" --initial-cluster-token "bench-$$" --initial-cluster-state new
         etcd_ports+="${etcd_ports:+,}${port[$name]}"
         i=$((i + 1))
     done
-    for name in ${group[etcd]}; do
-        until_true "the start of $name" etcd_ok "${port[$name]}"
-        # Of strace and what it runs, etcd is the one to measure and to stop.
-        [ ${#trace[@]} = 0 ] || pid[$name]=$(pgrep -P "${pid[$name]}" | head -1)
-    done
+    for name in ${group[etcd]}; do until_true "the start of $name" etcd_ok "${port[$name]}"; done
 }
 
 etcd_client() { # verb role callers seconds
-    "$work/etcdload" "$1" "$etcd_ports" "$2" "$3" "$4" "$KEYS" $VALUE_BYTES
+    "$work/etcdload" "$1" "$etcd_ports" "$2" "$3" "$4" "$KEYS" "$VALUE_BYTES"
 }
 
 etcd_version() { "$ETCD" --version | sed -n 's/etcd Version: //p'; }

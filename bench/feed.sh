@@ -73,7 +73,7 @@ measure_delay() {
     require "$ETCD" etcd-server
     start_server cluster
     ask "$leader" feed create feed key: values >/dev/null
-    start_etcd_nodes 0
+    start_etcd_nodes
     for turn in $(seq 0 "$REPS"); do
         for role in leader follower; do
             for kind in change xadd watch expiry; do delays $kind $role >>"$work/delays-$kind-$role"; done

@@ -33,7 +33,7 @@ measure_all() {
     measure vectors BASELINE= bench/vectors.sh
     measure latency SERVERS="redis valkey kvnode cluster" RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf restart
-    measure etcd SERVERS="kvnode etcd" SYNC_DELAYS_US=0 CATCH_UP=0 bench/run.sh cluster
+    measure etcd bench/run.sh cluster
     measure cache REPS=1 SETS=500000 bench/cache.sh
     measure shards bench/shards.sh move
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
@@ -82,7 +82,7 @@ write_part() { # part
         cost) table cost 1 | place cpu ;;
         counts) table counts 1 "" "ZADD|ZRANGE" | place counts ;;
         search | vectors | disk | zones) table "$1" 1 | place "$1" ;;
-        etcd) table etcd 1 "1 7" | place etcd ;;
+        etcd) table etcd 1 "1 4" | place etcd ;;
         latency) table latency 2 "1 2 3 5 7" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
         large)

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Servers on data that may outlast a run, and their start and stop. Sourced after common.sh, once KEYS and VALUE_BYTES are set.
 set -euo pipefail
-. bench/clusters.sh
 
 DATA=${DATA:-$work}
 PATIENCE_SECONDS=${PATIENCE_SECONDS:-900}
@@ -10,9 +9,18 @@ kvrocks_cache_mb=256
 kvrocks_sync=yes
 kvrocks_settings=()
 rewrite_flags=(--auto-aof-rewrite-percentage 0) # of Redis and Valkey
-group=([cluster]="cluster-1 cluster-2 cluster-3") # here kvnode is one node
+group[cluster]="cluster-1 cluster-2 cluster-3" # the server kvnode is one node
 declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-}
     [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks})
+
+# By name: a function that gets the command, and execs it.
+declare -A launcher
+
+launch() { # name command...
+    mkdir -p "$work/$1"
+    ${launcher[$1]:+"${launcher[$1]}"} "${@:2}" >>"$work/$1.log" 2>&1 &
+    pid[$1]=$!
+}
 
 has() { [[ " $1 " = *" $2 "* ]]; } # list word
 
@@ -105,6 +113,26 @@ start_nodes() { # server
 }
 
 has_voters() { [ "$(ask "$1" info raft 2>/dev/null | grep -c ',voter=1,')" = "$2" ]; } # node count
+
+# Sets "leader" and "follower", two names. A cluster that has just changed its leader may not know it yet.
+find_roles() { # server
+    leader=''
+    until_true "a leader of $1" find_leader "$1"
+    for follower in ${group[$1]}; do [ "$follower" = "$leader" ] || break; done
+}
+
+# Asks the nodes that run.
+find_leader() { # server
+    local name address
+    for name in ${group[$1]}; do
+        [ -n "${pid[$name]:-}" ] || continue
+        address=$(timeout 5 redis-cli -p "${port[$name]}" raftleader 2>/dev/null) || continue
+        for leader in ${group[$1]}; do
+            [ "127.0.0.1:${port[$leader]}" != "$address" ] || [ -z "${pid[$leader]:-}" ] || return 0
+        done
+    done
+    return 1
+}
 
 # Starts a server and sets "leader", the node to which clients connect.
 start_server() { # server
