@@ -55,8 +55,8 @@ print_cost() {
         function row(title, time) { printf "| %s | %.2f | %.2f | %.2f |\n", title, time, time / us["plain"], time / by_hand }
         END { by_hand = us["plain"] + us["xadd"]
               print "| SET | µs | ratio to no feed | ratio to SET and XADD |\n|---|---|---|---|"
-              row("no feed", us["plain"]); row("outside the prefix", us["outside"])
-              row("inside, with VALUES and trimming", us["inside"]); row("and XADD MAXLEN by hand", by_hand); print "" }' "$results"
+              row("no feed", us["plain"]); row("a key outside the prefix of a feed", us["outside"])
+              row("a key in a feed with VALUES and MAXLEN", us["inside"]); row("no feed, but a second command: XADD with MAXLEN", by_hand); print "" }' "$results"
 }
 
 delays() { # change|xadd|expiry|watch leader|follower

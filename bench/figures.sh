@@ -94,7 +94,7 @@ write_part() { # part
             table cache 2 "1 2 3 4 5" | place hits
             ;;
         feed)
-            table feed 1 "1 3 4" "no feed" | place feed
+            table feed 1 "1 3 4" "^. no feed [|]" | place feed
             table feed 2 "1 2 4 5" XADD | place delay
             ;;
         shards) table shards 1 "1 2 4 7" | place resharding ;;

@@ -20,9 +20,9 @@ s/ -P 1\b//g
 s/([0-9])000000 (keys|vectors|documents)/\1 million \2/
 
 /the share of the busiest/d
-/^[|] ([GS]ET of 3 KB|one owner's ten|ten documents by a tag, of 5000000|KNN 10 of 100000 )/d
+/^[|] [GS]ET of 3 KB|one owner's 10|for a tag in pipelines|nearest of 100000 vectors/d
 /^[|] (HSET of 768 floats|HSET of 100 distinct words, without)/d
-/that tag and a wide range|a change of an indexed number|from a start to the first result/d
-/^[|] (HNSW, L2|FLAT, 100,000, (VECTOR_RANGE|without))/d
+/that tag and a wide range|HINCRBY of an indexed number|from a start to the first result/d
+/^[|] (HNSW, L2|FLAT, 100,000 vectors(, VECTOR_RANGE| of random))/d
 /^[|] (GETRANGE in the middle|JSON.GET of the first member)/d
 /^[|] (a follower does not hear|the leader does not hear|MB.s after SETs|round trips: ten pipelined)/d

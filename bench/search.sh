@@ -53,7 +53,7 @@ cost() { # row requests command...
     before=$(cpu_ticks "$server")
     "${@:3}" >/dev/null || give_up "the load of '$1' failed"
     flush "$server"
-    record "$1, µs" "$(awk -v ticks=$(($(cpu_ticks "$server") - before)) -v hz="$(getconf CLK_TCK)" -v n="$2" 'BEGIN {printf "%.1f", ticks / hz * 1e6 / n}')"
+    record "$1: CPU µs" "$(awk -v ticks=$(($(cpu_ticks "$server") - before)) -v hz="$(getconf CLK_TCK)" -v n="$2" 'BEGIN {printf "%.1f", ticks / hz * 1e6 / n}')"
 }
 
 repeat() { cost "$1" "$2" redis_load "${port[$server]}" "$2" -c 8 -P 16 -r "${@:3}"; } # row requests range command...
@@ -75,7 +75,7 @@ measure_writes() { # kind title
     cost "HSET of $2, without an index" $KEYS add "$1" 0 $KEYS
     start_empty
     create "$1"
-    cost "HSET of $2" $KEYS add "$1" 0 $KEYS
+    cost "HSET of $2, with an index" $KEYS add "$1" 0 $KEYS
 }
 
 # All documents have shoes, and only the ten of one owner have sandals. So both queries have the same results.
@@ -87,19 +87,19 @@ measure_ranking() {
         ask "$server" --pipe --pipe-timeout 0 >/dev/null
     flush "$server"
     expect_total 10 "$owner sandal"
-    repeat "one owner's ten of 40000, ranked by a rare word" 8192 1 ft.search docs "$owner sandal"
-    repeat "one owner's ten of 40000, ranked by a word that all have" 8192 1 ft.search docs "$owner shoe"
+    repeat "FT.SEARCH for one owner's 10 of 40000 documents, ranked by a rare word" 8192 1 ft.search docs "$owner sandal"
+    repeat "FT.SEARCH for one owner's 10 of 40000 documents, ranked by a word that all have" 8192 1 ft.search docs "$owner shoe"
 }
 
 measure_index() {
     local began load
     measure_writes small "two tags and two numbers"
     expect_total 10 '@owner:{u000000000007}'
-    repeat "ten documents by a tag, of $KEYS" "$(is_kvnode "$server" && echo 20000 || echo 128)" $((KEYS / 10)) ft.search docs "$by_owner"
+    repeat "FT.SEARCH for a tag that 10 documents have" "$(is_kvnode "$server" && echo 20000 || echo 128)" $((KEYS / 10)) ft.search docs "$by_owner"
     is_kvnode "$server" || return 0
     measure_writes text "100 distinct words"
-    repeat "the best ten by a word that 1 % have" 2048 1 ft.search docs word1200
-    repeat "the best ten by any of three words that nearly all have" 128 1 ft.search docs 'word1|word2|word3'
+    repeat "FT.SEARCH for a word that 1 % of the documents have" 2048 1 ft.search docs word1200
+    repeat "FT.SEARCH for any of three words that nearly all documents have" 128 1 ft.search docs 'word1|word2|word3'
     measure_ranking
     measure_writes vector "768 floats"
     start_empty
@@ -108,10 +108,10 @@ measure_index() {
     "$work/paced" "${port[$server]}" 200 "$PATIENCE_SECONDS" 1000 100 100 0 10 >"$work/line" &
     load=$! began=$EPOCHREALTIME
     create small
-    record "backfill, documents a second" "$(awk -v s="$(seconds_since "$began")" -v n=$((10 * KEYS)) 'BEGIN {printf "%.0f", n / s}')"
+    record "FT.CREATE on existing keys: documents indexed a second" "$(awk -v s="$(seconds_since "$began")" -v n=$((10 * KEYS)) 'BEGIN {printf "%.0f", n / s}')"
     kill $load
     wait $load
-    record "a SET meanwhile: p50, p99, worst, ms" "$(awk -F, '{printf "%.0f, %.0f, %.0f", $1, $2, $4}' "$work/line")"
+    record "SET during that FT.CREATE: p50, p99 and worst latency, ms" "$(awk -F, '{printf "%.0f, %.0f, %.0f", $1, $2, $4}' "$work/line")"
 }
 
 measure_vectors() {
@@ -127,23 +127,23 @@ measure_vectors() {
         ask "$server" <"$work/queries" >/dev/null
         began=$EPOCHREALTIME
         ask "$server" <"$work/queries" | awk '/^doc:/ {print query, $0; next} {query++}' >"$work/found"
-        record "KNN 10 of $total vectors, ms" "$(awk -v s="$(seconds_since "$began")" -v n="$QUERIES" 'BEGIN {printf "%.0f", 1000 * s / n}')"
-        record "KNN 10 of $total vectors, recall" "$("$work/documents" truth "$QUERIES" "$total" | awk 'NR == FNR {found[$0]; next} $0 in found {hits++} END {printf "%.3f", hits / FNR}' "$work/found" -)"
+        record "FT.SEARCH for the 10 nearest of $total vectors: mean latency, ms" "$(awk -v s="$(seconds_since "$began")" -v n="$QUERIES" 'BEGIN {printf "%.0f", 1000 * s / n}')"
+        record "FT.SEARCH for the 10 nearest of $total vectors: recall" "$("$work/documents" truth "$QUERIES" "$total" | awk 'NR == FNR {found[$0]; next} $0 in found {hits++} END {printf "%.3f", hits / FNR}' "$work/found" -)"
         release_stores
     done
 }
 
 # Records the median and the p99 of one client.
 latency() { # row requests command...
-    record "$1: p50, p99, ms" "$(redis-benchmark -p "${port[$server]}" -n "$2" -c 1 -r $((DOCUMENTS / 10)) --csv "${@:3}" | awk -F '"' 'END {printf "%.2f, %.2f", $10, $14}')"
+    record "$1: p50 and p99 latency, ms" "$(redis-benchmark -p "${port[$server]}" -n "$2" -c 1 -r $((DOCUMENTS / 10)) --csv "${@:3}" | awk -F '"' 'END {printf "%.2f, %.2f", $10, $14}')"
 }
 
 query_large() { # setting
-    latency "$1, ten by a tag" 5000 ft.search docs "$by_owner"
-    latency "$1, that tag and a wide range" 2000 ft.search docs "$by_owner @price:[0 5000]"
-    latency "$1, the newest ten of 5 %" 100 ft.search docs '@color:{c1}' sortby created desc
-    latency "$1, the best ten by a word of 1 %" 100 ft.search docs word48
-    latency "$1, a change of an indexed number" 2000 -r "$DOCUMENTS" hincrby doc:__rand_int__ price 1
+    latency "$1, FT.SEARCH for a tag that 10 documents have" 5000 ft.search docs "$by_owner"
+    latency "$1, FT.SEARCH for that tag and a wide range" 2000 ft.search docs "$by_owner @price:[0 5000]"
+    latency "$1, FT.SEARCH with SORTBY for a tag that 5 % have" 100 ft.search docs '@color:{c1}' sortby created desc
+    latency "$1, FT.SEARCH for a word that 1 % have" 100 ft.search docs word48
+    latency "$1, HINCRBY of an indexed number" 2000 -r "$DOCUMENTS" hincrby doc:__rand_int__ price 1
 }
 
 measure_large() {
@@ -153,11 +153,11 @@ measure_large() {
     add article 0 "$DOCUMENTS"
     flush "$server"
     store_mb=$(du -m "$(directory "$server")/lmdb/data.mdb" | cut -f1)
-    record "$DOCUMENTS documents: seconds to load, MiB" "$(seconds_since "$began"), $store_mb"
+    record "large store of $DOCUMENTS documents: seconds to load, and MiB on disk" "$(seconds_since "$began"), $store_mb"
     expect_total "$DOCUMENTS" '*'
     hold_stores
-    repeat "ten documents by a tag, of $DOCUMENTS" 50000 $((DOCUMENTS / 10)) ft.search docs "$by_owner"
-    query_large "in memory"
+    repeat "large store, FT.SEARCH for a tag in pipelines" 50000 $((DOCUMENTS / 10)) ft.search docs "$by_owner"
+    query_large "large store, all cached"
     release_stores
     stop "$server" KILL
     evict "$data"
@@ -165,9 +165,9 @@ measure_large() {
     began=$EPOCHREALTIME
     start_server "$server"
     expect_total 10 '@owner:{u000000000007}'
-    record "a fifth in memory, from a start to the first result, s" "$(seconds_since "$began")"
+    record "large store, a fifth cached: seconds from a start to the first result" "$(seconds_since "$began")"
     redis_load "${port[$server]}" 15000 -c 16 -r $((DOCUMENTS / 10)) ft.search docs "$by_owner" >/dev/null
-    query_large "a fifth in memory"
+    query_large "large store, a fifth cached"
     stop holder TERM
 }
 

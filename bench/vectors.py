@@ -133,10 +133,10 @@ class Server:
 def measure_libraries(queries):
     vectors = embeddings(100_000, 1)
     truth = nearest_of(vectors, queries)
-    measure("FLAT, 100,000", "NumPy", lambda query: np.argpartition(vectors @ query, -NEAREST)[-NEAREST:], queries, truth, time.process_time)
+    measure("FLAT, 100,000 vectors", "NumPy", lambda query: np.argpartition(vectors @ query, -NEAREST)[-NEAREST:], queries, truth, time.process_time)
     index = faiss.IndexFlatIP(DIMENSIONS)
     index.add(vectors)
-    measure("FLAT, 100,000", "faiss", lambda query: index.search(query[None], NEAREST)[1][0], queries, truth, time.process_time)
+    measure("FLAT, 100,000 vectors", "faiss", lambda query: index.search(query[None], NEAREST)[1][0], queries, truth, time.process_time)
 
 
 def measure_redis(server, queries):
@@ -146,22 +146,22 @@ def measure_redis(server, queries):
     write_us = server.write([encode("VADD", "docs", "FP32", vector.tobytes(), key) for key, vector in enumerate(vectors)])
     for effort in ("", " EF 200", " EF 400"):
         requests = [encode("VSIM", "docs", "FP32", query.tobytes(), "COUNT", NEAREST, *effort.split()) for query in queries]
-        if measure("HNSW, 110,000", f"redis, VSIM{effort}", server.call, requests, truth, server.cpu_seconds, write_us) > 0.97:
+        if measure("HNSW, 110,000 vectors", f"redis, VSIM{effort}", server.call, requests, truth, server.cpu_seconds, write_us) > 0.97:
             break
 
 
 def measure_flat(server, queries):
     vectors = embeddings(100_000, 1)
     server.create("FLAT")
-    server.load_and_search("FLAT, 100,000", vectors, queries)
+    server.load_and_search("FLAT, 100,000 vectors", vectors, queries)
     similar = vectors[:QUERIES] + queries / 10
-    server.search("FLAT, 100,000, VECTOR_RANGE", similar, [{key} for key in range(QUERIES)], text="@v:[VECTOR_RANGE 0.1 $q]")
+    server.search("FLAT, 100,000 vectors, VECTOR_RANGE", similar, [{key} for key in range(QUERIES)], text="@v:[VECTOR_RANGE 0.1 $q]")
 
 
 def measure_hnsw(server, queries):
     server.create("HNSW")
-    server.load_and_search("HNSW, 110,000", embeddings(110_000, 1), queries)
-    server.load_and_search("HNSW, 110,000, all replaced", embeddings(110_000, 3), queries, np.random.default_rng(4).permutation(110_000))
+    server.load_and_search("HNSW, 110,000 vectors", embeddings(110_000, 1), queries)
+    server.load_and_search("HNSW, 110,000 vectors, after each was overwritten", embeddings(110_000, 3), queries, np.random.default_rng(4).permutation(110_000))
 
 
 def measure_cliff(server, queries):
@@ -181,7 +181,7 @@ def measure_cliff(server, queries):
 def measure_noise(server, _):
     for algorithm, count in (("FLAT", 100_000), ("HNSW", 110_000)):
         server.create(algorithm)
-        server.load_and_search(f"{algorithm}, {count:,}, without structure", normalized(noise(count, 1)), normalized(noise(QUERIES, 2)))
+        server.load_and_search(f"{algorithm}, {count:,} vectors of random noise", normalized(noise(count, 1)), normalized(noise(QUERIES, 2)))
 
 
 def main(part, name, *address):
