@@ -8,6 +8,7 @@ namespace KvNode.Raft.Engine;
 /// would keep its successor's out for ever. A complete snapshot is checked, and installed only if the core still needs it.
 /// </summary>
 /// <remarks>Any thread, but <see cref="TakeInstall"/> within a turn.</remarks>
+#pragma warning disable CA1001 // each connection disposes the incoming snapshot when it ends, and Stop closes the snapshot itself
 internal sealed class IncomingTransfers(
     IReplicatedStateMachine machine,
     CoreMailbox core,
@@ -17,6 +18,7 @@ internal sealed class IncomingTransfers(
     Action<Exception> fail,
     TimeProvider time,
     CancellationToken stopping)
+#pragma warning restore CA1001
 {
     private readonly Lock _gate = new();
     private IncomingSnapshot? _incoming;
