@@ -102,7 +102,7 @@ public sealed partial class RaftEngine
             : view.Leader != 0 && _persist?.Refusal is null && _options.Follower == FollowerMode.Forward);
 
     /// <inheritdoc/>
-    public bool IsCommitLate => _pending.IsLate;
+    public bool IsCommitLate => _pending.IsCommitLate;
 
     /// <inheritdoc/>
     public int ClusterLevel => _driver?.Membership.Level ?? 1;

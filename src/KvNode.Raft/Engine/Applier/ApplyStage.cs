@@ -89,12 +89,8 @@ internal sealed class ApplyStage
         }
     }
 
-    /// <summary>As <see cref="HandOverAnswers"/>, and the state machine gets <see cref="IReplicatedStateMachine.FreeReads"/>.</summary>
-    public void HandOverLateness()
-    {
-        Volatile.Write(ref _mustFreeReads, true);
-        HandOverAnswers();
-    }
+    /// <summary>After the next work that is handed over, the state machine gets <see cref="IReplicatedStateMachine.FreeReads"/>.</summary>
+    public void RequestFreeReads() => Volatile.Write(ref _mustFreeReads, true);
 
     /// <summary>The stage's own thread shall do what was handed over, and nobody else.</summary>
     public void Wake()
@@ -440,7 +436,7 @@ internal sealed class ApplyStage
             _answers.Add(answer);
         }
 
-        if (_pending.IsLate)
+        if (_pending.IsCommitLate)
         {
             _pending.TakeIndependent(index, _answers);
         }

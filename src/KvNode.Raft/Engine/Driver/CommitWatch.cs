@@ -8,7 +8,8 @@ namespace KvNode.Raft.Engine;
 /// no answer, and neither would the reads behind them. A follower of such a leader is in the same position, so every node watches.
 /// </summary>
 /// <remarks>Raft thread, except for <see cref="Stall"/>.</remarks>
-internal sealed class CommitWatch(DriverOptions options)
+/// <param name="pending">Gets the first sign, <see cref="PendingProposals.IsCommitLate"/>.</param>
+internal sealed class CommitWatch(DriverOptions options, PendingProposals pending)
 {
     private readonly TimeSpan _lateAfter = options.ElectionTimeout / 4;
 
@@ -21,9 +22,6 @@ internal sealed class CommitWatch(DriverOptions options)
     private long _loggedSince;
     private long _storedSince;
     private volatile string? _stall;
-
-    /// <summary>Entries have waited for their commit much longer than usual. Reads should not wait behind them.</summary>
-    public bool IsLate { get; private set; }
 
     /// <summary>Why the node takes no writes: a voter has stored entries, and no majority has followed for <c>--leader-wait</c>. Null: that is not so.</summary>
     /// <remarks>The time begins with the first disk. So writes still succeed where all disks are slow, or stall together.</remarks>
@@ -47,7 +45,7 @@ internal sealed class CommitWatch(DriverOptions options)
             _storedSince = now;
         }
 
-        IsLate = now - _loggedSince >= _lateAfter.TotalNanoseconds;
+        pending.IsCommitLate = now - _loggedSince >= _lateAfter.TotalNanoseconds;
         if (now - _storedSince < _stalledAfter.TotalNanoseconds)
         {
             _stall = null;

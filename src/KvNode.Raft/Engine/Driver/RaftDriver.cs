@@ -67,7 +67,7 @@ internal sealed partial class RaftDriver
         _noLeaderSince = now;
         CatchUp = new CatchUp(options, parts.Inform);
         Lag = new LagWatch(options);
-        Commits = new CommitWatch(options);
+        Commits = new CommitWatch(options, parts.Pending);
         View.TickedAt = View.AwayAt = now;
         _levels[_core.NodeId] = parts.Start.Level;
         _membership = _core.Membership;
@@ -131,7 +131,7 @@ internal sealed partial class RaftDriver
     /// <summary>Nothing else waits for this thread.</summary>
     private bool IsIdle => _eventsLeft == 0 && !_mailbox.HasWork(wantsProposals: true);
 
-    private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel && !Commits.IsLate
+    private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel && !_parts.Pending.IsCommitLate
         && !_clock.HoldsWrites;
 
     /// <summary>The configuration does not know yet which build this node runs.</summary>

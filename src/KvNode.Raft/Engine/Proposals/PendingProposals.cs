@@ -16,7 +16,7 @@ internal sealed class PendingProposals
     private ulong _lastWrite;
     private int _longReads;
     private long _bytes;
-    private volatile bool _isLate;
+    private volatile bool _isCommitLate;
 
     public int Count => _writes.Count + _reads.Count;
 
@@ -34,11 +34,11 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <inheritdoc cref="CommitWatch.IsLate"/>
-    public bool IsLate
+    /// <summary>Entries have waited for their commit much longer than usual, so reads should not wait behind them. <see cref="CommitWatch"/> decides it.</summary>
+    public bool IsCommitLate
     {
-        get => _isLate;
-        set => _isLate = value;
+        get => _isCommitLate;
+        set => _isCommitLate = value;
     }
 
     /// <summary>Reads for which nothing else should wait.</summary>

@@ -14,11 +14,10 @@ internal sealed partial class RaftDriver
     private void WatchCommits()
     {
         Commits.Tick(_core, View.Peers, Lag.HeardCommit, _alone, RunningNs);
-        _parts.Pending.IsLate = Commits.IsLate;
-        if (Commits.IsLate && _parts.Pending.Writes > 0)
+        if (_parts.Pending.IsCommitLate && _parts.Pending.Writes > 0)
         {
-            _apply.HandOverLateness();
-            _isApplyDue = true;
+            _apply.RequestFreeReads();
+            AnswerSoon();
         }
 
         if (_changes.Count > 0 && Commits.Stall is { } stall)

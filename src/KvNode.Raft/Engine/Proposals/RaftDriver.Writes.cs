@@ -67,7 +67,7 @@ internal sealed partial class RaftDriver
             // Followers that commit by offers can keep the window full all the time. So this node's clients get a follower's share.
             var hasRoom = _core.Log.Last.Index - _core.Commit < (ulong)_options.EntriesInFlightMax
                 || (_core.IsFar && HasRoomForWrite);
-            return (Commits.IsLate || (hasRoom && _waitingBytes < _options.EntryBytesSoft)) && _core.TransferTarget == 0;
+            return (_parts.Pending.IsCommitLate || (hasRoom && _waitingBytes < _options.EntryBytesSoft)) && _core.TransferTarget == 0;
         }
 
         if (RefusesForFullDisk is not null)
@@ -82,7 +82,7 @@ internal sealed partial class RaftDriver
         }
 
         return _options.Follower != FollowerMode.Forward || _excluded is not null || CatchUp.IsLoading(_now)
-            || (CatchUp.IsDone && (Commits.IsLate || (HasRoomForWrite && _parts.Pending.Bytes <= _options.ForwardBytesMax)));
+            || (CatchUp.IsDone && (_parts.Pending.IsCommitLate || (HasRoomForWrite && _parts.Pending.Bytes <= _options.ForwardBytesMax)));
     }
 
     /// <summary>Not the leader, and what the leader would make of a proposal could not be applied here. Not where the leader is
