@@ -110,6 +110,8 @@ internal sealed partial class RaftCore
 
     public CoreRole Role { get; private set; }
 
+    public bool IsLeader => Role == CoreRole.Leader;
+
     public ulong Term { get; private set; }
 
     /// <summary>The node that got this node's vote in the term; 0 for none.</summary>

@@ -8,17 +8,34 @@ namespace KvNode.Raft.Tests;
 /// <summary>Who works: any thread that has brought something, or the worker's own, which sleeps otherwise.</summary>
 public sealed class WorkerTests
 {
+    private static readonly Type[] PartsWithCore =
+    [
+        typeof(ClusterTime), typeof(EntryBuilder), typeof(LargeWrites), typeof(LeaderHandover), typeof(LogRetention), typeof(MemberChanges),
+        typeof(OwnCluster), typeof(ProposalExpiry), typeof(ProposalIntake), typeof(ReadRequests), typeof(WriteRequests),
+    ];
+
     /// <summary>The core belongs to the thread that has the turn: whoever else kept a reference could read it from another.</summary>
     [Fact]
-    public void OnlyTheDriverAndTheWayThroughTheMailboxKeepTheCore()
+    public void OnlyTheDriverAndTheWayThroughTheMailboxKeepTheCore() =>
+        Assert.Equivalent((string[])[nameof(CoreMailbox), nameof(DriverParts), nameof(RaftDriver)], OtherHoldersOf([typeof(RaftCore)]), strict: true);
+
+    [Fact]
+    public void TheDriverKeepsItsPartsToItself()
+    {
+        Assert.Equal([nameof(RaftDriver)], OtherHoldersOf(PartsWithCore));
+        Assert.DoesNotContain(typeof(RaftDriver).GetMethods(), static method => PartsWithCore.Contains(method.ReturnType));
+    }
+
+    /// <summary>The types beside the driver's parts that have a field of one of these types. Closures and state machines are the compiler's.</summary>
+    private static string[] OtherHoldersOf(Type[] held)
     {
         const BindingFlags All = BindingFlags.Instance | BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
-        // Closures and state machines are the compiler's.
-        var holders = typeof(RaftCore).Assembly.GetTypes()
-            .Where(static type => !type.Name.Contains('<', StringComparison.Ordinal))
-            .Where(static type => type.GetFields(All).Any(static field => field.FieldType == typeof(RaftCore)));
-        Assert.Equal(
-            [typeof(CoreMailbox), typeof(DriverParts), typeof(RaftDriver)], holders.OrderBy(static type => type.Name, StringComparer.Ordinal));
+        return
+        [
+            .. from type in typeof(RaftCore).Assembly.GetTypes().Except(PartsWithCore)
+               where !type.Name.Contains('<', StringComparison.Ordinal) && type.GetFields(All).Any(field => held.Contains(field.FieldType))
+               select type.Name,
+        ];
     }
 
     private const int Producers = 3;

@@ -23,6 +23,8 @@ internal sealed record DriverOptions
     /// <summary>How long a proposal waits for a leader.</summary>
     public TimeSpan LeaderWait { get; init; } = TimeSpan.FromSeconds(5);
 
+    public long LeaderWaitNs => (long)LeaderWait.TotalNanoseconds;
+
     public FollowerMode Follower { get; init; } = FollowerMode.Forward;
 
     /// <summary>Entries of this leader's that may be uncommitted before more are gathered: what arrives meanwhile shares the

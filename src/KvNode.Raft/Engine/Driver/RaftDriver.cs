@@ -6,49 +6,48 @@ using KvNode.Raft.Transport;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// Connects the core with the world: turns events and proposals into the core's inputs, and the core's outputs into
-/// writes, messages and work for the state machine. One turn at a time; whoever owns the driver calls <see cref="Turn"/>
-/// again and again: a thread in a server, a scheduler in a simulation.
+/// Connects the core with the world. The core only decides, so somebody must turn events and proposals into its inputs, and its outputs into
+/// writes, messages and work for the state machine. An Append from the leader, for example, becomes a write to the log, and its ack leaves only
+/// when that write is durable. The driver does this in turns: its owner calls <see cref="Turn"/> again and again, a thread in a server and a
+/// scheduler in a simulation. Each policy is a class of its own, and the driver fixes their order: see <see cref="Turn"/> and <see cref="Tick"/>.
 /// </summary>
-/// <remarks>One thread at a time. Time comes in as a monotonic number of nanoseconds; the driver has no clock of its own.</remarks>
-internal sealed partial class RaftDriver
+/// <remarks>One thread at a time. Time comes in as a monotonic number of nanoseconds; the driver has no clock of its own. The policies give
+/// the core inputs, but only <see cref="Drain"/> takes its output, so no policy is called again in the middle of its work.</remarks>
+internal sealed class RaftDriver
 {
-    // Linux's greatest.
-    private const long ResendPauseMaxNs = 120_000_000_000;
-
     private readonly DriverOptions _options;
     private readonly DriverParts _parts;
     private readonly RaftCore _core;
     private readonly Mailbox _mailbox;
     private readonly IPeerTransport _links;
     private readonly PersistStage _persist;
-    private readonly ApplyStage _apply;
-    private readonly ProposalSteps _steps;
-    private readonly MemberMemories _memories;
     private readonly EntryArena _arena = new();
+
+    private readonly TurnTime _time;
+    private readonly OwnCluster _cluster;
+    private readonly ClusterTime _clock;
+    private readonly ApplyScheduler _applier;
+    private readonly LogRetention _retention;
+    private readonly LeaderHandover _handover;
+    private readonly MemberMemories _memories;
+    private readonly MemberChanges _changes;
+    private readonly EntryBuilder _entry;
+    private readonly ReadRequests _reads;
+    private readonly WriteRequests _writes;
+    private readonly ProposalIntake _intake;
+    private readonly LargeWrites _largeWrites;
+    private readonly ProposalExpiry _expiry;
+    private readonly ProposalSteps _steps;
+
+    // Messages that may leave only when the persist with their sequence is done, and the highest sequence that is.
     private readonly Queue<(ulong Sequence, Message Message)> _held = new();
-    private readonly long _tickNs;
+    private ulong _persisted;
+
     private List<Event> _events = new(64);
     private int _eventsLeft;
-    private long _now;
-    private long _nextTick;
-    private long _pausedNs;
-    private bool _heardLeader;
-    private ulong _persisted;
-    private Membership _membership;
-    private bool _alone;
-
-    // The end of the log when this node became the whole cluster: up to there, those who left may have acknowledged.
-    private ulong _aloneFrom;
+    private LogWriter _writer;
     private ulong _lastLeader;
     private ulong _lastTerm;
-
-    // The last turn that began with a leader. Each turn notes it first, so that a leader lost in the turn has just been there.
-    private long _noLeaderSince;
-    private LogWriter _writer;
-    private bool _isApplyDue;
-    private bool _isApplyLong;
-    private long _applyBytes;
 
     public RaftDriver(DriverOptions options, DriverParts parts, long now)
     {
@@ -58,60 +57,30 @@ internal sealed partial class RaftDriver
         _mailbox = parts.Mailbox;
         _links = parts.Links;
         _persist = parts.Persist;
-        _apply = parts.Apply;
-        _steps = new ProposalSteps(parts.Pending, parts.Start);
-        _memories = new MemberMemories(_core.NodeId, options.Memory, _links);
-        _tickNs = (long)options.Tick.TotalNanoseconds;
-        _now = now;
-        _nextTick = now + _tickNs;
-        _noLeaderSince = now;
+        var machine = parts.Machine;
+        var pending = parts.Pending;
+
         CatchUp = new CatchUp(options, parts.Inform);
         Lag = new LagWatch(options);
-        Commits = new CommitWatch(options, parts.Pending);
-        View.TickedAt = View.AwayAt = now;
-        _levels[_core.NodeId] = parts.Start.Level;
-        _membership = _core.Membership;
+        Commits = new CommitWatch(options, pending);
+        _time = new TurnTime(options, View, now);
+        _cluster = new OwnCluster(_core, _links, parts.AddressOf);
+        _clock = new ClusterTime(_core, _cluster, _time, View, _arena, _persist, parts.Apply, machine, parts.ClockMs, parts.Warn);
+        _applier = new ApplyScheduler(options, parts.Apply, machine, _mailbox, pending);
+        _retention = new LogRetention(options, _core, _cluster, View, parts.Log, _arena, _persist, machine, _links, parts.Snapshots);
+        _handover = new LeaderHandover(options, _core, _cluster, _time, _persist, machine, _links, parts.Warn, parts.Inform);
+        _memories = new MemberMemories(_core.NodeId, options.Memory, _links);
+        _changes = new MemberChanges(options, _core, _cluster, _time, Commits, _memories, parts.Start.Level);
+
+        _entry = new EntryBuilder(options, _core, _cluster, _arena, machine, _links);
+        _reads = new ReadRequests(options, _core, _time, pending, CatchUp, _applier);
+        _writes = new WriteRequests(options, parts.Start, _core, _time, pending, Commits, _entry, _links, _applier);
+        _intake = new ProposalIntake(options, _core, _cluster, _time, _mailbox, pending, _persist, machine, CatchUp, _reads, _writes);
+        _largeWrites = new LargeWrites(options, parts.Start, _core, _cluster, _time, pending, _links, CatchUp, _intake);
+        _expiry = new ProposalExpiry(options, _core, _cluster, _time, pending, _persist, Commits, Lag, _reads, _applier);
+        _steps = new ProposalSteps(pending, parts.Start);
         Configure();
     }
-
-    /// <summary>The configuration in force. Any thread.</summary>
-    public Membership Membership => Volatile.Read(ref _membership);
-
-    /// <inheritdoc cref="IConsensusEngine.WriteMemory"/>
-    public WriteMemory WriteMemory => _memories.Least;
-
-    /// <summary>Does everything that is there to be done now; never blocks but, in a cluster of one, on the log.</summary>
-    public void Turn(long now, LogWriter writer = LogWriter.Turn)
-    {
-        _now = now;
-        _noLeaderSince = _core.Leader != 0 ? now : _noLeaderSince;
-        _writer = writer;
-        _core.SetClock(now);
-        // Before the ticks: what arrived during a pause of this process is older than the pause's end.
-        TakeEvents();
-        RunTicks();
-        Drain();
-        if (!CatchUp.IsDone && _core.Leader != 0)
-        {
-            CatchUp.Look(_core.Applied, IsLeader, now);
-            _readsWaiting |= CatchUp.WantsGoal && _readRounds == 0;
-        }
-
-        SealProposals();
-        OrderAhead();
-        DispatchWrites();
-        StartReads();
-        Drain();
-        Publish();
-        _links.Flush();
-        RunApply();
-    }
-
-    /// <summary>How long the next turn may wait when nothing happens, in milliseconds.</summary>
-    /// <param name="isUnderWay">A turn is, and it may bring members.</param>
-    public int WaitMilliseconds(long now, bool isUnderWay = false) => !isUnderWay && _alone && _core.Role == CoreRole.Leader && IsQuiet
-        ? ClockEntryIntervalMs
-        : (int)Math.Clamp((_nextTick - now + 999_999) / 1_000_000, 0, 1000);
 
     /// <summary>The state that other threads may read.</summary>
     public DriverView View { get; } = new();
@@ -122,20 +91,271 @@ internal sealed partial class RaftDriver
 
     public CommitWatch Commits { get; }
 
+    /// <summary>The configuration in force. Any thread.</summary>
+    public Membership Membership => _cluster.Membership;
+
     /// <summary>This node is the whole cluster. Any thread.</summary>
-    public bool IsAlone => Volatile.Read(ref _alone);
+    public bool IsAlone => _cluster.IsAlone;
+
+    /// <inheritdoc cref="IConsensusEngine.WriteMemory"/>
+    public WriteMemory WriteMemory => _memories.Least;
+
+    /// <summary>Large proposals that have no place in the log yet. Any thread.</summary>
+    public int AheadCount => _largeWrites.Count;
 
     /// <summary>Whether a proposal could be taken now: if not, arriving ones need no turn.</summary>
-    public bool WantsProposals => MaySeal();
+    public bool WantsProposals => _intake.MaySeal();
 
-    /// <summary>Nothing else waits for this thread.</summary>
-    private bool IsIdle => _eventsLeft == 0 && !_mailbox.HasWork(wantsProposals: true);
+    /// <summary>Nothing waits for a tick.</summary>
+    private bool IsQuiet => _persist.Refusal is null && _parts.Pending is { Count: 0, IsCommitLate: false } && _mailbox.ProposalCount == 0
+        && !_changes.HasNewLevel && !_clock.HoldsWrites;
 
-    private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel && !_parts.Pending.IsCommitLate
-        && !_clock.HoldsWrites;
+    private long MemoryBytesMax => 8 * _options.CacheBytesMax;
 
-    /// <summary>The configuration does not know yet which build this node runs.</summary>
-    private bool HasNewLevel => _membership.Levels.TryGetValue(_core.NodeId, out var known) && known != _parts.Start.Level && _parts.Start.Level >= _membership.Level;
+    /// <summary>Does everything that is there to be done now; never blocks but, in a cluster of one, on the log.</summary>
+    public void Turn(long now, LogWriter writer = LogWriter.Turn)
+    {
+        _time.BeginTurn(now, hasLeader: _core.Leader != 0);
+        _writer = writer;
+        _core.SetClock(now);
+        // Before the ticks: what arrived during a pause of this process is older than the pause's end.
+        TakeEvents();
+        if (_time.BeginTicks() is > 0 and var ticks)
+        {
+            TickCore(ticks);
+            Tick();
+        }
+
+        Drain();
+        if (!CatchUp.IsDone && _core.Leader != 0)
+        {
+            CatchUp.Look(_core.Applied, _core.IsLeader, now);
+            _reads.AskForGoal();
+        }
+
+        _intake.SealProposals();
+        _largeWrites.OrderArrived();
+        if (_core.IsLeader)
+        {
+            ProposeEntries();
+        }
+        else
+        {
+            _writes.Forward();
+        }
+
+        _reads.StartRound();
+        Drain();
+        _changes.FailIfDeposed();
+        PublishView();
+        _links.Flush();
+        _applier.Run();
+    }
+
+    /// <summary>How long the next turn may wait when nothing happens, in milliseconds. An idle cluster of one only looks at its clock.</summary>
+    /// <param name="isUnderWay">A turn is, and it may bring members.</param>
+    public int WaitMilliseconds(long now, bool isUnderWay = false) =>
+        !isUnderWay && IsAlone && _core.IsLeader && IsQuiet ? ClusterTime.ClockEntryIntervalMs : _time.MillisecondsToTick(now);
+
+    /// <inheritdoc cref="IConsensusEngine.SinceAway"/>
+    public TimeSpan SinceAway(long now) => _time.SinceAway(now);
+
+    /// <summary>Raft thread, through <see cref="Mailbox.Post(Action)"/>. See <see cref="MemberChanges"/>.</summary>
+    public void Change(ConfigurationChange change, TaskCompletionSource<AdminOutcome> done) => DrainIf(_changes.TryPropose(change, done));
+
+    /// <inheritdoc cref="MemberChanges.PromoteWhenReady"/>
+    /// <remarks>Raft thread.</remarks>
+    public void PromoteWhenReady(ulong learner) => _changes.PromoteWhenReady(learner);
+
+    /// <inheritdoc cref="LeaderHandover.TryTransferTo"/>
+    /// <remarks>Raft thread.</remarks>
+    public bool TransferTo(ulong? target, bool isChosen = false)
+    {
+        var hasBegun = _handover.TryTransferTo(target, isChosen);
+        DrainIf(hasBegun);
+        return hasBegun;
+    }
+
+    /// <inheritdoc cref="LogRetention.RetireAll"/>
+    /// <remarks>Raft thread.</remarks>
+    public int RetireAll() => _retention.RetireAll();
+
+    /// <summary>The cluster has removed this node. It talks with no member any more, and its proposals are answered at once. Raft thread.</summary>
+    public void Exclude(string reason)
+    {
+        _cluster.Exclude(reason);
+        _expiry.GiveUp(_time.Now, new ProposalOutcome(ProposalStatus.NoLeader, Reason: reason));
+    }
+
+    /// <summary>The node stops: answers the proposals that have no place in the log yet. Nobody else has the turn any more.</summary>
+    public void DropAhead(ProposalOutcome outcome) => _largeWrites.Drop(outcome);
+
+    /// <summary>Does what the core wants, until it wants nothing more. Raft thread; from outside after an input that came as an
+    /// action and must be dealt with before the next one.</summary>
+    public void Drain()
+    {
+        while (true)
+        {
+            var ready = _core.TakeReady();
+            _steps.Advance(_core.Durable, _core.Commit);
+            if (ready.IsEmpty)
+            {
+                return;
+            }
+
+            // Before anything leaves: a peer that learns of a commit or may take over must not be ahead of this node's own reads,
+            // and what is sent may leave at once.
+            PublishView();
+            foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.Messages))
+            {
+                Send(message);
+            }
+
+            var written = Persist(ready.Persist);
+            foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.MessagesAfterPersist))
+            {
+#if PLANTED_BUGS
+                if (Planted.Is(Bug.VoteBeforeDurable))
+                {
+                    Send(message);
+                    continue;
+                }
+#endif
+                _held.Enqueue((ready.AfterPersistSequence, message));
+            }
+
+            foreach (ref readonly var read in CollectionsMarshal.AsSpan(ready.Reads))
+            {
+                _reads.OnAnswer(read);
+            }
+
+            foreach (ref readonly var fetch in CollectionsMarshal.AsSpan(ready.Fetches))
+            {
+                _parts.Fetcher.Fetch(fetch);
+            }
+
+            foreach (var peer in ready.SnapshotsWanted)
+            {
+                _parts.Snapshots.Send(peer, _core.Term);
+            }
+
+            if (ready.SoftStateChanged)
+            {
+                OnSoftState();
+            }
+
+            // Alone, with nothing else to do here, a hop less.
+            var applied = !ready.Committed.IsEmpty && _applier.Add(ready.Committed.Span, mayApplyAtOnce: IsAlone && _eventsLeft == 0);
+            if (written != 0)
+            {
+                OnPersisted(written);
+            }
+            else
+            {
+                ReleaseHeld();
+            }
+
+            if (applied)
+            {
+                OnApplied(_applier.AppliedIndex);
+            }
+        }
+    }
+
+    private void DrainIf(bool hasOutput)
+    {
+        if (hasOutput)
+        {
+            Drain();
+        }
+    }
+
+    private void TickCore(long ticks)
+    {
+        // A cluster of one sleeps while it is idle, and its time must still follow its clock.
+        if (_time.IsAfterPause && !IsAlone)
+        {
+            _time.SkipPause();
+            _clock.SkipPause();
+        }
+
+        for (var i = 0L; i < ticks; i++)
+        {
+            _core.Tick();
+            if (_largeWrites.Count > 0)
+            {
+                _core.ReportCongested();
+            }
+
+            _handover.MoveToBetterLeader();
+        }
+
+        _time.EndTicks(hasLeader: _core.Leader != 0);
+    }
+
+    /// <summary>The periodic work, once in each turn that has ticks.</summary>
+    private void Tick()
+    {
+        View.Peers = _core.IsLeader && !IsAlone ? _core.Peers : [];
+        View.Pairs = _core.PairCounts;
+        _clock.Correct();
+        _clock.MoveIdleLog();
+        DrainIf(_changes.TryNoteLevel());
+        DrainIf(_changes.TryNoteMemories());
+        _reads.Retry();
+        Lag.Tick(_core.Commit, _time.RunningNs);
+        Commits.Tick(_core, View.Peers, Lag.HeardCommit, IsAlone, _time.RunningNs);
+        if (_parts.Pending is { IsCommitLate: true, Writes: > 0 })
+        {
+            _applier.FreeReadsSoon();
+        }
+
+        _changes.FailIfStalled();
+        _expiry.FailExpired();
+        if (IsAlone)
+        {
+            ResumeAfterFullDisk();
+        }
+        else
+        {
+            DrainIf(_handover.WatchDisk());
+        }
+
+        _handover.WatchPort();
+        DrainIf(_changes.TryPromote(View.Peers));
+        _retention.Trim();
+        _writes.Retry();
+    }
+
+    /// <summary>A cluster of one has nobody to hand over to, so it tries its disk again.</summary>
+    private void ResumeAfterFullDisk()
+    {
+        if (_persist.Refusal is not null)
+        {
+            _persist.TryResume();
+        }
+
+        if (_persist.Refusal is null && _core.IsLeader && _core.Log.Last.Term < _core.Term)
+        {
+            // The term's first entry was among what the full disk refused.
+            _ = _core.Propose(EntryKind.Empty, default, out _);
+        }
+    }
+
+    /// <summary>Leader: makes entries of the proposals that wait, for as long as the core takes them.</summary>
+    private void ProposeEntries()
+    {
+        _clock.ProposeStep();
+        while (!_clock.HoldsWrites && _writes.TryGather())
+        {
+            var isTaken = _writes.TryPropose(_clock.Stamp(_memories.Least));
+            Drain();
+            if (!isTaken || !_core.IsLeader || !_writes.HasMore)
+            {
+                return;
+            }
+        }
+    }
 
     private void TakeEvents()
     {
@@ -150,12 +370,6 @@ internal sealed partial class RaftDriver
         _events.Clear();
     }
 
-    private void Send(in Message message)
-    {
-        var clockMs = IsLeader && TellsClusterTime(message) ? _clock.Read(_now) : _parts.ClockMs();
-        _links.Send(HeldEntries.Tell(message, _core) with { ClockMs = clockMs, IsServing = _parts.Machine.HasClients });
-    }
-
     private void Handle(ref Event item)
     {
         switch (item.Kind)
@@ -164,10 +378,10 @@ internal sealed partial class RaftDriver
                 Receive(ref item);
                 break;
             case EventKind.Forward:
-                AcceptForward(item);
+                _entry.AcceptForward(item);
                 break;
             case EventKind.ForwardRefused when item.Incarnation == _parts.Start.Incarnation:
-                OnForwardRefused(item.Sequence, item.Reason, (string)item.State!);
+                _writes.OnRefused(item.Sequence, (ForwardRefusal)item.Reason, (string)item.State!);
                 break;
             case EventKind.ForwardRefused when item.Sequence == 0 && item.Peer == _core.Leader:
                 ResendAll();
@@ -185,10 +399,10 @@ internal sealed partial class RaftDriver
                 OnConnected(item.Peer, item.Level);
                 break;
             case EventKind.Memory:
-                _memories.OnTold(item.Peer, new WriteMemory((uint)item.Index), _membership);
+                _memories.OnTold(item.Peer, new WriteMemory((uint)item.Index), Membership);
                 break;
             case EventKind.Large:
-                AddAhead((Proposal)item.State!, item.Payload);
+                _largeWrites.Add((Proposal)item.State!, item.Payload);
                 break;
             case EventKind.PayloadHeld:
                 // The turn looks at the proposals that wait for it.
@@ -212,7 +426,7 @@ internal sealed partial class RaftDriver
     private void Receive(ref Event item)
     {
         _parts.Held.Hear(item.Message);
-        HearClock(item.Message);
+        _clock.Hear(item.Message);
         if (item.Message.Type == MessageType.ReadIndex && ReadQuestion.Of(item.Message).TrustsLease && _parts.Now is { } now)
         {
             // The lease must hold after the question came. The process may have been paused since this turn read the clock.
@@ -255,159 +469,19 @@ internal sealed partial class RaftDriver
 
         if (item.Message.From == _core.Leader)
         {
-            View.LastContact = _now;
-            _heardLeader = true;
+            _time.HearLeader();
             Lag.Hear(item.Message.Type is MessageType.Append or MessageType.Ping or MessageType.Pong ? item.Message.Commit : 0);
         }
 
         item.Buffer?.Release();
     }
 
-    private long MemoryBytesMax => 8 * _options.CacheBytesMax;
+    private void PublishView() => View.Publish(_core, _cluster.IsAloneAndCaughtUp);
 
-    /// <summary>The time without the pauses of this process, which say nothing about its disk or its port. Not for leases.</summary>
-    private long RunningNs => _now - _pausedNs;
-
-    private bool IsPause(long silence) => silence > _options.ElectionTimeout.TotalNanoseconds / 2;
-
-    /// <inheritdoc cref="IConsensusEngine.SinceAway"/>
-    public TimeSpan SinceAway(long now) => IsPause(now - View.TickedAt) ? TimeSpan.Zero
-        : now > View.LateUntil ? TimeSpan.MaxValue
-        : TimeSpan.FromMicroseconds((now - View.AwayAt) / 1000);
-
-    /// <summary>Others may have gone on without this node until now.</summary>
-    private void NoteAway()
+    private void Send(in Message message)
     {
-        // TCP sends again after pauses that double, so what was lost comes up to as much later as the absence lasted.
-        var absence = Math.Min(_now - Math.Min(_nextTick, _noLeaderSince), ResendPauseMaxNs);
-        View.AwayAt = _now;
-        View.LateUntil = Math.Max(View.LateUntil, _now + absence + (long)(2 * _options.ElectionTimeout.TotalNanoseconds));
-    }
-
-    private void RunTicks()
-    {
-        if (_now < _nextTick)
-        {
-            _heardLeader = false;
-            return;
-        }
-
-        // After a pause (of the process, of the machine) the others' messages of that time are still on their way in:
-        // the pause counts as one tick, not as silence of the leader's. A leader that has just been heard and answered
-        // is not silent either: it counts on all the time from then on.
-        var missed = (_now - _nextTick) / _tickNs;
-        var isPause = IsPause(_now - _nextTick);
-        // A cluster of one sleeps while it is idle, and its time must still follow its clock.
-        if (isPause && !_alone)
-        {
-            _pausedNs += _now - _nextTick;
-            _clock.SkipPause(_now);
-        }
-
-        var ticks = isPause || _heardLeader ? 1 : missed + 1;
-        _heardLeader = false;
-        for (var i = 0L; i < ticks; i++)
-        {
-            _core.Tick();
-            MoveToBetterLeader();
-        }
-
-        if (isPause || _core.Leader == 0)
-        {
-            NoteAway();
-        }
-
-        _nextTick += (missed + 1) * _tickNs;
-        View.TickedAt = _now;
-        View.Peers = IsLeader && !_alone ? _core.Peers : [];
-        View.Pairs = _core.PairCounts;
-        CorrectClock();
-        MoveClock();
-        NoteLevels();
-        NoteMemories();
-        RetryReads();
-        Lag.Tick(_core.Commit, RunningNs);
-        WatchCommits();
-        FailExpired();
-        WatchDisk();
-        WatchPort();
-        Promote();
-        TrimLog();
-        _retryForwards = true;
-    }
-
-    private void PublishView() => View.Publish(_core, _alone && _core.Applied >= _aloneFrom);
-
-    /// <summary>Does what the core wants, until it wants nothing more. Raft thread; from outside after an input that came as an
-    /// action and must be dealt with before the next one.</summary>
-    public void Drain()
-    {
-        while (true)
-        {
-            var ready = _core.TakeReady();
-            _steps.Advance(_core.Durable, _core.Commit);
-            if (ready.IsEmpty)
-            {
-                return;
-            }
-
-            // Before anything leaves: a peer that learns of a commit or may take over must not be ahead of this node's own reads,
-            // and what is sent may leave at once.
-            PublishView();
-            foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.Messages))
-            {
-                Send(message);
-            }
-
-            var written = Persist(ready.Persist);
-            foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.MessagesAfterPersist))
-            {
-#if PLANTED_BUGS
-                if (Planted.Is(Bug.VoteBeforeDurable))
-                {
-                    Send(message);
-                    continue;
-                }
-#endif
-                _held.Enqueue((ready.AfterPersistSequence, message));
-            }
-
-            foreach (ref readonly var read in CollectionsMarshal.AsSpan(ready.Reads))
-            {
-                OnReadState(read);
-            }
-
-            foreach (ref readonly var fetch in CollectionsMarshal.AsSpan(ready.Fetches))
-            {
-                _parts.Fetcher.Fetch(fetch);
-            }
-
-            foreach (var peer in ready.SnapshotsWanted)
-            {
-                _parts.Snapshots.Send(peer, _core.Term);
-            }
-
-            if (ready.SoftStateChanged)
-            {
-                OnSoftState();
-            }
-
-            var committed = ready.Committed;
-            var applied = Apply(committed);
-            if (written != 0)
-            {
-                OnPersisted(written);
-            }
-            else
-            {
-                ReleaseHeld();
-            }
-
-            if (applied)
-            {
-                OnApplied(_apply.AppliedIndex);
-            }
-        }
+        var clockMs = _clock.ClockMsFor(message);
+        _links.Send(HeldEntries.Tell(message, _core) with { ClockMs = clockMs, IsServing = _parts.Machine.HasClients });
     }
 
     /// <returns>The sequence, when it was written at once.</returns>
@@ -419,13 +493,13 @@ internal sealed partial class RaftDriver
         }
 
         _steps.OnLogged(request.Entries.Span);
-        if (!_alone)
+        if (!IsAlone)
         {
             EntryPreview.Show(request.Entries.Span, _parts.Machine, _core.NodeId);
         }
 
         // A cluster of one waits for nobody but its disk, and what the disk refuses was never seen by anybody.
-        if (_alone && _writer == LogWriter.Turn && _core.Role == CoreRole.Leader && request.HardState is null && !request.Entries.IsEmpty
+        if (IsAlone && _writer == LogWriter.Turn && _core.IsLeader && request.HardState is null && !request.Entries.IsEmpty
             && _persist.TryRunHere(request, out var refusal))
         {
             if (refusal is null)
@@ -440,6 +514,17 @@ internal sealed partial class RaftDriver
         _persist.Submit(
             request, request.Snapshot is null ? null : _parts.Snapshots.TakeInstall(), wakes: _writer != LogWriter.Caller);
         return 0;
+    }
+
+    /// <summary>The disk was full, and nobody has seen these entries: they are taken back and their proposals refused.</summary>
+    private void Withdraw(in PersistRequest request, string refusal)
+    {
+        var firstIndex = request.Entries.Span[0].Id.Index;
+        var firstWrite = _writes.FirstSequenceIn(request.Entries.Span);
+        _core.Withdraw(firstIndex, request.Sequence);
+        _clock.WithdrawStep(firstIndex);
+        _changes.FailAll(refusal);
+        _writes.Withdraw(firstWrite, refusal);
     }
 
     private void OnPersisted(ulong sequence)
@@ -459,79 +544,6 @@ internal sealed partial class RaftDriver
         }
     }
 
-    /// <returns>True when it was done at once.</returns>
-    private bool Apply(ReadOnlyMemory<LogEntry> committed)
-    {
-        if (committed.IsEmpty)
-        {
-            return false;
-        }
-
-        foreach (ref readonly var entry in committed.Span)
-        {
-            EstimateApplyCost(entry);
-        }
-
-        // Alone, with nothing else to do here, a hop less.
-        if (_alone && MayApplyHere && _apply.TryRunHere(committed.Span))
-        {
-            _applyBytes = 0;
-            return true;
-        }
-
-        _apply.HandOver(committed.Span);
-        _isApplyDue = true;
-        return false;
-    }
-
-    /// <summary>Proposals have become ready that need no entry.</summary>
-    private void AnswerSoon()
-    {
-        _apply.HandOverAnswers();
-        _isApplyDue = true;
-    }
-
-    // Applying here spares a hop. Not while something else waits for the turn, and not when it would take long or wait for a
-    // disk: the thread that has the turn may be the one that serves the clients.
-    private bool MayApplyHere => _options.ApplyInline && !_isApplyLong && IsIdle && _parts.Pending.LongReads == 0
-        && !_parts.Machine.ApplyMayWait;
-
-    /// <summary>Applies entries after the messages to the others have left: on this thread if it is soon done, else on
-    /// the applier's.</summary>
-    private void RunApply()
-    {
-        if (!_isApplyDue)
-        {
-            return;
-        }
-
-        _isApplyDue = false;
-        if (!MayApplyHere || !_apply.TryRunHere())
-        {
-            _apply.Wake();
-        }
-
-        _isApplyLong = false;
-        _applyBytes = 0;
-    }
-
-    private void EstimateApplyCost(in LogEntry entry)
-    {
-        _applyBytes += entry.Payload.Length;
-        _isApplyLong |= _applyBytes > _options.ApplyHereBytesMax;
-        if (entry.Kind != EntryKind.Normal)
-        {
-            return;
-        }
-
-        var payload = entry.Payload;
-        _ = EntryStamp.Read(ref payload);
-        while (!_isApplyLong && EntryPart.TryRead(ref payload, out var part))
-        {
-            _isApplyLong = _parts.Machine.IsLong(part.Payload.Span);
-        }
-    }
-
     private void OnApplied(ulong index)
     {
         if (index <= _core.Applied)
@@ -541,16 +553,16 @@ internal sealed partial class RaftDriver
 
         _core.OnApplied(index);
         ConfigureIfChanged();
-        CompleteChanges(index);
-        if (_alone)
+        _changes.OnApplied(index);
+        if (IsAlone)
         {
-            TrimLog();
+            _retention.Trim();
         }
     }
 
     private void ConfigureIfChanged()
     {
-        if (!ReferenceEquals(_core.Membership, _membership))
+        if (_cluster.IsOutdated)
         {
             Configure();
         }
@@ -558,33 +570,24 @@ internal sealed partial class RaftDriver
 
     private void Configure()
     {
-        var wasAlone = _alone;
-        var before = _membership.Addresses;
+        var before = Membership.Addresses;
         _memories.Update(_core.Membership);
-        Volatile.Write(ref _membership, _core.Membership);
-        _alone = _membership.Voters.Count == 1 && _membership.Voters[0] == _core.NodeId && !_membership.IsJoint
-            && _membership.Learners.Count == 0;
-        _aloneFrom = _alone && !wasAlone ? _core.Log.Last.Index : _aloneFrom;
-        if (_excluded is null)
+        _cluster.Update();
+        foreach (var member in Membership.Addresses.Keys)
         {
-            _links.SetPeers(_membership.Addresses);
-        }
-
-        foreach (var member in _membership.Addresses.Keys)
-        {
-            // A new member may have been connected for long, and then it has none of them.
+            // A new member may have been connected for long, and then it has none of the large payloads.
             if (!before.ContainsKey(member))
             {
-                ResendAhead(member);
+                _largeWrites.Resend(member);
             }
         }
 
-        ForgetPromotions();
+        _changes.ForgetPromotions();
     }
 
     private void OnConnected(ulong peer, int level)
     {
-        _levels[peer] = level;
+        _changes.OnConnected(peer, level);
         _memories.OnConnected(peer, level);
         // Messages on the earlier connection may be lost, and the peer may have lost entries too.
         _core.ReportConnected(peer);
@@ -595,15 +598,15 @@ internal sealed partial class RaftDriver
             return;
         }
 #endif
-        ResendAhead(peer);
+        _largeWrites.Resend(peer);
         if (peer == _core.Leader)
         {
             ResendAll();
         }
-        else if (IsLeader)
+        else if (_core.IsLeader)
         {
             // A refusal may be lost with the connection before, and the peer does not notice while its own way out is the same.
-            _links.SendForwardRefused(peer, incarnation: 0, sequence: 0, RefusedNow, text: null);
+            _links.SendForwardRefused(peer, incarnation: 0, sequence: 0, (byte)ForwardRefusal.ForNow, text: null);
         }
     }
 
@@ -615,10 +618,10 @@ internal sealed partial class RaftDriver
             return;
         }
 
-        if (IsLeader)
+        if (_core.IsLeader)
         {
-            _leaderSince = _now;
-            BeginClock();
+            _handover.OnElected();
+            _clock.OnElected();
         }
 
         if (leader != _lastLeader || leader != 0)
@@ -629,7 +632,15 @@ internal sealed partial class RaftDriver
         (_lastLeader, _lastTerm) = (leader, _core.Term);
         CatchUp.ForgetGoal();
         Lag.ForgetLeader();
-        ForgetUncommittedIndexes();
+        _reads.ForgetUncommittedIndexes();
         ResendAll();
+    }
+
+    /// <summary>Another leader, another term or another way: every proposal without an answer is given again, in order.</summary>
+    private void ResendAll()
+    {
+        _entry.DropForwards();
+        _writes.GiveAllAgain();
+        _reads.AskAllAgain();
     }
 }

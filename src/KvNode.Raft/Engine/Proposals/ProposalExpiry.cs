@@ -1,8 +1,25 @@
+using KvNode.Raft.Core;
+
 namespace KvNode.Raft.Engine;
 
-// Proposals that cannot be answered in time: there is no leader, no majority stores its entries, or what the others agree on cannot be
-// applied here. This node's disk takes nothing then, or it waits for the whole state.
-internal sealed partial class RaftDriver
+/// <summary>
+/// Ends the proposals that cannot be answered within <see cref="DriverOptions.LeaderWait"/>. There may be no leader, or no majority stores its
+/// entries. Or this node cannot apply what the others agree on, because its disk is full or it waits for the whole state. Without an end, a
+/// client of a node that is cut off would hang until the network heals. The answer must be honest: a write that some leader has received may
+/// still be executed, so it ends as unknown, and only the others are refused.
+/// </summary>
+/// <remarks>Within a turn.</remarks>
+internal sealed class ProposalExpiry(
+    DriverOptions options,
+    RaftCore core,
+    OwnCluster cluster,
+    TurnTime time,
+    PendingProposals pending,
+    PersistStage persist,
+    CommitWatch commits,
+    LagWatch lag,
+    ReadRequests reads,
+    ApplyScheduler applier)
 {
     // The end of the log, and when it was first seen there.
     private (ulong Last, long At) _grown;
@@ -10,68 +27,63 @@ internal sealed partial class RaftDriver
     // When it was first seen that the disk takes nothing; zero while it does.
     private long _fullSince;
 
-    /// <summary>At each tick: lets reads pass the writes that wait for a late commit, and answers a change of the members that is stalled.</summary>
-    private void WatchCommits()
+    // This tick has failed a read whose index the log does not reach.
+    private bool _hasMissed;
+
+    /// <summary>At each tick.</summary>
+    public void FailExpired()
     {
-        Commits.Tick(_core, View.Peers, Lag.HeardCommit, _alone, RunningNs);
-        if (_parts.Pending.IsCommitLate && _parts.Pending.Writes > 0)
+        if (persist.Refusal is null)
         {
-            _apply.RequestFreeReads();
-            AnswerSoon();
+            _fullSince = 0;
+        }
+        else if (_fullSince == 0)
+        {
+            _fullSince = time.Now;
         }
 
-        if (_changes.Count > 0 && Commits.Stall is { } stall)
-        {
-            FailChanges($"{stall}; the change may still take effect");
-        }
-    }
-
-    /// <summary>At each tick: an answer, and an honest one.</summary>
-    private void FailExpired()
-    {
-        _fullSince = _persist.Refusal is null ? 0 : _fullSince == 0 ? _now : _fullSince;
-        if (_parts.Pending.Count == 0)
+        if (pending.Count == 0)
         {
             return;
         }
 
-        var before = _now - LeaderWaitNs;
-        if (_core.Leader == 0 && _noLeaderSince <= before)
+        var before = time.Now - options.LeaderWaitNs;
+        if (core.Leader == 0 && time.NoLeaderSince <= before)
         {
             GiveUp(before, new ProposalOutcome(ProposalStatus.NoLeader));
         }
 
-        if (_core.Leader == 0)
+        if (core.Leader == 0)
         {
             FailOptionalReads();
         }
 
-        if (!IsLeader && _persist.Refusal is { } refusal)
+        if (!core.IsLeader && persist.Refusal is { } refusal)
         {
-            FailWhileFull(new ProposalOutcome(ProposalStatus.Dropped, AddressOf(_core.Leader), refusal), before);
+            FailWhileFull(new ProposalOutcome(ProposalStatus.Dropped, cluster.AddressOf(core.Leader), refusal), before);
         }
 
-        if (!IsLeader && _core.Leader != 0)
+        if (!core.IsLeader && core.Leader != 0)
         {
             FailWhileBehind(before);
             FailUnbrought(before);
         }
 
-        if (Commits.Stall is { } stall)
+        if (commits.Stall is { } stall)
         {
             GiveUp(before, new ProposalOutcome(ProposalStatus.NoLeader, Reason: stall), whyUnknown: stall);
         }
     }
 
-    /// <summary>Nobody waits for them without a leader, and they would hold up the refusals behind them.</summary>
+    /// <summary>Nobody waits for optional reads without a leader, and they would hold up the refusals behind them.</summary>
     private void FailOptionalReads()
     {
-        _parts.Pending.VisitReads(this, static (driver, ref read) =>
+        pending.VisitReads(applier, static (applier, ref read) =>
         {
             if (read is { Progress: not ReadProgress.Failed, Proposal: RaftEngine.Barrier { IsOptional: true } })
             {
                 read.Fail(new ProposalOutcome(ProposalStatus.NoLeader));
-                driver.AnswerSoon();
+                applier.AnswerSoon();
             }
 
             return true;
@@ -81,12 +93,12 @@ internal sealed partial class RaftDriver
     /// <summary>A node that brings nothing to a leader may have led itself. Its last writes are in the new leader's log, or nowhere.</summary>
     private void FailUnbrought(long before)
     {
-        if (_options.Follower == FollowerMode.Forward)
+        if (options.Follower == FollowerMode.Forward)
         {
             return;
         }
 
-        _parts.Pending.VisitWrites(before, static (before, ref write) =>
+        pending.VisitWrites(before, static (before, ref write) =>
         {
             if (write.IsWaiting && write.Since <= before)
             {
@@ -95,50 +107,54 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        AnswerSoon();
+        applier.AnswerSoon();
     }
 
     /// <summary>The others have agreed on what a read must see, and it has not come here for so long. It may take minutes.</summary>
     private void FailWhileBehind(long before)
     {
-        var last = _core.Log.Last.Index;
-        _grown = last == _grown.Last ? _grown : (last, _now);
-        if (_now - Math.Max(_grown.At, View.AwayAt) < _options.ElectionTimeout.TotalNanoseconds)
+        var last = core.Log.Last.Index;
+        _grown = last == _grown.Last ? _grown : (last, time.Now);
+        if (time.Now - Math.Max(_grown.At, time.AwayAt) < options.ElectionTimeout.TotalNanoseconds)
         {
-            // It is on its way.
+            // Entries are on their way.
             return;
         }
 
-        if (_parts.Pending.Count == _parts.Pending.Writes && _parts.Pending.OldestWriteSince <= before)
+        if (pending.Count == pending.Writes && pending.OldestWriteSince <= before)
         {
             // Only a read tells how far the others are.
-            _parts.Pending.Add(new PendingRead { Proposal = new RaftEngine.Barrier(), Since = before });
-            _readsWaiting = true;
+            reads.Add(new RaftEngine.Barrier(), since: before, refusal: null);
         }
 
-        _marked = 0;
-        _parts.Pending.VisitReads((driver: this, before, last), static (at, ref read) =>
+        _hasMissed = false;
+        pending.VisitReads((self: this, before, last), static (at, ref read) =>
         {
             if (read.Progress == ReadProgress.Confirmed && read.Index > at.last && read.Since <= at.before)
             {
-                at.driver.Lag.OnMissed(read.Index);
-                read.Fail(new ProposalOutcome(ProposalStatus.Behind));
-                at.driver._marked++;
+                at.self.FailAsBehind(ref read);
             }
 
             return true;
         });
-        if (_marked > 0)
+        if (_hasMissed)
         {
             GiveUp(before, new ProposalOutcome(ProposalStatus.Behind));
         }
     }
 
+    private void FailAsBehind(ref PendingRead read)
+    {
+        lag.OnMissed(read.Index);
+        read.Fail(new ProposalOutcome(ProposalStatus.Behind));
+        _hasMissed = true;
+    }
+
     /// <summary>Answers the proposals that came up to a time.</summary>
     /// <param name="whyUnknown">See <see cref="PendingWrite.GiveUp"/>.</param>
-    private void GiveUp(long before, ProposalOutcome outcome, string? whyUnknown = null)
+    public void GiveUp(long before, ProposalOutcome outcome, string? whyUnknown = null)
     {
-        _parts.Pending.VisitWrites((before, outcome, whyUnknown), static (at, ref write) =>
+        pending.VisitWrites((before, outcome, whyUnknown), static (at, ref write) =>
         {
             if (!write.IsFailed && write.Since <= at.before)
             {
@@ -153,7 +169,7 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        _parts.Pending.VisitReads((before, outcome, commit: _core.Commit), static (at, ref read) =>
+        pending.VisitReads((before, outcome, commit: core.Commit), static (at, ref read) =>
         {
             // A confirmed read needs the leader too, until this node knows that its index is committed.
             if (!read.IsReady(at.commit) && read.Since <= at.before)
@@ -163,7 +179,7 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        AnswerSoon();
+        applier.AnswerSoon();
     }
 
     /// <summary>A follower's entries stay behind its full disk, and so do the results of what it brought to the leader.
@@ -171,7 +187,7 @@ internal sealed partial class RaftDriver
     private void FailWhileFull(ProposalOutcome refusal, long before)
     {
         var expired = _fullSince <= before ? before : long.MinValue;
-        _parts.Pending.VisitWrites((refusal, expired), static (at, ref write) =>
+        pending.VisitWrites((refusal, expired), static (at, ref write) =>
         {
             if (!write.IsFailed && (!write.MayExist || write.Since <= at.expired))
             {
@@ -182,7 +198,7 @@ internal sealed partial class RaftDriver
         });
 
         // A read that what is applied suffices for is served as soon as what stands before it is answered.
-        _parts.Pending.VisitReads((refusal, expired, applied: _apply.AppliedIndex), static (at, ref read) =>
+        pending.VisitReads((refusal, expired, applied: applier.AppliedIndex), static (at, ref read) =>
         {
             if (!read.IsReady(at.applied) && read.Since <= at.expired)
             {
@@ -191,6 +207,6 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        AnswerSoon();
+        applier.AnswerSoon();
     }
 }

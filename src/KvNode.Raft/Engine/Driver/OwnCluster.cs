@@ -1,0 +1,59 @@
+using KvNode.Raft.Core;
+using KvNode.Raft.Transport;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>
+/// The cluster as this node knows it: the configuration in force, and whether the node is all of it or has been removed from it. The core has
+/// the configuration too, but only the thread with the turn may look there. Other threads read this copy, for example to answer a client that
+/// asks for the members. The transport gets its peers from here, so a removed node calls nobody, whatever entries it still applies.
+/// </summary>
+/// <remarks>Within a turn, except for <see cref="Membership"/> and <see cref="IsAlone"/>.</remarks>
+/// <param name="addressOf">See <see cref="DriverParts.AddressOf"/>.</param>
+internal sealed class OwnCluster(RaftCore core, IPeerTransport links, Func<ulong, Membership, string?> addressOf)
+{
+    private volatile Membership _membership = core.Membership;
+    private volatile bool _isAlone;
+
+    // The end of the log when this node became the whole cluster: up to there, those who left may have acknowledged.
+    private ulong _aloneFrom;
+
+    public Membership Membership => _membership;
+
+    /// <summary>This node is the whole cluster.</summary>
+    public bool IsAlone => _isAlone;
+
+    /// <summary>This node is the whole cluster, and has applied all that former members may have acknowledged.</summary>
+    public bool IsAloneAndCaughtUp => _isAlone && core.Applied >= _aloneFrom;
+
+    /// <summary>Why the cluster has removed this node; null while it has not.</summary>
+    public string? Exclusion { get; private set; }
+
+    /// <summary>The core has another configuration, and <see cref="Update"/> is due.</summary>
+    public bool IsOutdated => !ReferenceEquals(core.Membership, _membership);
+
+    public string? AddressOf(ulong node) => addressOf(node, _membership);
+
+    public void Update()
+    {
+        var members = core.Membership;
+        var isAlone = members is { Voters.Count: 1, IsJoint: false, Learners.Count: 0 } && members.Voters[0] == core.NodeId;
+        if (isAlone && !_isAlone)
+        {
+            _aloneFrom = core.Log.Last.Index;
+        }
+
+        _membership = members;
+        _isAlone = isAlone;
+        if (Exclusion is null)
+        {
+            links.SetPeers(members.Addresses);
+        }
+    }
+
+    public void Exclude(string reason)
+    {
+        Exclusion = reason;
+        links.SetPeers(new Dictionary<ulong, string>());
+    }
+}
