@@ -12,7 +12,8 @@ namespace KvNode.Raft.Identity;
 /// 16 u64 node id    24 u64 cluster id, 0 if none    32 u64 incarnation
 /// 40 zero ...       60 u32 CRC32C of bytes 0..59
 /// </code>
-/// All little-endian; the file is exactly this long.
+/// All little-endian; the file is exactly this long. The node id is random and not 0, and the incarnation is in milliseconds since 1970.
+/// Bootstrapping: this is the first voter of a list whose users and settings are not stored yet.
 /// </remarks>
 internal sealed record IdentityRecord(
     ulong NodeId, ulong ClusterId, ulong Incarnation, bool IsRemoved, bool IsJoining = false, bool IsMember = false, bool IsBootstrapping = false)

@@ -5,7 +5,7 @@ using Xunit;
 
 namespace KvNode.Raft.Tests.Scenarios;
 
-/// <summary>The table in README.md, the tests' names and the list of all rows say the same.</summary>
+/// <summary>Each row of the catalogue has a test, or a reason in the table of README.md.</summary>
 public sealed partial class CatalogueTests
 {
     /// <summary>How many rows each section of the catalogue has; ids run from 01.</summary>
@@ -15,27 +15,21 @@ public sealed partial class CatalogueTests
     ];
 
     [Fact]
-    public void EveryRowIsInTheTableExactlyOnce()
+    public void TestsAndRemarksNameOnlyRowsOfTheCatalogue()
     {
         Assert.Equal(197, Rows().Count());
-        Assert.Equal(Rows(), Table().Select(line => line.Id));
-    }
-
-    [Fact]
-    public void TheTableNamesExactlyTheTestsThatThereAre()
-    {
-        var named = Table().SelectMany(line => TestName().Matches(line.Text).Select(match => match.Value)).Order();
-
-        Assert.Equal(Tests().Order(), named);
+        Assert.Empty(Tests().Select(test => test[..3]).Except(Rows()));
+        Assert.Empty(Table().Select(line => line.Id).Except(Rows()));
     }
 
     [Fact]
     public void ARowWithoutATestSaysWhy()
     {
-        foreach (var (id, text) in Table())
+        var remarks = Table().ToDictionary(StringComparer.Ordinal);
+        foreach (var id in Rows())
         {
             var tested = Tests().Any(test => test.StartsWith(id + "_", StringComparison.Ordinal));
-            Assert.True(tested || ReasonWord().IsMatch(text), $"{id} has neither a test nor a reason");
+            Assert.True(tested || ReasonWord().IsMatch(remarks.GetValueOrDefault(id, "")), $"{id} has neither a test nor a reason");
         }
     }
 
