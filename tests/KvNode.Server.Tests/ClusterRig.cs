@@ -9,7 +9,9 @@ using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -78,6 +80,8 @@ internal sealed class RigNode : IAsyncDisposable
             static _ => { },
             e => _fatal.TrySetResult(e));
         Engine.Noted += (_, text) => Notes.Enqueue(text);
+        _machine.Questions = MemberQuestions.TableOf(
+            Engine, _store, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [directory]), new StartupWatch(Engine), control: static () => null);
     }
 
     public static TimeSpan Patience => TimeSpan.FromSeconds(60);
@@ -93,6 +97,8 @@ internal sealed class RigNode : IAsyncDisposable
     public Archiver? Archiver { get; }
 
     public ScanCursors Cursors { get; }
+
+    public QuestionTable Questions => _machine.Questions;
 
     public ServerStats Stats { get; } = new();
 

@@ -56,8 +56,9 @@ public sealed partial class LayoutTests
         select $"{file} belongs to {name}");
 
     [Fact]
-    public void OneFileOfServerNamesTransferAndShards() => Assert.Equal(
-        [$"{Server}/Hosting/TransferFeatures.cs"], FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key));
+    public void OnlyTwoListsOfServerNameTransferAndShards() => Assert.Equal(
+        [$"{Server}/Hosting/MemberQuestions.cs", $"{Server}/Hosting/TransferFeatures.cs"],
+        FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key).Order(StringComparer.Ordinal));
 
     [Fact]
     public void TheNodeKnowsTheArchiveOnlyAsAFeature()

@@ -43,8 +43,8 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks);
 
-    /// <summary>A follower's question to the leader's host. Other questions have other lengths.</summary>
-    public static ReadOnlySpan<byte> Question => "archive"u8;
+    /// <summary>Asks for a member's <see cref="Status"/>. A member without an archive answers nothing.</summary>
+    public static MemberQuestion Question { get; } = new("archive", ArgumentShape.None, firstRelease: "1.1.0");
 
     public ArchiveStatus Status
     {
@@ -180,15 +180,26 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         }
     }
 
-    /// <summary>For another member's archiver.</summary>
-    /// <param name="own">Null: this node has no archive, and its answers are empty.</param>
-    /// <returns>Null: the question is not about the archive.</returns>
-    public static byte[]? Answer(Archiver? own, ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(Question) ? own?.Status.Encode() ?? []
-        : question.SequenceEqual(MemberSurvey.Question) ? Encoding.UTF8.GetBytes(own?._parts?.Checks.Target.Problem ?? "")
-        : question.SequenceEqual(UploadHandOver.Question) ? own?.AnswerHandOver() ?? []
-        : UploadRequest.IndexIn(question) is { } index ? UploadRequest.Answer(own?.TryAcceptUpload(index) == true)
-        : null;
+    /// <summary>Answers <see cref="MemberSurvey.Question"/>.</summary>
+    public byte[] AnswerSurvey() => Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "");
+
+    /// <summary>Answers <see cref="UploadHandOver.Question"/>.</summary>
+    public byte[] AnswerHandOver() =>
+        _parts?.Engine.Status is { } node && !_isStopping && node.FirstLogIndex <= ArchivedIndex + 1 ? UploadHandOver.Answer(node.AppliedIndex) : [];
+
+    /// <summary>Takes the leader's <see cref="UploadRequest"/>.</summary>
+    /// <returns>False: the log lacks that entry. A node that is still starting cannot tell yet.</returns>
+    public bool TryAcceptUpload(ulong index)
+    {
+        if (_parts?.Engine.Status is { } node && (index < node.FirstLogIndex || index > node.LastLog.Index))
+        {
+            return false;
+        }
+
+        _isAskedToUpload = true;
+        _logWake.Set();
+        return true;
+    }
 
     /// <summary>Once a second. It does not wait for the target.</summary>
     public void Poll(NodeStatus node)
@@ -281,22 +292,6 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private ArchiveStatus Merge(ArchiveStatus known, SegmentRun? run) => run is { End: var end }
         ? new ArchiveStatus(_parts!.Keeper.NewestMs(run) ?? known.FullBackupMs, end.Last.Index, end.UntilMs, null)
         : known;
-
-    private byte[] AnswerHandOver() =>
-        _parts?.Engine.Status is { } node && !_isStopping && node.FirstLogIndex <= ArchivedIndex + 1 ? UploadHandOver.Answer(node.AppliedIndex) : [];
-
-    /// <returns>False: the log lacks that entry. A node that is still starting cannot tell yet.</returns>
-    private bool TryAcceptUpload(ulong index)
-    {
-        if (_parts?.Engine.Status is { } node && (index < node.FirstLogIndex || index > node.LastLog.Index))
-        {
-            return false;
-        }
-
-        _isAskedToUpload = true;
-        _logWake.Set();
-        return true;
-    }
 
     private void UploadForLeader(LogUploader uploader)
     {
@@ -446,7 +441,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     private async Task AskLeaderAsync(RaftEngine engine, ulong leader)
     {
-        if (await engine.AskHostAsync(leader, Question.ToArray()) is { } answer)
+        if (await engine.AskHostAsync(leader, Question.Encode()) is { } answer)
         {
             var told = ArchiveStatus.TryDecode(answer);
 

@@ -11,7 +11,7 @@ internal sealed class MemberSurvey
     private long _dueMs;
 
     /// <summary>A member answers with its own problem as text. Release 1.1.0 answers nothing, as a member without a problem does.</summary>
-    public static ReadOnlySpan<byte> Question => "archive.own"u8;
+    public static MemberQuestion Question { get; } = new("archive.own", ArgumentShape.None, firstRelease: "1.2.0");
 
     /// <summary>Of the first member that has one. A member that does not answer has none.</summary>
     public string? Problem => _problem;
@@ -28,11 +28,11 @@ internal sealed class MemberSurvey
         }
     }
 
-    private static async Task<string?> AskAsync(IConsensusEngine engine, RaftMember member) => await engine.AskHostAsync(member.Id, Archiver.Question.ToArray()) switch
+    private static async Task<string?> AskAsync(IConsensusEngine engine, RaftMember member) => await engine.AskHostAsync(member.Id, Archiver.Question.Encode()) switch
     {
         null => null,
         [] => $"member {member.Address} has no --backup-to, so the archive stops while it leads",
-        _ => await engine.AskHostAsync(member.Id, Question.ToArray()) is [_, ..] text ? $"member {member.Address} says: {Encoding.UTF8.GetString(text)}" : null,
+        _ => await engine.AskHostAsync(member.Id, Question.Encode()) is [_, ..] text ? $"member {member.Address} says: {Encoding.UTF8.GetString(text)}" : null,
     };
 
     private async Task AskAllAsync(IConsensusEngine engine, NodeStatus node)

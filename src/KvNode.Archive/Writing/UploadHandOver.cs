@@ -10,7 +10,7 @@ namespace KvNode.Archive.Writing;
 internal static class UploadHandOver
 {
     /// <summary>A member that is stopping, has no archive, or runs release 1.1.0 answers nothing.</summary>
-    public static ReadOnlySpan<byte> Question => "archive.applied"u8;
+    public static MemberQuestion Question { get; } = new("archive.applied", ArgumentShape.None, firstRelease: "1.2.0");
 
     public static byte[] Answer(ulong appliedIndex)
     {
@@ -21,6 +21,6 @@ internal static class UploadHandOver
 
     public static async Task<bool> LeaderTakesAsync(IConsensusEngine engine, ulong index) =>
         engine.Status is { Role: not RaftRole.Leader, LeaderId: not 0 and var leader }
-        && await engine.AskHostAsync(leader, Question.ToArray()) is { Length: sizeof(ulong) } answer
+        && await engine.AskHostAsync(leader, Question.Encode()) is { Length: sizeof(ulong) } answer
         && BinaryPrimitives.ReadUInt64LittleEndian(answer) >= index;
 }

@@ -48,24 +48,17 @@ internal sealed class KeyUses(bool countsFrequency, int words = CommandLimits.Ke
     }
 
     /// <summary>Counts another node's reads as uses at this moment.</summary>
-    /// <returns>False when the message is no report.</returns>
-    public bool TryAddReport(Store store, ReadOnlySpan<byte> message)
+    /// <param name="argument">Of a <see cref="ReadLog.Report"/>.</param>
+    public void AddReport(Store store, ReadOnlySpan<byte> argument)
     {
-        if (!ReadLog.IsReport(message))
-        {
-            return false;
-        }
-
         using var view = store.OpenView();
-        for (var position = 0; ReadLog.TryRead(message, position, out var hash, out var reads); position++)
+        for (var position = 0; ReadLog.TryRead(argument, position, out var hash, out var reads); position++)
         {
             for (var left = countsFrequency ? reads : 1; left > 0; left--)
             {
                 Note(view, hash);
             }
         }
-
-        return true;
     }
 
     /// <summary>Forgets all uses. A stamp has too few bits to tell its age after a jump of the revision.</summary>

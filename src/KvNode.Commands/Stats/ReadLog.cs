@@ -7,9 +7,6 @@ namespace KvNode.Commands.Stats;
 /// <param name="hasBegun">Called for the first read after a report.</param>
 internal sealed class ReadLog(Action? hasBegun)
 {
-    // ON THE WIRE: a report is this byte, and reads of 8 bytes each, little-endian. No question about a cursor has such a length.
-    private const byte ReportKind = (byte)'u';
-
     // A read is the key's hash, with the number of reads in bits that no table of uses looks at.
     private const int ReadsShift = 32;
     private const ulong ReadsMask = 0xFFUL << ReadsShift;
@@ -20,12 +17,13 @@ internal sealed class ReadLog(Action? hasBegun)
     private long _taken;
     private int _hasBegun;
 
-    public static bool IsReport(ReadOnlySpan<byte> message) => message.Length % sizeof(ulong) == 1 && message[0] == ReportKind;
+    /// <summary>ON THE WIRE: each number is one read. The answer is empty.</summary>
+    public static MemberQuestion Report { get; } = new("u", ArgumentShape.NumberList, firstRelease: "1.1.0");
 
-    /// <summary>The reads of a report, by their position in it.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> report, int position, out ulong hash, out int reads)
+    /// <summary>The reads in the argument of a report, by their position in it.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> argument, int position, out ulong hash, out int reads)
     {
-        var isThere = BinaryPrimitives.TryReadUInt64LittleEndian(report[(1 + (position * sizeof(ulong)))..], out hash);
+        var isThere = BinaryPrimitives.TryReadUInt64LittleEndian(argument[(position * sizeof(ulong))..], out hash);
         reads = (int)((hash & ReadsMask) >> ReadsShift);
         return isThere;
     }
@@ -44,7 +42,7 @@ internal sealed class ReadLog(Action? hasBegun)
         }
     }
 
-    /// <summary>Empties the log into messages for the leader's <see cref="KeyUses.TryAddReport"/>.</summary>
+    /// <summary>Empties the log into messages for the leader's <see cref="KeyUses.AddReport"/>.</summary>
     public List<byte[]> TakeReports(int bytesMax)
     {
         lock (_taking)
@@ -53,12 +51,11 @@ internal sealed class ReadLog(Action? hasBegun)
             var reports = new List<byte[]>();
             for (var end = Volatile.Read(ref _added); _taken < end;)
             {
-                var reads = (int)Math.Min(end - _taken, (bytesMax - 1) / sizeof(ulong));
-                var report = new byte[1 + (reads * sizeof(ulong))];
-                report[0] = ReportKind;
+                var reads = (int)Math.Min(end - _taken, (bytesMax - Report.Name.Length) / sizeof(ulong));
+                var report = Report.Create(reads * sizeof(ulong), out var argument);
                 for (var i = 0; i < reads; i++)
                 {
-                    BinaryPrimitives.WriteUInt64LittleEndian(report.AsSpan(1 + (i * sizeof(ulong))), _ring[(_taken + i) % CommandLimits.ReportedReadsMax]);
+                    BinaryPrimitives.WriteUInt64LittleEndian(argument[(i * sizeof(ulong))..], _ring[(_taken + i) % CommandLimits.ReportedReadsMax]);
                 }
 
                 reports.Add(report);

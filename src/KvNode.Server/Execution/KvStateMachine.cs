@@ -45,11 +45,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         ? EntryNeed.Of(_present, bytes, new WorkBudget(executor.Stats.Settings.WorkBudgetMs, executor.State.EntryMemory), store.Status.BufferBytes)
         : null;
 
-    /// <summary>This node's disk, for the members that ask. Any thread.</summary>
-    public Func<MemberDisk?> Disk { get; set; } = static () => null;
-
-    /// <summary>Answers the other members' questions about this node, such as that for its addresses, and null to others. Any thread.</summary>
-    public Func<ReadOnlySpan<byte>, byte[]?>? AnswerOfNode { get; set; }
+    /// <summary>The questions of other members that this node answers. Set before the engine starts.</summary>
+    public QuestionTable Questions { get; set; } = new();
 
     public EntryId Durable
     {
@@ -225,26 +222,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         }
     }
 
-    public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        AnswerOfNode?.Invoke(question) is { } ofNode ? ofNode
-        : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
-        : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store)
-        : AnswerOfFeature(question) is { } answer ? answer
-        : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
-        : executor.Cursors.Answer(question);
-
-    private byte[]? AnswerOfFeature(ReadOnlySpan<byte> question)
-    {
-        foreach (var feature in executor.State.Features)
-        {
-            if (feature.AnswerMember(question) is { } answer)
-            {
-                return answer;
-            }
-        }
-
-        return null;
-    }
+    public byte[] AnswerHost(ReadOnlySpan<byte> question) => Questions.Answer(question);
 
     public void Dispose() => _discard.Dispose();
 

@@ -8,8 +8,7 @@ internal sealed record MemberDisk(long UsedBytes, long FreeBytes, long SizeBytes
 {
     private const int Bytes = 3 * sizeof(long);
 
-    /// <summary>ON THE WIRE. Release 1.0.0 takes it for a question about an unknown cursor, and its answer is empty.</summary>
-    public static ReadOnlyMemory<byte> Question { get; } = "d"u8.ToArray();
+    public static MemberQuestion Question { get; } = new("d", ArgumentShape.None, firstRelease: "1.1.0");
 
     /// <summary>Null for an answer without a disk. A newer program may add fields.</summary>
     public static MemberDisk? Decode(ReadOnlySpan<byte> answer) => answer.Length < Bytes ? null : new MemberDisk(

@@ -8,8 +8,7 @@ internal static class MemberSize
 {
     private const byte Pending = 0;
 
-    /// <summary>ON THE WIRE. Earlier releases take it for a question about an unknown cursor, and their answer is empty.</summary>
-    public static ReadOnlyMemory<byte> Question { get; } = "s"u8.ToArray();
+    public static MemberQuestion Question { get; } = new("s", ArgumentShape.None, firstRelease: "1.2.0");
 
     /// <summary>Null for an answer without a count. A newer program may add fields.</summary>
     public static long? Decode(ReadOnlySpan<byte> answer) => BinaryPrimitives.TryReadInt64LittleEndian(answer, out var bytes) ? bytes : null;

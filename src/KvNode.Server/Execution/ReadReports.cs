@@ -1,10 +1,11 @@
 using KvNode.Commands.Stats;
 using KvNode.Raft;
+using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
 /// <summary>Tells the leader, which chooses the keys to evict, of this node's reads.</summary>
-/// <remarks>A report may be lost. A leader that does not know reports answers them as a question about an unknown cursor.</remarks>
+/// <remarks>A report may be lost.</remarks>
 internal static class ReadReports
 {
     /// <summary>Reads gather for so long. A small cache under load replaces all its keys in a fraction of a second.</summary>
@@ -25,6 +26,14 @@ internal static class ReadReports
         {
             _ = engine.AskHostAsync(leader, report).AsTask();
         }
+    }
+
+    /// <summary>The leader's side.</summary>
+    /// <param name="uses">Null: this node counts no uses of keys.</param>
+    public static byte[] Take(Store store, KeyUses? uses, ReadOnlySpan<byte> reads)
+    {
+        uses?.AddReport(store, reads);
+        return [];
     }
 
     private static async Task SendAfterDelayAsync(IConsensusEngine engine, ServerStats stats)

@@ -159,7 +159,7 @@ internal sealed class SizeLimit
         var (status, bytes, aboveLeader) = (_engine.Status, _size.Bytes, 0L);
         if (bytesMax > 0 && bytes > bytesMax && status.LeaderId != status.NodeId)
         {
-            var answer = status.LeaderId == 0 ? null : await _engine.AskHostAsync(status.LeaderId, MemberSize.Question);
+            var answer = status.LeaderId == 0 ? null : await _engine.AskHostAsync(status.LeaderId, MemberSize.Question.Encode());
             if (MemberSize.IsPending(answer) || _engine.Status.LeaderId != status.LeaderId)
             {
                 return false;

@@ -16,6 +16,9 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
 
     private sealed record Setup(Archiver Archiver, NodeOptions Options, ILogger Log);
 
+    /// <summary>Null without <c>--backup-to</c>, and before <see cref="Configure"/>.</summary>
+    public Archiver? Archiver => _setup?.Archiver;
+
     public object[] Parts => _setup is { Archiver: var archiver } ? [archiver, new SharedArchive(archiver.FindShardAsync)] : [];
 
     public ulong ReleasedIndex => _setup?.Archiver.ArchivedIndex ?? ulong.MaxValue;
@@ -59,8 +62,6 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
     }
 
     public void Poll(IFeatureHost host) => _setup?.Archiver.Poll(host.Part<RaftEngine>()!.Status);
-
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => Archiver.Answer(_setup?.Archiver, question);
 
     public void ReadSecurityFiles()
     {

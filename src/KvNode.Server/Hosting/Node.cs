@@ -136,8 +136,7 @@ internal sealed class Node : IAsyncDisposable
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
         _gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
         _startup = new StartupWatch(_engine);
-        _machine.Disk = () => _probes.OwnDisk;
-        _machine.AnswerOfNode = AnswerMember;
+        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _addresses, _probes, _startup, () => _control);
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, Strand);
         _lostDisk = new LostDiskWatch(options, _engine, _store, _gate, log, Strand) { MayHaveRemotePeers = !security.LoopbackOnly };
@@ -590,10 +589,6 @@ internal sealed class Node : IAsyncDisposable
         await (_engine.IsFounding ? _startup.Opened : Task.CompletedTask);
         await (_stranded.Task.IsCompleted || _gate.Problem is not null ? new TaskCompletionSource().Task : Task.CompletedTask);
     }
-
-    private byte[]? AnswerMember(ReadOnlySpan<byte> question) =>
-        _addresses.Answer(question) ?? _startup.AnswerMember(question) ?? MemberCopies.Answer(_engine, question)
-        ?? MemberClients.Answer(_control, question) ?? LeaderLinks.Answer(_engine, question);
 
     private void OnStranded()
     {

@@ -10,7 +10,6 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
 {
     // ON THE WIRE. Earlier releases give the empty answer, as a node does that has nothing to store.
     private const byte IsStoring = 1;
-    private static readonly byte[] Question = "first-writes"u8.ToArray();
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
@@ -19,6 +18,8 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
 
     private readonly CancellationTokenSource _stop = new();
     private volatile bool _hasStored;
+
+    public static MemberQuestion Question { get; } = new("first-writes", ArgumentShape.None, firstRelease: "1.3.0");
 
     /// <summary>False: the node stops first.</summary>
     public Task<bool> Opened { get; private set; } = Task.FromResult(true);
@@ -32,16 +33,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
         }
     }
 
-    /// <returns>Null: the question is another one.</returns>
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question)
-    {
-        if (!question.SequenceEqual(Question))
-        {
-            return null;
-        }
-
-        return engine.IsFounding && !_hasStored ? [IsStoring] : [];
-    }
+    public byte[] Answer() => engine.IsFounding && !_hasStored ? [IsStoring] : [];
 
     public async ValueTask DisposeAsync()
     {
@@ -90,7 +82,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
         var done = 0;
         foreach (var voter in voters.Where(static voter => voter.Role is not null))
         {
-            if (voter.Id != status.NodeId && await engine.AskHostAsync(voter.Id, Question) is null or [IsStoring])
+            if (voter.Id != status.NodeId && await engine.AskHostAsync(voter.Id, Question.Encode()) is null or [IsStoring])
             {
                 return false;
             }

@@ -22,7 +22,8 @@ using KvNode.Commands.Settings;
 namespace KvNode.Server.Hosting;
 
 #if !WITHOUT_TRANSFER
-/// <summary>All lines of the server that name the projects Transfer and Shards. There are two lists because of the order of COMMAND's rows.</summary>
+/// <summary>The lines of the server that name the projects Transfer and Shards, but for the rows of <see cref="MemberQuestions"/>.
+/// There are two lists because of the order of COMMAND's rows.</summary>
 internal static class TransferFeatures
 {
     public static Feature[] Moves => [Feature.Of<CodisFeature>()];

@@ -120,7 +120,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         StartJobs();
     }
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => _host is { } host ? MemberRoom.Answer(host, question) : null;
+    public byte[] AnswerRoom(ReadOnlySpan<byte> argument) => _host is { } host ? MemberRoom.Answer(host, MemberQuestion.NumberIn(argument)) : [];
 
     public void WriteMetrics(MetricsText text, IFeatureHost host)
     {

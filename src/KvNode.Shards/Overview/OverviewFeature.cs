@@ -45,7 +45,7 @@ internal sealed class OverviewFeature : IFeature, IShardService
 
     public void Start(IFeatureHost host, TimeProvider time) => (_host, _keys) = (host, new KeyTally(() => CountKeys(host)));
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => _host is { } host ? MemberProgress.Answer(host, question) : null;
+    public byte[] AnswerProgress() => _host is { } host ? MemberProgress.Answer(host) : [];
 
     public void Stop() => _keys?.Stop();
 

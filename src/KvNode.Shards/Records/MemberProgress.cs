@@ -5,19 +5,13 @@ using KvNode.Raft;
 namespace KvNode.Shards.Records;
 
 /// <summary>How far another member has applied the log. Raft knows only what it has stored, and a new member may take minutes to apply that.</summary>
-/// <remarks>ON THE WIRE: the question is <c>applied</c>, and the answer an index of 8 bytes, little-endian.</remarks>
+/// <remarks>ON THE WIRE: the answer is an index of 8 bytes, little-endian.</remarks>
 internal static class MemberProgress
 {
-    private static ReadOnlyMemory<byte> Question { get; } = "applied"u8.ToArray();
+    public static MemberQuestion Question { get; } = new("applied", ArgumentShape.None, firstRelease: "1.2.0");
 
-    /// <inheritdoc cref="IFeature.AnswerMember"/>
-    public static byte[]? Answer(IFeatureHost host, ReadOnlySpan<byte> question)
+    public static byte[] Answer(IFeatureHost host)
     {
-        if (!question.SequenceEqual(Question.Span))
-        {
-            return null;
-        }
-
         var answer = new byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(answer, host.RaftStatus.AppliedIndex);
         return answer;
@@ -26,7 +20,7 @@ internal static class MemberProgress
     /// <returns>Null: the member does not tell.</returns>
     public static async Task<ulong?> AskAsync(IFeatureHost host, ulong member)
     {
-        var answer = await host.Part<IConsensusEngine>()!.AskHostAsync(member, Question);
+        var answer = await host.Part<IConsensusEngine>()!.AskHostAsync(member, Question.Encode());
 
         // The answer may come on the thread that polls the sockets.
         await Task.Yield();

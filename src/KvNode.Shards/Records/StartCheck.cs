@@ -20,6 +20,8 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
     // A forgotten shard comes back under another id.
     private ulong _deniedId;
 
+    public static MemberQuestion Question { get; } = new("confirmed", ArgumentShape.None, firstRelease: "1.3.0");
+
     public Task Passed => _passed.Task;
 
     public string? Waiting
@@ -35,8 +37,6 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
         }
     }
 
-    private static ReadOnlyMemory<byte> Question { get; } = "confirmed"u8.ToArray();
-
     /// <summary>The record that needs the confirmation. A suspended shard needs none, because it asks all others before it resumes.</summary>
     private ShardRecord? Claim => host.State.Shards is { HasOthers: true, Own: { IsSuspended: false } own } ? own : null;
 
@@ -46,8 +46,7 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
 
     private string? HoldAsCopy => host.State.CopyCheck is { IsCopy: true } ? ShardConnection.HoldOf(host) : null;
 
-    /// <inheritdoc cref="IFeature.AnswerMember"/>
-    public byte[]? Answer(ReadOnlySpan<byte> question) => question.SequenceEqual(Question.Span) ? [Convert.ToByte(Passed.IsCompleted)] : null;
+    public byte[] Answer() => [Convert.ToByte(Passed.IsCompleted)];
 
     /// <summary>The operator's word.</summary>
     /// <exception cref="IOException">Another shard has said the opposite, or this cluster is a copy.</exception>
@@ -80,7 +79,7 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
     private async Task AskMemberAsync(ulong member, string address, CancellationToken stop)
     {
         if (Claim is not null && member != host.RaftStatus.NodeId
-            && await host.Part<IConsensusEngine>()!.AskHostAsync(member, Question).AsTask().WaitAsync(stop).OnPoolAsync() is [1])
+            && await host.Part<IConsensusEngine>()!.AskHostAsync(member, Question.Encode()).AsTask().WaitAsync(stop).OnPoolAsync() is [1])
         {
             Pass($"its member {address}");
         }

@@ -32,8 +32,7 @@ internal sealed class CopyCheckFeature : IFeature, ITies, IDisposable
     public IEnumerable<Tie> TiesOf(IFeatureHost host, ICopyCheck check) =>
         host.State.Shards.HasOthers ? [new Tie(ShardConnection.TieName, cancellation => TwinSearch.AskShardsAsync(host, cancellation))] : [];
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(MemberStanding.Question) ? (_check?.Standing ?? new MemberStanding(Address: "")).Encode() : null;
+    public byte[] AnswerStanding() => (_check?.Standing ?? new MemberStanding(Address: "")).Encode();
 
     public void Stop()
     {

@@ -7,7 +7,7 @@ using KvNode.Shards.Records;
 namespace KvNode.Shards.Startup;
 
 /// <summary>A member's part in the <see cref="CopyCheck"/>. A member that is neither at home nor away has no note, or has not started yet.</summary>
-/// <remarks>ON THE WIRE: the question is <c>home</c>. The answer has the lines of a <see cref="HomeNote"/> if the member is away, and these. That of release 1.3.0 is empty.
+/// <remarks>ON THE WIRE: the answer has the lines of a <see cref="HomeNote"/> if the member is away, and these.
 /// <code>
 /// at address
 /// home 0 | 1
@@ -22,14 +22,14 @@ internal sealed record MemberStanding(string Address, bool IsHome = false)
     /// <summary>The ties that the original is found not to use.</summary>
     public string[] UnusedTies { get; init; } = [];
 
-    public static ReadOnlySpan<byte> Question => "home"u8;
+    public static MemberQuestion Question { get; } = new("home", ArgumentShape.None, firstRelease: "1.4.0");
 
     /// <returns>The other members that answer, by id.</returns>
     public static async Task<Dictionary<ulong, MemberStanding>> AskAllAsync(IFeatureHost host, CancellationToken cancellation)
     {
         var status = host.RaftStatus;
         var answers = await Task.WhenAll(status.Members.Where(member => member.Id != status.NodeId).Select(async member =>
-            (Member: member, Bytes: await host.Part<IConsensusEngine>()!.AskHostAsync(member.Id, Question.ToArray()).AsTask().WaitAsync(cancellation).OnPoolAsync())));
+            (Member: member, Bytes: await host.Part<IConsensusEngine>()!.AskHostAsync(member.Id, Question.Encode()).AsTask().WaitAsync(cancellation).OnPoolAsync())));
         return answers.Where(static answer => answer.Bytes is not null).ToDictionary(static answer => answer.Member.Id, answer => answer.Bytes!.Length > 0
             ? Parse(answer.Bytes)
 

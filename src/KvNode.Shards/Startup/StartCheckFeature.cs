@@ -19,7 +19,7 @@ internal sealed class StartCheckFeature : IFeature, IDisposable
         }
     }
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => _check?.Answer(question);
+    public byte[] AnswerConfirmed() => _check?.Answer() ?? [];
 
     public void Stop()
     {

@@ -24,7 +24,7 @@ internal sealed class MirrorCalls
     private readonly ConcurrentDictionary<string, long> _calledAtMs = new(StringComparer.Ordinal);
     private readonly long _startedAtMs = Environment.TickCount64;
 
-    private static ReadOnlySpan<byte> Question => "mirror.called "u8;
+    public static MemberQuestion Question { get; } = new("mirror.called ", ArgumentShape.AtLeast(0), firstRelease: "1.4.0");
 
     public static string TieName(byte[] prefix) => $"the mirror of the prefix {KeyText.Show(prefix)}";
 
@@ -51,16 +51,10 @@ internal sealed class MirrorCalls
     /// <param name="prefix">Of a mirror that exists.</param>
     public void Note(byte[] prefix) => _calledAtMs[Convert.ToHexString(prefix)] = Environment.TickCount64;
 
-    /// <inheritdoc cref="IFeature.AnswerMember"/>
-    public byte[]? Answer(ReadOnlySpan<byte> question)
+    public byte[] Answer(ReadOnlySpan<byte> hexPrefix)
     {
-        if (!question.StartsWith(Question))
-        {
-            return null;
-        }
-
         var (answer, nowMs) = (new byte[2 * sizeof(long)], Environment.TickCount64);
-        var isCalled = _calledAtMs.TryGetValue(Encoding.ASCII.GetString(question[Question.Length..]), out var atMs);
+        var isCalled = _calledAtMs.TryGetValue(Encoding.ASCII.GetString(hexPrefix), out var atMs);
         BinaryPrimitives.WriteInt64LittleEndian(answer, 1 + Math.Max(0, nowMs - (isCalled ? atMs : _startedAtMs)));
         BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(sizeof(long)), isCalled ? 1 + Math.Max(0, nowMs - atMs) : 0);
         return answer;
@@ -77,14 +71,15 @@ internal sealed class MirrorCalls
             }
         }
 
-        byte[] question = [.. Question, .. Encoding.ASCII.GetBytes(Convert.ToHexString(prefix))];
+        var hexPrefix = Encoding.ASCII.GetBytes(Convert.ToHexString(prefix));
+        var question = Question.Encode(hexPrefix);
         var engine = host.Part<IConsensusEngine>();
         var members = engine?.Status.Members.Where(member => member.Id != engine.Status.NodeId) ?? [];
         var answers = await Task.WhenAll(members.Select(member => engine!.AskHostAsync(member.Id, question).AsTask()));
 
         // An answer may come on the thread that polls the sockets.
         await Task.Yield();
-        var known = answers.Append(Answer(question)).Where(static answer => answer is { Length: 2 * sizeof(long) }).ToList();
+        var known = answers.Append(Answer(hexPrefix)).Where(static answer => answer is { Length: 2 * sizeof(long) }).ToList();
         return own with
         {
             From = known.Min(static answer => BinaryPrimitives.ReadInt64LittleEndian(answer)),

@@ -52,8 +52,6 @@ internal sealed class MirrorsFeature : IFeature, ITies
     public IEnumerable<Tie> TiesOf(IFeatureHost host, ICopyCheck check) => Wanted(host).Values.Select(mirror =>
         new Tie(MirrorCalls.TieName(mirror.Prefix), mirror.IsRedis ? null : cancellation => MirrorCalls.WatchAsync(host, mirror, cancellation)));
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => Calls.Answer(question);
-
     /// <summary>The state of a mirror's link.</summary>
     /// <returns>Null: another node has it, or the other site calls.</returns>
     public MirrorProgress? Find(ReadOnlySpan<byte> prefix) => _links?.Find(Convert.ToHexString(prefix))?.Progress;

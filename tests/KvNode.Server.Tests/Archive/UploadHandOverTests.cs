@@ -1,4 +1,3 @@
-using KvNode.Archive.Writing;
 using KvNode.Testing;
 using Xunit;
 
@@ -13,18 +12,11 @@ public sealed class UploadHandOverTests
         await using var node = new RigNode(directory.Sub("node"), archive: Directory.CreateDirectory(directory.Sub("archive")).FullName);
         _ = await node.StartAsync();
         await node.UntilAsync(() => node.Archiver!.Status.Index > 0, static () => "nothing is archived");
-        Assert.Equal(sizeof(ulong), Archiver.Answer(node.Archiver, UploadHandOver.Question)?.Length);
+        Assert.Equal(sizeof(ulong), node.Archiver!.AnswerHandOver().Length);
 
         var stop = node.DisposeAsync();
-        var answer = Archiver.Answer(node.Archiver, UploadHandOver.Question);
+        var answer = node.Archiver.AnswerHandOver();
         await stop;
-        Assert.Equal(0, answer?.Length);
-    }
-
-    [Fact]
-    public void ANodeWithoutAnArchiveTakesNoneAndLeavesOtherQuestionsAlone()
-    {
-        Assert.Equal(0, Archiver.Answer(own: null, UploadHandOver.Question)?.Length);
-        Assert.Null(Archiver.Answer(own: null, "disk"u8));
+        Assert.Empty(answer);
     }
 }

@@ -262,7 +262,11 @@ public sealed class EvictionTests : IDisposable
         {
             Read(follower, Names("key", 20_000));
             Assert.Equal(round, asked);
-            Assert.All(follower.Reads.TakeReports(bytesMax: 1000), report => Assert.True(report.Length <= 1000 && leader.TryAddReport(Store, report)));
+            foreach (var report in follower.Reads.TakeReports(bytesMax: 1000))
+            {
+                Assert.True(report.Length <= 1000 && ReadLog.Report.Matches(report));
+                leader.AddReport(Store, report.AsSpan(ReadLog.Report.Name.Length));
+            }
         }
 
         using var view = Store.OpenView();

@@ -85,10 +85,6 @@ internal interface IFeature
     {
     }
 
-    /// <summary>Answers a short question of another member. Any thread.</summary>
-    /// <returns>Null: the question is not for this feature.</returns>
-    byte[]? AnswerMember(ReadOnlySpan<byte> question) => null;
-
     /// <summary>Adds to the answer of <c>/metrics</c>. Any thread.</summary>
     void WriteMetrics(MetricsText text, IFeatureHost host)
     {

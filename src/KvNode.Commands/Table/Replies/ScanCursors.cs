@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Security.Cryptography;
 
@@ -26,13 +25,17 @@ internal sealed class ScanCursors(ulong? first = null)
 
     private ulong _counter = first ?? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
+    /// <summary>Asks where the walk of a cursor goes on. The cursor alone is the question, so no other one may have 8 bytes.</summary>
+    public static MemberQuestion Question { get; } = new("", ArgumentShape.Numbers(1), firstRelease: "1.0.0");
+
+    /// <summary>Asks for the walk's <see cref="ScanProgress"/> too.</summary>
+    public static MemberQuestion ProgressQuestion { get; } = new("scan progress", ArgumentShape.Numbers(1), firstRelease: "1.3.0");
+
     /// <summary>The id of the node that gives them out.</summary>
     public ulong Node { get; set; }
 
     /// <summary>No cursor was given out or adopted. Only for a table that one thread has for itself.</summary>
     public bool IsUnused => _latest.Newest is null;
-
-    private static ReadOnlySpan<byte> ProgressQuestion => "scan progress"u8;
 
     /// <summary>Makes an unused table count from another number on.</summary>
     public void Restart(ulong counter) => _counter = counter;
@@ -86,32 +89,20 @@ internal sealed class ScanCursors(ulong? first = null)
 
     /// <summary>The question to the node that gave out a cursor.</summary>
     /// <param name="withProgress">A node of release 1.2.0 answers this question with nothing.</param>
-    public static byte[] Ask(ulong cursor, bool withProgress = false)
-    {
-        var question = new byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(question, cursor);
-        return withProgress ? [.. ProgressQuestion, .. question] : question;
-    }
+    public static byte[] Ask(ulong cursor, bool withProgress = false) => (withProgress ? ProgressQuestion : Question).EncodeNumbers(cursor);
 
-    /// <summary>Answers another node. ON THE WIRE: the question, the progress if it is wanted, and the key or field at which the walk goes on.
-    /// An unknown cursor gets nothing.</summary>
-    public byte[] Answer(ReadOnlySpan<byte> question)
-    {
-        var withProgress = question.StartsWith(ProgressQuestion);
-        var cursor = withProgress ? question[ProgressQuestion.Length..] : question;
-        if (cursor.Length != sizeof(ulong) || !TryFind(BinaryPrimitives.ReadUInt64LittleEndian(cursor), out var next, out var progress))
-        {
-            return [];
-        }
+    /// <summary>Answers another node. ON THE WIRE: the question, and the key or field at which the walk goes on. An unknown cursor gets nothing.</summary>
+    public byte[] Answer(ReadOnlySpan<byte> cursor) => TryFind(MemberQuestion.NumberIn(cursor), out var next) ? [.. Question.Encode(cursor), .. next] : [];
 
-        return withProgress ? [.. question, .. progress.Encode(), .. next] : [.. question, .. next];
-    }
+    /// <summary>As <see cref="Answer"/>, with the progress between the question and the key.</summary>
+    public byte[] AnswerWithProgress(ReadOnlySpan<byte> cursor) =>
+        TryFind(MemberQuestion.NumberIn(cursor), out var next, out var progress) ? [.. ProgressQuestion.Encode(cursor), .. progress.Encode(), .. next] : [];
 
     /// <summary>Takes such an answer. The cursor is then known here too.</summary>
     /// <returns>False when the other node does not know the cursor either.</returns>
     public bool TryAdopt(ulong cursor, ReadOnlySpan<byte> answer)
     {
-        var withProgress = answer.StartsWith(ProgressQuestion);
+        var withProgress = answer.StartsWith(ProgressQuestion.Name);
         var question = Ask(cursor, withProgress);
         var nextAt = question.Length + (withProgress ? ScanProgress.Bytes : 0);
         if (answer.Length < nextAt || !answer.StartsWith(question))

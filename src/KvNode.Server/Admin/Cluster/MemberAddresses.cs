@@ -24,6 +24,8 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
     // False while no node has announced an address. A redirect then needs no list of the members.
     private volatile bool _hasAnnounced = announced.Length > 0;
 
+    public static MemberQuestion Question { get; } = new("client-addresses", ArgumentShape.None, firstRelease: "1.2.0");
+
     /// <summary>Empty: this node has no Sentinel port.</summary>
     public string OwnSentinel { get; set; } = "";
 
@@ -40,8 +42,6 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
 
     /// <summary>Hears that a member announces another address.</summary>
     public Action? AnnouncedChanged { get; init; }
-
-    private static ReadOnlyMemory<byte> Question { get; } = "client-addresses"u8.ToArray();
 
     private Told Own => new(announced, OwnSentinel) { Priority = OwnPriority, Zone = OwnZone, Durability = OwnDurability };
 
@@ -89,9 +89,7 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
         return AddressOf(leader == status.LeaderAddress ? status.LeaderId : status.Members.FirstOrDefault(member => member.Address == leader).Id, leader, status);
     }
 
-    /// <returns>Null for another question.</returns>
-    public byte[]? Answer(ReadOnlySpan<byte> question) => !question.SequenceEqual(Question.Span) ? null : Encoding.UTF8.GetBytes(string.Concat(
-        _others.Prepend(new(engine.Status.NodeId, Own)).Select(static one => one.Value.LineOf(one.Key))));
+    public byte[] Answer() => Encoding.UTF8.GetBytes(string.Concat(_others.Prepend(new(engine.Status.NodeId, Own)).Select(static one => one.Value.LineOf(one.Key))));
 
     /// <summary>Once a second; it does not wait for the answers.</summary>
     /// <param name="notes">A node that joins has a connection before it is a member.</param>
@@ -115,7 +113,7 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
 
     private async Task AskAsync(ulong member)
     {
-        if (await engine.AskHostAsync(member, Question) is not { } answer)
+        if (await engine.AskHostAsync(member, Question.Encode()) is not { } answer)
         {
             return;
         }

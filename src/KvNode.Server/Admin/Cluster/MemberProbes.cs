@@ -84,7 +84,7 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
             }
 
             var began = Stopwatch.GetTimestamp();
-            var answer = await engine.AskHostAsync(member, MemberDisk.Question);
+            var answer = await engine.AskHostAsync(member, MemberDisk.Question.Encode());
             var time = Stopwatch.GetElapsedTime(began);
             if (answer is not null)
             {

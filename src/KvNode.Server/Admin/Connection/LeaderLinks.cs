@@ -1,13 +1,12 @@
-using System.Buffers.Binary;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
 /// <summary>Tells whether the leader has lost its link to a member. Such a member can serve no write and no linearizable read.</summary>
-/// <remarks>ON THE WIRE: the question is <c>unlinked</c> and the member's u64 id, little-endian. The answer is the byte 1 for yes, and else empty.</remarks>
+/// <remarks>ON THE WIRE: the argument is the member's id. The answer is the byte 1 for yes, and else empty.</remarks>
 internal static class LeaderLinks
 {
-    private static ReadOnlySpan<byte> Question => "unlinked"u8;
+    public static MemberQuestion Question { get; } = new("unlinked", ArgumentShape.Numbers(1), firstRelease: "1.3.0");
 
     /// <returns>False also when no leader answers.</returns>
     public static async Task<bool> IsLostAsync(IConsensusEngine engine, ulong member)
@@ -18,22 +17,10 @@ internal static class LeaderLinks
             return IsLost(status, member);
         }
 
-        var question = new byte[Question.Length + sizeof(ulong)];
-        Question.CopyTo(question);
-        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(Question.Length), member);
-        return await engine.AskHostAsync(status.LeaderId, question) is [1];
+        return await engine.AskHostAsync(status.LeaderId, Question.EncodeNumbers(member)) is [1];
     }
 
-    /// <returns>Null for another question.</returns>
-    public static byte[]? Answer(IConsensusEngine engine, ReadOnlySpan<byte> question)
-    {
-        if (question.Length != Question.Length + sizeof(ulong) || !question.StartsWith(Question))
-        {
-            return null;
-        }
-
-        return IsLost(engine.Status, BinaryPrimitives.ReadUInt64LittleEndian(question[Question.Length..])) ? [1] : [];
-    }
+    public static byte[] Answer(IConsensusEngine engine, ReadOnlySpan<byte> argument) => IsLost(engine.Status, MemberQuestion.NumberIn(argument)) ? [1] : [];
 
     private static bool IsLost(NodeStatus status, ulong id) => status.Role == RaftRole.Leader && !status.Members.Any(member => member.Id == id && status.IsReachable(member));
 }

@@ -10,26 +10,25 @@ namespace KvNode.Server.Admin;
 
 /// <summary>Runs a <see cref="ClientRequest"/> at all members that it may concern. It fails unless each of them answers, but a list
 /// leaves out a member that the leader has lost too.</summary>
-/// <remarks>ON THE WIRE, little-endian. A release before 1.3.0 answers nothing.
+/// <remarks>ON THE WIRE, little-endian.
 /// <code>
-/// question         = "connections" i64 caller, i64 first id, the command
+/// argument         = i64 caller, i64 first id, the command
 /// answer of LIST   = i64 first id of the next page or 0, lines
 /// answer of others = i64 changed connections
 /// </code></remarks>
 internal static class MemberClients
 {
-    private static ReadOnlySpan<byte> Question => "connections"u8;
+    private const int FirstIdOffset = sizeof(long);
+    private const int CommandOffset = FirstIdOffset + sizeof(long);
 
-    private static int FirstIdOffset => Question.Length + sizeof(long);
-
-    private static int CommandOffset => FirstIdOffset + sizeof(long);
+    public static MemberQuestion Question { get; } = new("connections", ArgumentShape.AtLeast(CommandOffset + 1), firstRelease: "1.3.0");
 
     public static async ValueTask RunAsync(AsyncContext cx)
     {
         // Thousands of connections take too long for a socket loop.
         await Task.Yield();
         var command = CommandArgs.Encode(cx.Args);
-        if (CommandOffset + command.Length > IPeerNotes.BytesMax)
+        if (Question.Name.Length + CommandOffset + command.Length > IPeerNotes.BytesMax)
         {
             RespError.Because(cx.Reply, $"the filters are longer than {IPeerNotes.BytesMax >> 10} KiB, which is the most at the balancer port");
             return;
@@ -62,26 +61,20 @@ internal static class MemberClients
     }
 
     /// <param name="node">Null: it has not begun to take clients.</param>
-    /// <returns>Null for another question.</returns>
-    public static byte[]? Answer(INodeControl? node, ReadOnlySpan<byte> question)
+    public static byte[] Answer(INodeControl? node, ReadOnlySpan<byte> argument)
     {
-        if (question.Length <= CommandOffset || !question.StartsWith(Question))
-        {
-            return null;
-        }
-
         if (node is null)
         {
             return Encode(0, []);
         }
 
         using var refusal = new RespWriter();
-        var caller = BinaryPrimitives.ReadInt64LittleEndian(question[Question.Length..]);
-        var args = CommandReader.Parse(question[CommandOffset..].ToArray());
+        var caller = BinaryPrimitives.ReadInt64LittleEndian(argument);
+        var args = CommandReader.Parse(argument[CommandOffset..].ToArray());
         return ClientRequest.Read(new ClientCall(args, refusal, node, caller) { IsClusterWide = true, IsForwarded = true }) switch
         {
             null => [],
-            { Action: ClientAction.List } request => PageOf(request.ClientsAt(node), BinaryPrimitives.ReadInt64LittleEndian(question[FirstIdOffset..])),
+            { Action: ClientAction.List } request => PageOf(request.ClientsAt(node), BinaryPrimitives.ReadInt64LittleEndian(argument[FirstIdOffset..])),
             var request => Encode(request.Change(node, caller: null), []),
         };
     }
@@ -112,7 +105,7 @@ internal static class MemberClients
         do
         {
             cx.Gone.ThrowIfCancellationRequested();
-            byte[] question = [.. Question, .. Encode(cx.Client.Id, Encode(number, command))];
+            var question = Question.Encode(Encode(cx.Client.Id, Encode(number, command)));
             var answer = await engine.AskHostAsync(member.Id, question);
             if (answer is null && action == ClientAction.List && await LeaderLinks.IsLostAsync(engine, member.Id))
             {

@@ -4,32 +4,24 @@ using KvNode.Raft;
 namespace KvNode.Server.Admin;
 
 /// <summary>The number of other members that have a committed entry in their logs, for one WAIT. Only the leader knows it, so a follower asks.</summary>
-/// <remarks>ON THE WIRE, little-endian: the question is <c>copies</c>, u64 index, u64 the asking member. The answer is an i32.
-/// It is empty from a node that does not lead, and from a release before 1.3.0.</remarks>
+/// <remarks>ON THE WIRE, little-endian: the argument is the index and the id of the asking member. The answer is an i32.
+/// It is empty from a node that does not lead.</remarks>
 internal sealed class MemberCopies(INodeControl node, ulong index)
 {
-    private const int NumbersBytes = 2 * sizeof(ulong);
-
     private Task _asking = Task.CompletedTask;
     private volatile int _told;
 
-    private static ReadOnlySpan<byte> Question => "copies"u8;
+    public static MemberQuestion Question { get; } = new("copies", ArgumentShape.Numbers(2), firstRelease: "1.3.0");
 
-    /// <returns>Null for another question.</returns>
-    public static byte[]? Answer(IConsensusEngine engine, ReadOnlySpan<byte> question)
+    public static byte[] Answer(IConsensusEngine engine, ReadOnlySpan<byte> argument)
     {
-        if (question.Length != Question.Length + NumbersBytes || !question.StartsWith(Question))
-        {
-            return null;
-        }
-
         if (engine.Status is not { Role: RaftRole.Leader } status)
         {
             return [];
         }
 
-        var entry = BinaryPrimitives.ReadUInt64LittleEndian(question[Question.Length..]);
-        var asking = BinaryPrimitives.ReadUInt64LittleEndian(question[^sizeof(ulong)..]);
+        var entry = MemberQuestion.NumberIn(argument, position: 0);
+        var asking = MemberQuestion.NumberIn(argument, position: 1);
         var answer = new byte[sizeof(int)];
         BinaryPrimitives.WriteInt32LittleEndian(answer, CountAtLeader(status, entry, asking));
         return answer;
@@ -63,10 +55,7 @@ internal sealed class MemberCopies(INodeControl node, ulong index)
 
     private async Task AskAsync(IConsensusEngine engine, NodeStatus status)
     {
-        var question = new byte[Question.Length + NumbersBytes];
-        Question.CopyTo(question);
-        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(Question.Length), index);
-        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(^sizeof(ulong)), status.NodeId);
+        var question = Question.EncodeNumbers(index, status.NodeId);
         if (await engine.AskHostAsync(status.LeaderId, question) is { Length: sizeof(int) } answer)
         {
             _told = BinaryPrimitives.ReadInt32LittleEndian(answer);

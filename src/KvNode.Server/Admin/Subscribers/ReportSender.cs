@@ -8,7 +8,7 @@ namespace KvNode.Server.Admin;
 
 /// <summary>Gives the commands of <see cref="SubscriberCounts"/> to the log. A follower asks the leader for that, because <c>--follower</c> may forbid it
 /// to forward writes. Any thread.</summary>
-/// <remarks>ON THE WIRE: the question is <c>subscribers </c> and the command. The answer is one byte: 1 if the leader's disk is full, else 0.</remarks>
+/// <remarks>ON THE WIRE: the argument is the command. The answer is one byte: 1 if the leader's disk is full, else 0.</remarks>
 internal sealed class ReportSender(IFeatureHost host, IConsensusEngine engine)
 {
     private const byte Full = 1;
@@ -18,11 +18,11 @@ internal sealed class ReportSender(IFeatureHost host, IConsensusEngine engine)
 
     private volatile bool _isStopped;
 
+    public static MemberQuestion Question { get; } = new("subscribers ", ArgumentShape.AtLeast(0), firstRelease: "1.3.0");
+
     /// <summary>This node can bring a write into the log and apply it, as far as it knows.</summary>
     public bool CanSend => !_isStopped
         && engine.Status is { LeaderId: not 0, Level: >= ClusterLevel.Fourth, Refusal: null, IsRemoved: false, IsLeftBehind: false, IsLoading: false };
-
-    private static ReadOnlySpan<byte> Question => "subscribers "u8;
 
     /// <summary>Repeats a command until this node has applied it.</summary>
     /// <returns>False: the log takes no writes now. The command may still be applied.</returns>
@@ -70,21 +70,14 @@ internal sealed class ReportSender(IFeatureHost host, IConsensusEngine engine)
             return !reply.AsSpan().StartsWith("-MISCONF"u8);
         }
 
-        byte[] question = [.. Question, .. command];
-        return await engine.AskHostAsync(status.LeaderId, question) is not [Full];
+        return await engine.AskHostAsync(status.LeaderId, Question.Encode(command)) is not [Full];
     }
 
-    /// <inheritdoc cref="IFeature.AnswerMember"/>
-    public byte[]? Answer(ReadOnlySpan<byte> question)
+    public byte[] Answer(ReadOnlySpan<byte> command)
     {
-        if (!question.StartsWith(Question))
-        {
-            return null;
-        }
-
         if (host.IsLeader && CanSend)
         {
-            _ = host.ProposeAsync(question[Question.Length..]);
+            _ = host.ProposeAsync(command);
         }
 
         return [engine.Status.WriteRefusal is null ? (byte)0 : Full];

@@ -29,7 +29,7 @@ internal sealed class SubscribersFeature : IFeature
 
     public void BeginTerm(WriteView view) => _reporter?.Wake();
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => _sender?.Answer(question);
+    public byte[] AnswerReport(ReadOnlySpan<byte> command) => _sender?.Answer(command) ?? [];
 
     public void Poll(IFeatureHost host)
     {

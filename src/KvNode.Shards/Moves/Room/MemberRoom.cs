@@ -5,9 +5,9 @@ using KvNode.Storage;
 namespace KvNode.Shards.Moves.Room;
 
 /// <summary>The room on one member's disks, as it tells its leader.</summary>
-/// <remarks>ON THE WIRE, little-endian. Release 1.1.0 takes the question for one about an unknown cursor, and its answer is empty.
+/// <remarks>ON THE WIRE, little-endian.
 /// <code>
-/// question = "move" index:u64      a member that has applied this index flushes it; 0: no flush
+/// argument = index:u64      a member that has applied this index flushes it; 0: no flush
 /// answer   = spare:i64 reserve:i64 log:i64 import:i64 trim:i64 applied:u64 durable:u64 full:i64      full is a Fullness
 /// </code></remarks>
 /// <param name="SpareBytes">Free space and free pages of the store, beyond the reserve. Negative: the reserve is touched.</param>
@@ -26,30 +26,18 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
     // The log has so much in its present segment, also on a full disk.
     private const long LogBytesMin = 256 << 10;
 
+    public static MemberQuestion Question { get; } = new("move", ArgumentShape.Numbers(1), firstRelease: "1.2.0");
+
     /// <summary>The leader fills it in.</summary>
     public string Address { get; init; } = "";
 
-    private static ReadOnlySpan<byte> Name => "move"u8;
-
-    public static byte[] Question(ulong flushIndex)
+    /// <returns>Empty: the system does not tell, or the node stops.</returns>
+    public static byte[] Answer(IFeatureHost host, ulong flushIndex)
     {
-        byte[] question = [.. Name, .. new byte[sizeof(ulong)]];
-        BinaryPrimitives.WriteUInt64LittleEndian(question.AsSpan(Name.Length), flushIndex);
-        return question;
-    }
-
-    /// <returns>Null: the question is another one. Empty: the system does not tell, or the node stops.</returns>
-    public static byte[]? Answer(IFeatureHost host, ReadOnlySpan<byte> question)
-    {
-        if (question.Length != Name.Length + sizeof(ulong) || !question.StartsWith(Name))
-        {
-            return null;
-        }
-
         try
         {
-            var (status, index) = (host.Store.Status, BinaryPrimitives.ReadUInt64LittleEndian(question[Name.Length..]));
-            if (status.DurableIndex < index && index <= status.AppliedIndex)
+            var status = host.Store.Status;
+            if (status.DurableIndex < flushIndex && flushIndex <= status.AppliedIndex)
             {
                 host.Store.RequestFlush();
             }

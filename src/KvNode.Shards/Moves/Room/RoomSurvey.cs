@@ -60,8 +60,8 @@ internal sealed class RoomSurvey(IFeatureHost host, TimeProvider time)
 
     private async Task<MemberRoom?> AskAsync(ulong member, ulong flushIndex)
     {
-        var (engine, question) = (host.Part<IConsensusEngine>()!, MemberRoom.Question(flushIndex));
-        var answer = member == engine.Status.NodeId ? MemberRoom.Answer(host, question) : await engine.AskHostAsync(member, question);
+        var engine = host.Part<IConsensusEngine>()!;
+        var answer = member == engine.Status.NodeId ? MemberRoom.Answer(host, flushIndex) : await engine.AskHostAsync(member, MemberRoom.Question.EncodeNumbers(flushIndex));
 
         // The answer may come on a thread of Raft.
         await Task.Yield();

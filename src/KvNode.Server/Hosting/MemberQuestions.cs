@@ -1,0 +1,60 @@
+using KvNode.Archive.Writing;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Replies;
+using KvNode.Raft;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
+#if !WITHOUT_TRANSFER
+using KvNode.Shards.Moves;
+using KvNode.Shards.Moves.Room;
+using KvNode.Shards.Overview;
+using KvNode.Shards.Records;
+using KvNode.Shards.Startup;
+#endif
+using KvNode.Storage;
+#if !WITHOUT_TRANSFER
+using KvNode.Transfer.Mirrors;
+#endif
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Lists every question that a member answers for another one. A new question adds one line here.</summary>
+/// <remarks>Some facts are in no log, because they belong to one node: the free space of its disk, its connections, or where a SCAN that it began
+/// goes on. Another member asks for them with <see cref="IConsensusEngine.AskHostAsync"/>. The class that knows the format of a question has its
+/// <see cref="MemberQuestion"/>, because most askers are in lower projects. All questions share one space of bytes, so only a complete list lets
+/// the <see cref="QuestionTable"/> refuse two that collide.</remarks>
+internal static class MemberQuestions
+{
+    /// <param name="control">Gives null until the node has recovered.</param>
+    public static QuestionTable TableOf(
+        IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, Func<INodeControl?> control)
+    {
+        var state = executor.State;
+        var archiver = state.Feature<ArchiveFeature>().Archiver;
+        return new QuestionTable(
+        [
+            new(ScanCursors.Question, executor.Cursors.Answer),
+            new(ScanCursors.ProgressQuestion, executor.Cursors.AnswerWithProgress),
+            new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
+            new(MemberDisk.Question, _ => probes.OwnDisk?.Encode() ?? []),
+            new(MemberSize.Question, _ => MemberSize.Encode(store)),
+            new(MemberAddresses.Question, _ => addresses.Answer()),
+            new(StartupWatch.Question, _ => startup.Answer()),
+            new(MemberCopies.Question, argument => MemberCopies.Answer(engine, argument)),
+            new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
+            new(LeaderLinks.Question, argument => LeaderLinks.Answer(engine, argument)),
+            new(ReportSender.Question, state.Feature<SubscribersFeature>().AnswerReport),
+            new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
+            new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),
+            new(UploadHandOver.Question, _ => archiver?.AnswerHandOver() ?? []),
+            new(UploadRequest.Question, argument => UploadRequest.Answer(archiver, argument)),
+#if !WITHOUT_TRANSFER
+            new(MirrorCalls.Question, state.Feature<MirrorsFeature>().Calls.Answer),
+            new(MemberRoom.Question, state.Feature<MovesFeature>().AnswerRoom),
+            new(MemberProgress.Question, _ => state.Feature<OverviewFeature>().AnswerProgress()),
+            new(StartCheck.Question, _ => state.Feature<StartCheckFeature>().AnswerConfirmed()),
+            new(MemberStanding.Question, _ => state.Feature<CopyCheckFeature>().AnswerStanding()),
+#endif
+        ]);
+    }
+}
