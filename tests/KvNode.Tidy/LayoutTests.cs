@@ -65,7 +65,8 @@ public sealed partial class LayoutTests
     {
         var code = FolderArrows.CodeOf(Server);
         Assert.Contains("Feature.Of<ArchiveFeature>()", code[$"{Server}/Hosting/Features.cs"], StringComparison.Ordinal);
-        SourceTree.ExpectNone(SourceTree.Under([$"{Server}/Execution", $"{Server}/Sessions"], ".cs").Append($"{Server}/Hosting/Node.cs")
+        SourceTree.ExpectNone(SourceTree.Under([$"{Server}/Execution", $"{Server}/Sessions"], ".cs")
+            .Concat("Node Admission Periodic NodeFeatures".Split(' ').Select(static name => $"{Server}/Hosting/{name}.cs"))
             .Where(file => code[file].Contains("archiv", StringComparison.OrdinalIgnoreCase)));
     }
 

@@ -2,12 +2,13 @@ using KvNode.Commands.Stats;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Sessions;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, of stalled or refused writes,
 /// of guarded flushes, and of a held cluster level.</summary>
-internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientList clients, ILogger log)
+internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats stats, ClientList clients, ILogger log)
 {
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private readonly StallWatch _stalls = new(Environment.TickCount64);
@@ -19,19 +20,20 @@ internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientL
     private int _heldLevelLogged;
 
     /// <summary>Once a second.</summary>
-    public void Poll(NodeStatus status, long stalledMicroseconds, long guardedFlushes)
+    public void Poll(NodeStatus status)
     {
+        var storeStatus = store.Status;
         MeasureLog();
         WatchConnections();
         WatchRefusals(status.Refusal);
         WatchLevelHold(status);
-        if (guardedFlushes > _guardedLogged)
+        if (storeStatus.GuardedFlushes > _guardedLogged)
         {
-            _guardedLogged = guardedFlushes;
-            Log.FlushGuarded(log, guardedFlushes);
+            _guardedLogged = storeStatus.GuardedFlushes;
+            Log.FlushGuarded(log, storeStatus.GuardedFlushes);
         }
 
-        if (_stalls.TryWarn(Environment.TickCount64, stalledMicroseconds, out var percent))
+        if (_stalls.TryWarn(Environment.TickCount64, storeStatus.StallMicroseconds, out var percent))
         {
             Log.WritesStalled(log, percent, StallWatch.WindowSeconds);
         }
