@@ -1,4 +1,3 @@
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
