@@ -443,9 +443,9 @@ public ref struct Collection
 
     private readonly void TellMember(WriteView writer, byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
     {
-        if (writer.KeyWatcher is { } watcher && _hasExisted && kind == Member && Database < StoreLimits.DatabasesMax)
+        if (writer.KeyWatcher is not null && _hasExisted && kind == Member && Database < StoreLimits.DatabasesMax)
         {
-            watcher.ChangingMember(new MemberChange { View = _view, Key = _key, Kind = Tag, Member = member, Value = value });
+            writer.Observers.ChangingMember(_view, _key, Tag, member, value);
         }
     }
 

@@ -6,20 +6,16 @@ namespace KvNode.Storage;
 public readonly ref struct ImportedWrites
 {
     private readonly WriteView _view;
-    private readonly IKeyWatcher? _keyWatcher;
-    private readonly IWrittenKeys? _writtenKeys;
-    private readonly bool _wasJournalOn;
+    private readonly KeyObservers.Muted _muted;
     private readonly long _revision;
     private readonly long _clockMs;
     private readonly long _earliestExpiryMs;
 
     public ImportedWrites(WriteView view)
     {
-        (_view, _keyWatcher, _writtenKeys) = (view, view.KeyWatcher, view.WrittenKeys);
+        _view = view;
         (_revision, _clockMs, _earliestExpiryMs) = (view.Revision, view.ClockMs, view.EarliestExpiryMs);
-        (view.KeyWatcher, view.WrittenKeys) = (null, null);
-        _wasJournalOn = view.Journal.IsOn;
-        view.Journal.IsOn = false;
+        _muted = view.Observers.Mute();
         At(_revision);
     }
 
@@ -35,7 +31,6 @@ public readonly ref struct ImportedWrites
     public void Dispose()
     {
         _view.SetMoment(_revision, _clockMs, _earliestExpiryMs);
-        (_view.KeyWatcher, _view.WrittenKeys) = (_keyWatcher, _writtenKeys);
-        _view.Journal.IsOn = _wasJournalOn;
+        _view.Observers.Unmute(_muted);
     }
 }

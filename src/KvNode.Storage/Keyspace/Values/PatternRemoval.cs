@@ -60,9 +60,8 @@ public static class PatternRemoval
                     continue;
                 }
 
-                view.KeyWatcher?.Removing(database, key);
+                view.Observers.RemovingMatch(database, key);
                 view.Watcher?.Remove(database, key);
-                view.WrittenKeys?.NoteLoss(database, key);
                 if (ranged > 0 || (singles >= singlesMax && singles * PassedPerMatchMax >= passed))
                 {
                     view.Sizes?.Replace(table, HeadSize.Of(key.Length, keys.StoredHead), default);

@@ -24,7 +24,7 @@ internal static class StringCopies
             view.PutWhole(database, key, value.Join(), expireAtMs);
         }
 
-        view.WrittenKeys?.Note(database, key);
+        view.Observers.Stored(database, key);
     }
 
     /// <summary>A long copy has no chunks for its zeros.</summary>
@@ -44,6 +44,6 @@ internal static class StringCopies
             view.PutWhole(database, key, value.Join(), ValueHead.ExpireAt(stored));
         }
 
-        view.WrittenKeys?.Note(database, key);
+        view.Observers.Stored(database, key);
     }
 }

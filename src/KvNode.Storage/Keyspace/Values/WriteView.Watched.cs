@@ -9,13 +9,8 @@ public sealed partial class WriteView
     /// <summary>Hears of all changes in the databases of clients; null: nobody wants to know.</summary>
     public IValueWatcher? ValueWatcher { get; set; }
 
-    /// <inheritdoc cref="StoreStatus.KeyChanges"/>
-    public long KeyChanges { get; set; }
-
     /// <summary>The <see cref="ValueWatcher"/>; null also for a database that is no client's.</summary>
     internal IValueWatcher? Watcher => Database < StoreLimits.DatabasesMax ? ValueWatcher : null;
-
-    private void CountChange(int database) => KeyChanges += database < StoreLimits.DatabasesMax ? 1 : 0;
 
     private void TellMove(ReadOnlySpan<byte> key, int database, ReadOnlySpan<byte> newKey, ValueKind kind)
     {

@@ -77,13 +77,17 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>The commands remember here whether new collections get a <see cref="StoredOrder"/>. It is null in a new batch and after an undo.</summary>
     public bool? KeepsOrder { get; set; }
 
-    /// <summary>Hears of the collections that are written; null: nobody wants to know.</summary>
-    public IWrittenKeys? WrittenKeys { get; set; }
+    /// <inheritdoc cref="KeyObservers.WrittenKeys"/>
+    public IWrittenKeys? WrittenKeys { get => Observers.WrittenKeys; set => Observers.WrittenKeys = value; }
 
-    /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
-    public IKeyWatcher? KeyWatcher { get; set; }
+    /// <inheritdoc cref="KeyObservers.KeyWatcher"/>
+    public IKeyWatcher? KeyWatcher { get => Observers.KeyWatcher; set => Observers.KeyWatcher = value; }
 
-    public KeyJournal Journal { get; } = new();
+    /// <inheritdoc cref="KeyObservers.Journal"/>
+    public KeyJournal Journal => Observers.Journal;
+
+    /// <inheritdoc cref="KeyObservers.KeyChanges"/>
+    public long KeyChanges { get => Observers.KeyChanges; set => Observers.KeyChanges = value; }
 
     /// <summary>The memory of the keys and values in the write buffer. Nodes differ in this.</summary>
     public long BufferedBytes => Layers.Top.RecordBytes;
@@ -92,6 +96,8 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
+
+    internal KeyObservers Observers { get; } = new();
 
     internal InlineDrafts Drafts { get; } = new();
 
@@ -257,8 +263,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         Meter.Write((long)key.Length + ValueHead.Payload(stored).Length);
-        KeyWatcher?.Changing(Database, key);
-        Journal.Note(Database, key);
+        Observers.Overwriting(Database, key);
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
@@ -306,8 +311,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         Meter.Write(key.Length);
-        KeyWatcher?.Changing(Database, key);
-        WrittenKeys?.NoteLoss(Database, key);
+        Observers.Removing(Database, key);
         DeleteKey(key);
         return true;
     }
@@ -335,7 +339,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>For <see cref="PatternRemoval"/>, which has told the watchers.</summary>
     internal void DeleteRange(RangeTombstone range)
     {
-        CountChange(Database);
+        Observers.Deleting(Database);
         Layers.DeleteRange(range);
         _published = range.Sequence;
     }
@@ -346,10 +350,8 @@ public sealed partial class WriteView : KeyspaceView
         // The walk meets deleted keys too, so it has one price.
         Meter.Visit(0, KeysRemovedSinglyMax / 4);
         using var paused = Meter.Pause();
-        CountChange(Database);
-        KeyWatcher?.Clearing(Database);
+        Observers.Clearing(Database);
         Watcher?.Clear(Database);
-        WrittenKeys?.NoteAll();
         var singlyMax = Tables.IsFurther(Table) ? FurtherKeysRemovedSinglyMax : KeysRemovedSinglyMax;
         using var keys = Scan();
         for (var passed = 0; keys.Records.Step(); passed++)
@@ -395,13 +397,10 @@ public sealed partial class WriteView : KeyspaceView
         var databases = new SortedSet<int>([.. ListDatabases(), .. ListDatabases(isAside: true)]);
         foreach (var database in databases)
         {
-            CountChange(database);
-            KeyWatcher?.Replacing(database);
-            Journal.NoteSwap(this, database, AsideOf(database));
+            Observers.Replacing(this, database);
         }
 
         ValueWatcher?.Replace();
-        WrittenKeys?.NoteAll();
         foreach (var database in databases)
         {
             SwapTables(database, AsideOf(database));
@@ -413,11 +412,8 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Gives each of two databases the keys of the other.</summary>
     public void SwapDatabases(int first, int second)
     {
-        CountChange(first);
-        KeyWatcher?.Swapping(first, second);
+        Observers.Swapping(this, first, second);
         ValueWatcher?.Swap(first, second);
-        Journal.NoteSwap(this, first, second);
-        WrittenKeys?.NoteAll();
         SwapTables(first, second);
     }
 
@@ -432,10 +428,10 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         Meter.Write(key.Length);
-        KeyWatcher?.Changing(Database, key);
+        Observers.Moving(Database, key);
         var info = ValueHead.Info(stored);
         PutAgain(database, newKey, stored, info.ExpireAtMs);
-        WrittenKeys?.NoteLoss(Database, key);
+        Observers.Moved(Database, key);
         DeleteKey(key);
         TellMove(key, database, newKey, info.Kind);
         return true;
@@ -596,7 +592,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         PutKey(table, key, head[..length], payload);
-        WrittenKeys?.Note(database, key);
+        Observers.Stored(database, key);
     }
 
     /// <summary>Before a key is stored. The disk takes no longer one, and would refuse it when nobody knows any more which entry wrote it.</summary>
@@ -604,18 +600,7 @@ public sealed partial class WriteView : KeyspaceView
     internal void BeginPut(int database, ReadOnlySpan<byte> key, bool isAmended = false)
     {
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
-        if (isAmended)
-        {
-            KeyWatcher?.Amending(database, key);
-        }
-        else
-        {
-            KeyWatcher?.Changing(database, key);
-        }
-
-        WrittenKeys?.NoteLoss(database, key);
-        Journal.Note(database, key);
-        CountChange(database);
+        Observers.Changing(database, key, isAmended);
     }
 
     /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>
@@ -672,7 +657,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Stores the tombstone of a key, and nothing else.</summary>
     internal void DeleteKey(ReadOnlySpan<byte> key)
     {
-        CountChange(Database);
+        Observers.Deleting(Database);
         Sizes?.Replace(Table, Sizes.Find(Table, key), default);
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }
@@ -733,7 +718,7 @@ public sealed partial class WriteView : KeyspaceView
         Meter.Write(key.Length);
         BeginPut(Database, key, isAmended);
         StoreHead(key, info, id, count, metadata, order);
-        WrittenKeys?.Note(Database, key);
+        Observers.Stored(Database, key);
     }
 
     /// <summary>The same, but it tells no watcher and charges nothing.</summary>
@@ -757,7 +742,7 @@ public sealed partial class WriteView : KeyspaceView
         PutKey(Table, key, head[..length], items.Bytes);
         Drafts.Return(items.Draft);
         items.MoveTo(Layers.Top.Writer.LastValue[length..]);
-        WrittenKeys?.Note(Database, key);
+        Observers.Stored(Database, key);
     }
 
     internal void Begin(Layers layers, Pin pin, DiskReader reader, in PublishedState state, BigInteger tablesTaken)
