@@ -81,7 +81,7 @@ public abstract class KeyspaceView
     public const int SystemDatabase = DatabaseCode.System;
 
     /// <summary>The number of the database in which another state of this one can be made. No client sees it. See
-    /// <see cref="WriteView.TakeAside"/>.</summary>
+    /// <see cref="DatabaseWrites.TakeAside"/>.</summary>
     public static int AsideOf(int database) => database + DatabaseCode.FirstAside;
 
     private const int CachedKeysMax = 4096;

@@ -14,7 +14,7 @@ public static class PatternRemoval
     /// <returns>The number of keys that were removed.</returns>
     public static long RemoveMatching(this WriteView view, ReadOnlySpan<byte> pattern) => view.RemoveMatching(pattern, SinglesMin);
 
-    /// <summary>As <see cref="WriteView.Clear"/>.</summary>
+    /// <summary>As <see cref="DatabaseWrites.Clear"/>.</summary>
     /// <returns>The number of keys that were removed.</returns>
     public static long RemoveAll(this WriteView view)
     {

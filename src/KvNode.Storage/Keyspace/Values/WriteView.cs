@@ -13,7 +13,7 @@ public readonly struct WriteMark
 
     internal bool HasSwapped { get; init; }
 
-    internal ChangeTally Changes { get; init; }
+    internal ChangeMark Changes { get; init; }
 
     internal ulong Sequence { get; init; }
 
@@ -24,25 +24,21 @@ public readonly struct WriteMark
     internal PinnedRecord? Pinned { get; init; }
 }
 
-/// <summary>The one writer's view: what was published, and its own writes since. Nobody else sees them before the batch is
-/// published.</summary>
-/// <remarks>Call <see cref="BeginCommand"/> before each write command. Spans and cursors live until the next command begins.</remarks>
-public sealed partial class WriteView : KeyspaceView
+/// <summary>The one writer's view: what was published, and its own writes since. Nobody else sees them before the batch is published.</summary>
+/// <remarks>
+/// <para>A command must see the writes of the commands before it in its batch: an INCR reads what a SET has just stored. A reader must not, or it
+/// would see half a transaction. So each write gets the next sequence number, and only this view reads beyond the published one.
+/// Each write also charges the meter, and names its event to the <see cref="KeyObservers"/>. <see cref="DatabaseWrites"/> has the writes of whole databases.</para>
+/// <para>Call <see cref="BeginCommand"/> before each write command. Spans and cursors live until the next command begins.</para>
+/// </remarks>
+public sealed class WriteView : KeyspaceView
 {
     /// <summary>PERSISTED. The revision of every key that a release without revisions wrote.</summary>
     public const long FirstRevision = 1;
 
-    // A database with fewer keys is emptied key by key: that costs less than a table, of which there are 64.
-    private const int KeysRemovedSinglyMax = 1000;
-
-    // Further tables are plenty, and FLUSHALL may meet thousands of them.
-    private const int FurtherKeysRemovedSinglyMax = 8;
-
-    // The tables from here on are kept for databases that have none yet.
-    private const int SpareTablesEnd = Tables.End - (2 * StoreLimits.DatabasesMax);
-
     private readonly StoreNotes _notes;
     private readonly BatchSizes _sizes;
+    private ChangeTally _tally;
 
     // Writes after this sequence number are of this batch, and no range tombstone has deleted them.
     private ulong _published;
@@ -89,6 +85,9 @@ public sealed partial class WriteView : KeyspaceView
     /// <inheritdoc cref="KeyObservers.KeyChanges"/>
     public long KeyChanges { get => Observers.KeyChanges; set => Observers.KeyChanges = value; }
 
+    /// <summary>Hears of all changes in the databases of clients; null: nobody wants to know.</summary>
+    public IValueWatcher? ValueWatcher { get; set; }
+
     /// <summary>The memory of the keys and values in the write buffer. Nodes differ in this.</summary>
     public long BufferedBytes => Layers.Top.RecordBytes;
 
@@ -98,6 +97,9 @@ public sealed partial class WriteView : KeyspaceView
     internal ulong Sequence => Layers.Sequence;
 
     internal KeyObservers Observers { get; } = new();
+
+    /// <summary>The <see cref="ValueWatcher"/>; null also for a database that is no client's.</summary>
+    internal IValueWatcher? Watcher => Database < StoreLimits.DatabasesMax ? ValueWatcher : null;
 
     internal InlineDrafts Drafts { get; } = new();
 
@@ -160,7 +162,7 @@ public sealed partial class WriteView : KeyspaceView
     public void BeginCommand()
     {
         Revision += _isRevisionHeld ? 0 : 1;
-        _talliedKeyChanges = KeyChanges;
+        _tally.BeginCommand(KeyChanges);
         if (Meter.IsOn)
         {
             Layers.Top.Writer.Large.Reclaim(UndoScope.Budget, _sequenceBeforeBudget);
@@ -170,6 +172,15 @@ public sealed partial class WriteView : KeyspaceView
             Layers.Top.Writer.Unmark();
         }
     }
+
+    /// <summary>The present command has made so many more changes. Most commands make one, and need not say so.</summary>
+    public void NameChanges(long count) => _tally.Name(count);
+
+    /// <summary>Counts the changes of the command that ends. A script adds nothing to those of its commands.</summary>
+    public void TallyChanges() => _tally.EndCommand(KeyChanges);
+
+    /// <summary>The changes since the last call. Call it at the end of a batch, when no write can be undone any more.</summary>
+    public long TakeChanges() => _tally.Take();
 
     /// <summary>The present command gives its revision back, before it writes. It must change only the system database.</summary>
     public void ReturnRevision() => Revision -= _isRevisionHeld ? 0 : 1;
@@ -202,7 +213,7 @@ public sealed partial class WriteView : KeyspaceView
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
-            TellString(key, value, expireAtMs);
+            ValueMessages.TellString(this, key, value, expireAtMs);
         }
 
         if (value.Length <= StoreLimits.WholeStringBytesMax || !MayMakeChunks)
@@ -242,7 +253,7 @@ public sealed partial class WriteView : KeyspaceView
         BeginPut(Database, key);
         Meter.Write(key.Length);
         value.Save(Database, key, expireAtMs: 0);
-        TellCopy(Database, key);
+        ValueMessages.TellCopy(this, Database, key);
     }
 
     /// <summary>A string of this length that is made from other keys, or stored again, goes into chunks.</summary>
@@ -267,7 +278,7 @@ public sealed partial class WriteView : KeyspaceView
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
-            TellPart(key, ValueHead.Payload(stored), offset, part, ValueHead.ExpireAt(stored));
+            ValueMessages.TellPart(this, key, ValueHead.Payload(stored), offset, part, ValueHead.ExpireAt(stored));
         }
 
         ValueHead.SetRevision(stored, Revision);
@@ -344,79 +355,6 @@ public sealed partial class WriteView : KeyspaceView
         _published = range.Sequence;
     }
 
-    /// <summary>Removes every key of the database. A large one gets an empty table; the flush thread empties the old one.</summary>
-    public void Clear()
-    {
-        // The walk meets deleted keys too, so it has one price.
-        Meter.Visit(0, KeysRemovedSinglyMax / 4);
-        using var paused = Meter.Pause();
-        Observers.Clearing(Database);
-        Watcher?.Clear(Database);
-        var singlyMax = Tables.IsFurther(Table) ? FurtherKeysRemovedSinglyMax : KeysRemovedSinglyMax;
-        using var keys = Scan();
-        for (var passed = 0; keys.Records.Step(); passed++)
-        {
-            // Without a free table, after dozens of such calls within a moment, all keys are removed one by one.
-            if (passed == singlyMax && TryReplaceTable())
-            {
-                return;
-            }
-
-            if (keys.IsLive)
-            {
-                DeleteKey(keys.Key);
-            }
-        }
-    }
-
-    /// <summary>Removes every key of every database.</summary>
-    public void ClearAll()
-    {
-        var further = ListDatabases().Count - StoreLimits.Databases;
-        Meter.Visit(0, KeysRemovedSinglyMax + (further * KeysRemovedSinglyMax / StoreLimits.Databases));
-        var watcher = ValueWatcher;
-        watcher?.ClearAll();
-        ValueWatcher = null;
-        ClearEach(isAside: false);
-        ValueWatcher = watcher;
-    }
-
-    /// <summary>Removes every key of the databases aside.</summary>
-    public void ClearAside()
-    {
-        // Nobody knows of these keys.
-        var watcher = KeyWatcher;
-        KeyWatcher = null;
-        ClearEach(isAside: true);
-        KeyWatcher = watcher;
-    }
-
-    /// <summary>Gives each database the keys of the one aside, all at once.</summary>
-    public void TakeAside()
-    {
-        var databases = new SortedSet<int>([.. ListDatabases(), .. ListDatabases(isAside: true)]);
-        foreach (var database in databases)
-        {
-            Observers.Replacing(this, database);
-        }
-
-        ValueWatcher?.Replace();
-        foreach (var database in databases)
-        {
-            SwapTables(database, AsideOf(database));
-        }
-
-        ClearAside();
-    }
-
-    /// <summary>Gives each of two databases the keys of the other.</summary>
-    public void SwapDatabases(int first, int second)
-    {
-        Observers.Swapping(this, first, second);
-        ValueWatcher?.Swap(first, second);
-        SwapTables(first, second);
-    }
-
     /// <summary>Gives the value of a key, and its time of expiry, to another key. Items of a collection stay where they are.</summary>
     /// <param name="database">The other key's.</param>
     /// <returns>False when there is no such key.</returns>
@@ -433,7 +371,7 @@ public sealed partial class WriteView : KeyspaceView
         PutAgain(database, newKey, stored, info.ExpireAtMs);
         Observers.Moved(Database, key);
         DeleteKey(key);
-        TellMove(key, database, newKey, info.Kind);
+        ValueMessages.TellMove(this, key, database, newKey, info.Kind);
         return true;
     }
 
@@ -449,7 +387,7 @@ public sealed partial class WriteView : KeyspaceView
         if (ValueHead.Kind(stored) == ValueKind.String)
         {
             StringCopies.Copy(this, stored, database, newKey);
-            TellCopy(database, newKey);
+            ValueMessages.TellCopy(this, database, newKey);
             return true;
         }
 
@@ -467,7 +405,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         PutStored(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs, payload);
-        TellCopy(database, newKey);
+        ValueMessages.TellCopy(this, database, newKey);
         return true;
     }
 
@@ -489,7 +427,7 @@ public sealed partial class WriteView : KeyspaceView
             Sized = Sizes?.Mark() ?? 0,
             Journaled = Journal.Count,
             HasSwapped = Journal.HasSwapped,
-            Changes = new ChangeTally(_changes, _namedChanges, KeyChanges - _talliedKeyChanges),
+            Changes = _tally.Mark(KeyChanges),
         };
     }
 
@@ -504,7 +442,7 @@ public sealed partial class WriteView : KeyspaceView
         Sizes?.UndoTo(mark.Sized);
         Journal.Count = mark.Journaled;
         Journal.HasSwapped = mark.HasSwapped;
-        (_changes, _namedChanges, _talliedKeyChanges) = (mark.Changes.Ended, mark.Changes.Named, KeyChanges - mark.Changes.KeyChanges);
+        _tally.UndoTo(mark.Changes, KeyChanges);
         TablesTaken = mark.TablesTaken;
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
@@ -512,46 +450,22 @@ public sealed partial class WriteView : KeyspaceView
         ValueWatcher?.UndoTo(mark.Watched);
     }
 
-    private protected override int TableOfUnused(int database)
+    private protected override int TableOfUnused(int database) => DatabaseWrites.TakeFirstTable(this, database);
+
+    /// <summary>For <see cref="DatabaseWrites"/>, which has found the table free.</summary>
+    internal void GiveTable(int database, int table)
     {
-        Invariant.Check(TryTakeTable(database, Tables.FirstFurther, Tables.End), "there is a table for each database");
-        return DatabaseTables[database];
+        TablesTaken |= BigInteger.One << table;
+        SetTables(DatabaseTables.With(database, table), Database);
     }
 
-    /// <summary>The selected database gets an empty table of the same kind.</summary>
-    private bool TryReplaceTable() => Tables.IsFurther(Table) ? TryTakeTable(Database, Tables.FirstFurther, SpareTablesEnd) : TryTakeTable(Database, 0, Tables.KeyTables);
-
-    private bool TryTakeTable(int database, int first, int end)
-    {
-        var table = first + (int)BigInteger.TrailingZeroCount((TablesTaken >> first) + 1);
-        if (table < end)
-        {
-            TablesTaken |= BigInteger.One << table;
-            SetTables(DatabaseTables.With(database, table), Database);
-        }
-
-        return table < end;
-    }
-
-    private void SwapTables(int first, int second)
+    /// <summary>For <see cref="DatabaseWrites"/>, which has told the watchers.</summary>
+    internal void SwapTables(int first, int second)
     {
         if (TableOf(first) != TableOf(second))
         {
             SetTables(DatabaseTables.Swap(first, second), Database);
         }
-    }
-
-    private void ClearEach(bool isAside)
-    {
-        using var paused = Meter.Pause();
-        var selected = Database;
-        foreach (var database in ListDatabases(isAside))
-        {
-            Database = isAside ? AsideOf(database) : database;
-            Clear();
-        }
-
-        Database = selected;
     }
 
     /// <summary>Stores a value under another key or time of expiry. Its items stay where they are.</summary>
