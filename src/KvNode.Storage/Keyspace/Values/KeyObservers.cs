@@ -41,13 +41,6 @@ internal sealed class KeyObservers
         Count(database);
     }
 
-    /// <summary>A part of a string is about to be written over in place.</summary>
-    public void Overwriting(int database, ReadOnlySpan<byte> key)
-    {
-        KeyWatcher?.Changing(database, key);
-        Journal.Note(database, key);
-    }
-
     /// <inheritdoc cref="IKeyWatcher.ChangingMember"/>
     public void ChangingMember(KeyspaceView view, ReadOnlySpan<byte> key, ValueKind kind, ReadOnlySpan<byte> member, ReadOnlySpan<byte> value) =>
         KeyWatcher?.ChangingMember(new MemberChange { View = view, Key = key, Kind = kind, Member = member, Value = value });

@@ -274,7 +274,9 @@ public sealed class WriteView : KeyspaceView
         }
 
         Meter.Write((long)key.Length + ValueHead.Payload(stored).Length);
-        Observers.Overwriting(Database, key);
+        var keyChanges = KeyChanges;
+        Observers.Changing(Database, key);
+        _tally.Ignore(KeyChanges - keyChanges);
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
