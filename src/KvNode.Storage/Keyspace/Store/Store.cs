@@ -1,4 +1,3 @@
-using System.Numerics;
 using KvNode.Native;
 
 namespace KvNode.Storage;
@@ -110,7 +109,7 @@ public sealed partial class Store : IDisposable
         _lock = directoryLock;
         _dataPath = Path.GetFullPath(DataFileIn(directory));
         _dataFileId = disk.DataFileId;
-        _durable = _sealedState = ReadDurable(disk, out var tablesTaken, out var sizes, _notes);
+        _durable = _sealedState = DurableState.Read(disk, out var tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
         Size.Reset(sizes, _durable.State.Databases);
         _hasRemovals = !Size.IsCounted;
@@ -523,47 +522,6 @@ public sealed partial class Store : IDisposable
         }
     }
 
-    private static DurableState ReadDurable(DiskKeyspace disk, out BigInteger tablesTaken, out DiskSizes? sizes, StoreNotes notes)
-    {
-        var reader = disk.RentReader();
-        try
-        {
-            var state = reader.State;
-            var databases = reader.ReadDatabases();
-            tablesTaken = databases.InUse(reader.Counts);
-            sizes = DiskSizes.Read(reader);
-            notes.HoldsLongValues = reader.MayHoldLongValues;
-            notes.HoldsExpiring = reader.HoldsExpiring;
-            notes.HoldsItemTimes = TimedIndex.IsUsed(reader);
-            var published = new PublishedState
-            {
-                Index = state.AppliedIndex,
-                Term = state.AppliedTerm,
-                ClockMs = state.ClockMs,
-                ClockOffset = reader.TryGetStored(Tables.Replicated, ClockOffset.Key, KeyHash.Of(Tables.Replicated, ClockOffset.Key), out var offset)
-                    ? ClockOffset.Read(ValueHead.Payload(offset))
-                    : default,
-                Revision = state.Revision,
-                NextCollectionId = state.NextCollectionId,
-                Databases = databases,
-                Pinned = reader.TryGetStored(Tables.Replicated, PinnedRecord.Key, KeyHash.Of(Tables.Replicated, PinnedRecord.Key), out var pinned)
-                    ? new PinnedRecord(ValueHead.Payload(pinned))
-                    : null,
-            };
-            return new DurableState
-            {
-                State = published,
-                EngineState = reader.EngineState.ToArray(),
-                InstalledIndex = state.InstalledIndex,
-                InstalledTerm = state.InstalledTerm,
-            };
-        }
-        finally
-        {
-            disk.ReturnReader(reader);
-        }
-    }
-
     // Null when the layers are no longer the store's, which the caller then sees for itself.
     private static DiskReader? RentReader(Layers layers, Pin pin)
     {
@@ -620,43 +578,4 @@ public sealed partial class Store : IDisposable
             spin.SpinOnce();
         }
     }
-}
-
-/// <summary>The durable state in LMDB.</summary>
-public sealed record DurableState
-{
-    internal PublishedState State { get; init; }
-
-    /// <summary>Index and term of the last log entry in it.</summary>
-    public ulong Index => State.Index;
-
-    public ulong Term => State.Term;
-
-    /// <summary>The engine's own bytes as of that entry; empty when there are none. They do not change.</summary>
-    public required ReadOnlyMemory<byte> EngineState { get; init; }
-
-    /// <summary>The last entry of the last snapshot that was installed; 0 when there was none.</summary>
-    public ulong InstalledIndex { get; init; }
-
-    public ulong InstalledTerm { get; init; }
-}
-
-/// <summary>Bytes that are often replaced and seldom grow.</summary>
-internal sealed class ByteBuffer
-{
-    private byte[] _bytes = [];
-    private int _length;
-
-    public void Set(ReadOnlySpan<byte> bytes)
-    {
-        if (bytes.Length > _bytes.Length)
-        {
-            _bytes = new byte[Math.Max(bytes.Length, 2 * _bytes.Length)];
-        }
-
-        bytes.CopyTo(_bytes);
-        _length = bytes.Length;
-    }
-
-    public byte[] ToArray() => _bytes.AsSpan(0, _length).ToArray();
 }
