@@ -66,14 +66,14 @@ public sealed class ChurnCostTests : IDisposable
 
         using var isFlushing = new ManualResetEventSlim();
         _mayFlush.Reset();
-        _store.FlushFailpoint = () =>
+        _store.Flusher.Failpoint = () =>
         {
             isFlushing.Set();
             _mayFlush.Wait();
         };
         var flush = Task.Run(_store.Checkpoint, TestContext.Current.CancellationToken);
         isFlushing.Wait(TestContext.Current.CancellationToken);
-        _store.FlushFailpoint = null;
+        _store.Flusher.Failpoint = null;
         AssertSecondWalkIsShort(ofKeys, descending);
         _mayFlush.Set();
         await flush;

@@ -11,12 +11,12 @@ internal sealed class HeldFlushes : IDisposable
 
     public void Hold(Store store)
     {
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             _ = _isHeld.Release();
             _mayCommit.Wait();
         };
-        store.Flushed = () => _hasCommitted.Release();
+        store.Flusher.Flushed = () => _hasCommitted.Release();
     }
 
     /// <summary>True once for each flush that is held. <see cref="Commit"/> must follow.</summary>

@@ -64,7 +64,7 @@ public sealed class RemovalTests : IDisposable
 
             // The second attempt is the first removal after the flush: the image is of the moment between them.
             var attempts = 0;
-            store.FlushFailpoint = () =>
+            store.Flusher.Failpoint = () =>
             {
                 if (++attempts == 2)
                 {
@@ -96,7 +96,7 @@ public sealed class RemovalTests : IDisposable
         store.Checkpoint();
         Write(store, view => view.Remove("h"u8));
         var attempts = 0;
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             if (++attempts == 2)
             {
@@ -131,7 +131,7 @@ public sealed class RemovalTests : IDisposable
         store.Checkpoint();
         Write(store, view => view.Remove("h"u8));
         var attempts = 0;
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             // Not for ever: closing the store flushes until nothing is left.
             if (++attempts is > 1 and < 20)

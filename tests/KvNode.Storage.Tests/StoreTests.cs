@@ -152,7 +152,7 @@ public sealed class StoreTests : IDisposable
         using var flushing = new ManualResetEventSlim();
         using var disk = new ManualResetEventSlim();
         using var store = Open(1 << 20);
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             flushing.Set();
             disk.Wait();

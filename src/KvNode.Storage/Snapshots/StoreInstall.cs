@@ -77,10 +77,10 @@ public sealed class StoreInstall : IDisposable
         _directory = directory;
         _diskOptions = new DiskOptions
         {
-            MapBytes = store.MapBytes,
+            MapBytes = store.Options.MapBytes,
             VerifiesGaps = true,
-            MapBytesFloor = Math.Min(store.MapBytes, MapBytesFloor),
-            Damaged = store.Fatal,
+            MapBytesFloor = Math.Min(store.Options.MapBytes, MapBytesFloor),
+            Damaged = store.Options.Fatal,
             Pages = store.Disk.Options.Pages,
         };
         _loader = NodeWork.NewThread("kv-install", RunLoader);
@@ -99,7 +99,7 @@ public sealed class StoreInstall : IDisposable
     public static StoreInstall Begin(Store store, InstallManifest manifest)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return new StoreInstall(store, manifest, store.BeginAside());
+        return new StoreInstall(store, manifest, store.BeginInstall());
     }
 
     /// <summary>Takes the next bytes; waits while those before are being worked in.</summary>
@@ -178,7 +178,7 @@ public sealed class StoreInstall : IDisposable
             // Not there yet, or not to be deleted: then the next install will say so, and the next start.
         }
 
-        _store.EndAside();
+        _store.Files.EndInstall();
     }
 
     private void ThrowIfFailed() => _failure?.Throw();
@@ -206,7 +206,7 @@ public sealed class StoreInstall : IDisposable
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
         using var writer = new InstallWriter(_disk, () => CommitFailpoint?.Invoke());
-        _compressor = _manifest.UsesFourthLevelForms && _store.Compresses ? new ValueCompressor(level => _level = level, _disk.Map.PageBytes) : null;
+        _compressor = _manifest.UsesFourthLevelForms && _store.Options.Compresses ? new ValueCompressor(level => _level = level, _disk.Map.PageBytes) : null;
         while (reader.MoveNext())
         {
             LoadKey(reader, writer);

@@ -71,7 +71,7 @@ public sealed class CompactionTests : IDisposable
         store.OnceAt(Enum.Parse<CompactionStep>(step), () =>
         {
             var index = store.AppliedIndex;
-            store.Flushed = () => _ = store.DurableIndex == index || swapped.Wait(Patience);
+            store.Flusher.Flushed = () => _ = store.DurableIndex == index || swapped.Wait(Patience);
             store.Write(static view => view.Remove("big"u8));
             store.Checkpoint();
         });
@@ -270,7 +270,7 @@ public sealed class CompactionTests : IDisposable
             reached.Set();
 
             // At() writes in the step after Prepare, and no write may run beside an install.
-            Until(() => step == nameof(CompactionStep.Prepare) ? cancelled.IsSet : store.IsInstalling);
+            Until(() => step == nameof(CompactionStep.Prepare) ? cancelled.IsSet : store.Files.IsInstalling);
         });
         Assert.Null(store.Compactor.Start());
         Assert.True(reached.Wait(Patience, TestContext.Current.CancellationToken));
@@ -321,7 +321,7 @@ public sealed class CompactionTests : IDisposable
         store.Checkpoint();
         var digest = Digest(store);
         store.Compactor.Failpoint = _ => TakeImage();
-        store.InstallFailpoint = _ => TakeImage();
+        store.Files.Failpoint = _ => TakeImage();
         store.Compact();
         Assert.InRange(images.Count, 10, 30);
         foreach (var image in images)
@@ -340,14 +340,14 @@ public sealed class CompactionTests : IDisposable
     }
 
     [Theory]
-    [InlineData(nameof(Store.InstallStep.RenameData), false)]
-    [InlineData(nameof(Store.InstallStep.SyncDirectory), true)]
-    [InlineData(nameof(Store.InstallStep.RenameLock), true)]
+    [InlineData(nameof(InstallStep.RenameData), false)]
+    [InlineData(nameof(InstallStep.SyncDirectory), true)]
+    [InlineData(nameof(InstallStep.RenameLock), true)]
     public void AnErrorOfTheSwapIsFatalOnlyAfterTheRename(string step, bool isFatal)
     {
         using var store = OpenFilled();
         var digest = Digest(store);
-        store.InstallFailpoint = at => _ = at.ToString() == step ? throw new IOException("on purpose") : 0;
+        store.Files.Failpoint = at => _ = at.ToString() == step ? throw new IOException("on purpose") : 0;
         Assert.Null(store.Compactor.Start());
         Assert.Equal("on purpose", store.AwaitCompaction().LastError);
         Assert.Equal(isFatal, _fatal.TryDequeue(out _));

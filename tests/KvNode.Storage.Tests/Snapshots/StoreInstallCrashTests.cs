@@ -78,7 +78,7 @@ public sealed class StoreInstallCrashTests : IDisposable
     [Fact]
     public void AnErrorAtAnyStepOfTheSwapIsFatalAndTheNextStartFindsOneState()
     {
-        foreach (var step in Enum.GetValues<Store.InstallStep>())
+        foreach (var step in Enum.GetValues<InstallStep>())
         {
             var data = Path.Combine(_directory.Path, step.ToString());
             var fatal = new List<Exception>();
@@ -91,7 +91,7 @@ public sealed class StoreInstallCrashTests : IDisposable
             Apply(store, 2);
             store.Checkpoint();
             Apply(store, 3);
-            store.InstallFailpoint = at =>
+            store.Files.Failpoint = at =>
             {
                 if (at == step)
                 {
@@ -108,7 +108,7 @@ public sealed class StoreInstallCrashTests : IDisposable
 
             // Not even an orderly end may flush the old state's rest: it would go into files that have lost their name.
             store.Dispose();
-            var expected = step == Store.InstallStep.RenameData ? (2ul, 0ul) : (9ul, 9ul);
+            var expected = step == InstallStep.RenameData ? (2ul, 0ul) : (9ul, 9ul);
             Assert.Equal(expected, Reopen(data));
         }
     }
@@ -151,7 +151,7 @@ public sealed class StoreInstallCrashTests : IDisposable
         using var store = Open(Data);
         using var begun = new ManualResetEventSlim();
         using var goOn = new ManualResetEventSlim();
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             begun.Set();
             goOn.Wait();
@@ -183,7 +183,7 @@ public sealed class StoreInstallCrashTests : IDisposable
         Apply(store, 2);
         store.Checkpoint();
         Apply(store, 3);
-        store.InstallFailpoint = step => Take(step.ToString());
+        store.Files.Failpoint = step => Take(step.ToString());
         using var install = StoreInstall.Begin(store, Manifest(9));
         install.CommitFailpoint = () => Take("building");
         Feed(install, File(9));

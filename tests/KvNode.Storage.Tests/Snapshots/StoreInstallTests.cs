@@ -75,7 +75,7 @@ public sealed class StoreInstallTests : IDisposable
         Assert.True(walk.MoveNext());
 
         Install(store, 9);
-        Assert.False(Assert.Single(store.Replaced).IsCompleted);
+        Assert.False(Assert.Single(store.Replaced.Disks).IsCompleted);
         Apply(store, 10);
         store.Checkpoint();
         using (var now = store.OpenView())
@@ -94,7 +94,7 @@ public sealed class StoreInstallTests : IDisposable
         Assert.Equal(2ul, Of(old));
         walk.Dispose();
         old.Dispose();
-        await Assert.Single(store.Replaced).WaitAsync(Patience, TestContext.Current.CancellationToken);
+        await Assert.Single(store.Replaced.Disks).WaitAsync(Patience, TestContext.Current.CancellationToken);
         Assert.DoesNotContain(OpenFiles(), name => name.EndsWith("(deleted)", StringComparison.Ordinal));
     }
 
@@ -288,7 +288,7 @@ public sealed class StoreInstallTests : IDisposable
     {
         using var store = Open(Data);
         using var refused = new ManualResetEventSlim();
-        store.FlushFailpoint = () =>
+        store.Flusher.Failpoint = () =>
         {
             refused.Set();
             throw new DiskFullException(28, "test", "no space");
@@ -300,7 +300,7 @@ public sealed class StoreInstallTests : IDisposable
         await begun.WaitAsync(Patience, TestContext.Current.CancellationToken);
         CheckIsInstalled(store, 5);
         Assert.Null(store.WriteRefusal);
-        store.FlushFailpoint = null;
+        store.Flusher.Failpoint = null;
         Apply(store, 6);
         store.Checkpoint();
         Assert.Equal(6ul, store.DurableIndex);
@@ -322,15 +322,15 @@ public sealed class StoreInstallTests : IDisposable
             Feed(install, File(5));
             install.Complete();
             var swap = new Thread(install.Commit);
-            store.FlushFailpoint = () =>
+            store.Flusher.Failpoint = () =>
             {
-                store.FlushFailpoint = null;
+                store.Flusher.Failpoint = null;
                 swap.Start();
                 Assert.True(SpinWait.SpinUntil(() => swap.ThreadState.HasFlag(ThreadState.WaitSleepJoin), Patience));
             };
-            store.Flushed = () =>
+            store.Flusher.Flushed = () =>
             {
-                store.Flushed = null;
+                store.Flusher.Flushed = null;
                 swap.Join();
             };
             Write(store, 3, static view => view.SetString("a"u8, default));
@@ -360,7 +360,7 @@ public sealed class StoreInstallTests : IDisposable
     public void WhatWaitedForDiskSpaceIsFlushedAfterARefusedSwap()
     {
         using var store = Open(Data);
-        store.FlushFailpoint = static () => throw new DiskFullException(28, "test", "no space");
+        store.Flusher.Failpoint = static () => throw new DiskFullException(28, "test", "no space");
         Apply(store, 6);
         Assert.Throws<IOException>(store.Checkpoint);
         using (var install = StoreInstall.Begin(store, Manifest(5)))
@@ -369,7 +369,7 @@ public sealed class StoreInstallTests : IDisposable
             Assert.Throws<InvalidOperationException>(install.Commit);
         }
 
-        store.FlushFailpoint = null;
+        store.Flusher.Failpoint = null;
         Apply(store, 7);
         while (store.DurableIndex < 7)
         {
@@ -403,7 +403,7 @@ public sealed class StoreInstallTests : IDisposable
         Assert.Throws<ReadersExhaustedException>(() => store.OpenView());
         Assert.Equal((1ul, 5ul), (Of(views[slots - 1]), Of(views[slots])));
         views.ForEach(view => view.Dispose());
-        await Assert.Single(store.Replaced).WaitAsync(Patience, TestContext.Current.CancellationToken);
+        await Assert.Single(store.Replaced.Disks).WaitAsync(Patience, TestContext.Current.CancellationToken);
         Apply(store, 6);
         store.Checkpoint();
     }

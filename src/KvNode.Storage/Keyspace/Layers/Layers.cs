@@ -3,6 +3,8 @@ namespace KvNode.Storage;
 /// <summary>The layers of one moment, newest first. Immutable; replaced as a whole.</summary>
 internal sealed record Layers(WriteBuffer Active, WriteBuffer? Sealed, DiskKeyspace Disk)
 {
+    public long BufferBytes => Active.Bytes + (Sealed?.Bytes ?? 0);
+
     /// <summary>Keeps the buffers' memory; false when one of them is retired. A reader rented from the disk keeps that.</summary>
     public bool TryPin(out Pin pin)
     {

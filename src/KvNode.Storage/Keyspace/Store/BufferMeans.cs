@@ -26,12 +26,12 @@ internal readonly record struct BufferMeans(long Memory, long DataDisk, long Log
         }
     }
 
-    public static BufferMeans Read(string directory, StoreOptions options, StoreStatus store, long spareBytes) => new(
-        options.AvailableMemory() + store.BufferBytes + spareBytes,
-        FreeBytesIn(Store.FolderIn(directory)) + store.FreeBytes + store.BufferBytes,
-        FreeBytesIn(options.LogDirectory ?? directory) + store.BufferBytes,
-        store.LiveBytes,
-        store.FileBytes);
+    public static BufferMeans Read(string directory, StoreOptions options, long bufferBytes, DiskStatistics disk, long spareBytes) => new(
+        options.AvailableMemory() + bufferBytes + spareBytes,
+        FreeBytesIn(StoreFiles.FolderIn(directory)) + Math.Max(0, disk.FileBytes - disk.LiveBytes) + bufferBytes,
+        FreeBytesIn(options.LogDirectory ?? directory) + bufferBytes,
+        disk.LiveBytes,
+        disk.FileBytes);
 
     private static long FreeBytesIn(string directory)
     {

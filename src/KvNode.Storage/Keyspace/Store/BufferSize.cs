@@ -18,6 +18,7 @@ internal sealed class BufferSize
     private const int Headroom = 4;
 
     private readonly Lock _lock = new();
+    private readonly string _directory;
     private readonly StoreOptions _options;
     private long _bytes;
     private long _bytesMax;
@@ -29,6 +30,7 @@ internal sealed class BufferSize
 
     public BufferSize(string directory, StoreOptions options, SpareMemory spares)
     {
+        _directory = directory;
         _options = options;
         _bytes = options.WriteBufferBytes;
         Spill = new MemorySpill(directory, FromBytes: 0, spares);
@@ -74,6 +76,13 @@ internal sealed class BufferSize
         var wanted = isTooSmall ? long.MaxValue : Math.Min(Bytes, Headroom * activeBytes);
         Resize(Math.Min(wanted, affordableBytes));
     }
+
+    /// <summary>The greatest size for which there is memory and disk space now.</summary>
+    /// <param name="bufferBytes">The memory of the present buffers.</param>
+    public long ReadAffordable(long bufferBytes, DiskStatistics disk) => BufferMeans.Read(_directory, _options, bufferBytes, disk, Spill.Spares!.SpareBytes).BufferBytes;
+
+    /// <summary>Gives the memory that waits for the next buffers back to the kernel.</summary>
+    public void ClearSpares() => Spill.Spares!.Clear();
 
     public void BeginReplay() => _isReplaying = true;
 

@@ -36,6 +36,7 @@ internal sealed class CompactionRun : IDisposable
     private const double LastFlushShare = 0.5;
 
     private readonly Store _store;
+    private readonly Flusher _flusher;
     private readonly Action<CompactionPhase, ByteProgress> _report;
     private readonly DiskKeyspace _source;
     private readonly ChangeBacklog _backlog;
@@ -53,16 +54,17 @@ internal sealed class CompactionRun : IDisposable
     private long _copyBeganAt;
     private ByteProgress _progress;
 
-    // The backlog when flushes were paused; 0 before that.
+    // The backlog when flushes were suspended; 0 before that.
     private long _lastChangesBytes;
 
     /// <param name="report">Called after each step, on the running thread.</param>
     public CompactionRun(Store store, Action<CompactionPhase, ByteProgress> report)
     {
         _store = store;
+        _flusher = store.Flusher;
         _report = report;
         _source = store.Disk;
-        _backlog = new ChangeBacklog(store.CompactionFolder, store.WriteBufferBytes);
+        _backlog = new ChangeBacklog(store.Files.CompactionFolder, store.WriteBufferBytes);
         _stepBytes = Math.Min(StepBytesMax, store.WriteBufferBytes / 4);
     }
 
@@ -78,7 +80,7 @@ internal sealed class CompactionRun : IDisposable
     /// <summary>The compaction leaves so much of the disk to the flushes and the log, and for its own next step.</summary>
     private long ReserveBytes => (2 * _store.WriteBufferBytes) + OwnReserveBytes;
 
-    private long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.CompactionFolder)!).AvailableFreeSpace;
+    private long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!).AvailableFreeSpace;
 
     /// <returns>Null when the disk has room for the copy.</returns>
     public string? FindLackOfRoom()
@@ -146,15 +148,15 @@ internal sealed class CompactionRun : IDisposable
     private Task Compact()
     {
         Step(CompactionStep.Prepare);
-        _store.DeleteCompactionFolder();
+        _store.Files.DeleteCompactionFolder();
         AwaitDeletions();
         _target = DiskKeyspace.Open(
-            _store.CompactionFolder, _source.Options with { MapBytesFloor = Math.Min(_source.Options.MapBytes, MapBytesFloor) });
+            _store.Files.CompactionFolder, _source.Options with { MapBytesFloor = Math.Min(_source.Options.MapBytes, MapBytesFloor) });
         _source.Watcher = _backlog;
         try
         {
             // A flush that began without the watcher must end before the copy reads anything.
-            while (_store.IsFlushing && _backlog.Begun == 0)
+            while (_flusher.IsFlushing && _backlog.Begun == 0)
             {
                 WaitAMoment();
             }
@@ -167,7 +169,7 @@ internal sealed class CompactionRun : IDisposable
         finally
         {
             _source.Watcher = null;
-            _store.FlushShare = 1;
+            _flusher.RoomShare = 1;
             _backlog.Dispose();
         }
     }
@@ -179,7 +181,7 @@ internal sealed class CompactionRun : IDisposable
         var records = long.MaxValue;
         var growingFlushes = 0;
         _store.RequestFlush();
-        while (_store.DurableIndex < index || (_store.HasRemovals && growingFlushes < GrowingFlushesMax))
+        while (_store.DurableIndex < index || (_flusher.HasRemovals && growingFlushes < GrowingFlushesMax))
         {
             WaitAMoment();
             var before = records;
@@ -203,7 +205,7 @@ internal sealed class CompactionRun : IDisposable
     /// <summary>Applies the changes of all flushes that let the writers fill a whole buffer meanwhile. Later flushes leave room.</summary>
     private void CatchUp(KeyspaceCopy copy)
     {
-        _store.FlushShare = LastFlushShare;
+        _flusher.RoomShare = LastFlushShare;
         var flush = _backlog.Begun;
         while (_backlog.HasChangesUpTo(flush))
         {
@@ -218,13 +220,14 @@ internal sealed class CompactionRun : IDisposable
     {
         Step(CompactionStep.PauseFlushes);
         _backlog.LiftBound();
-        _store.PauseFlushing(_cancellation.Token);
+        _flusher.Suspend(_cancellation.Token);
         try
         {
             _lastChangesBytes = _backlog.Bytes;
             if (_lastChangesBytes > 0)
             {
-                _store.BeginPacing();
+                // The rest of the writers' room must last until the flushes resume.
+                _flusher.Pace.Begin(sealedBytes: 0);
             }
 
             while (TryApplyOldest(copy))
@@ -244,7 +247,7 @@ internal sealed class CompactionRun : IDisposable
         }
         catch
         {
-            _store.ResumeFlushing();
+            _flusher.Resume();
             throw;
         }
 
@@ -270,7 +273,7 @@ internal sealed class CompactionRun : IDisposable
         {
             if (_lastChangesBytes > 0)
             {
-                _store.PaceWriters(1 - ((double)_backlog.Bytes / _lastChangesBytes));
+                _flusher.Pace.Report(1 - ((double)_backlog.Bytes / _lastChangesBytes));
             }
 
             Step(CompactionStep.ApplyChanges);
@@ -289,7 +292,7 @@ internal sealed class CompactionRun : IDisposable
         return true;
     }
 
-    private double FindUrgency() => _lastChangesBytes > 0 ? _store.WritersUrgency : _backlog.Pressure;
+    private double FindUrgency() => _lastChangesBytes > 0 ? _flusher.WritersUrgency : _backlog.Pressure;
 
     private void WaitAMoment()
     {
@@ -305,7 +308,7 @@ internal sealed class CompactionRun : IDisposable
     {
         try
         {
-            _store.DeleteCompactionFolder();
+            _store.Files.DeleteCompactionFolder();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

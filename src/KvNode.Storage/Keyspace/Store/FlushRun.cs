@@ -10,7 +10,10 @@ internal sealed class FlushRun
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
 
-    private readonly Store _store;
+    private readonly Flusher _flusher;
+    private readonly BufferSize _size;
+    private readonly StoreOptions _options;
+    private readonly DiskKeyspace _disk;
     private readonly FlushPace _pace;
     private readonly long _sealedBytes;
     private readonly long _fileBytes;
@@ -24,15 +27,18 @@ internal sealed class FlushRun
     private double _pacedFrom;
 
     /// <param name="sealedBytes">0: the pass only removes.</param>
-    public FlushRun(Store store, FlushPace pace, long sealedBytes)
+    public FlushRun(Flusher flusher, BufferSize size, StoreOptions options, DiskKeyspace disk, long sealedBytes)
     {
-        _store = store;
-        _pace = pace;
+        _flusher = flusher;
+        _size = size;
+        _options = options;
+        _disk = disk;
+        _pace = flusher.Pace;
         _sealedBytes = sealedBytes;
-        _fileBytes = store.Disk.FileBytes;
-        _roomShare = store.FlushShare;
-        _waitedBefore = store.WritersWaited;
-        pace.Begin(sealedBytes, _roomShare);
+        _fileBytes = disk.FileBytes;
+        _roomShare = flusher.RoomShare;
+        _waitedBefore = flusher.WritersWaited;
+        _pace.Begin(sealedBytes, _roomShare);
     }
 
     public TimeSpan Elapsed => _watch.Elapsed;
@@ -61,21 +67,21 @@ internal sealed class FlushRun
         _pace.IsOverloaded = IsDiskTheLimit();
         if (MayResize(_pace.IsOverloaded))
         {
-            _store.BufferSize.Settle(_store.ReadAffordableBuffer(), _pace.IsOverloaded, activeBytes);
+            _size.Settle(_flusher.ReadAffordableBuffer(), _pace.IsOverloaded, activeBytes);
         }
     }
 
-    private bool MayResize(bool isTooSmall) => isTooSmall ? _store.BufferSize.MayGrow : _store.BufferSize.HasGrown;
+    private bool MayResize(bool isTooSmall) => isTooSmall ? _size.MayGrow : _size.HasGrown;
 
     private bool IsDiskTheLimit() =>
-        new FlushTimes(_watch.Elapsed, _watch.ReadBlocked(), _store.WritersWaited - _waitedBefore).IsDiskTheLimit(_store.Options.WriteBufferBytes);
+        new FlushTimes(_watch.Elapsed, _watch.ReadBlocked(), _flusher.WritersWaited - _waitedBefore).IsDiskTheLimit(_options.WriteBufferBytes);
 
     private void PreloadIfItFits(double progress)
     {
-        if (Preload.Fits(_fileBytes, _store.Options))
+        if (Preload.Fits(_fileBytes, _options))
         {
             _pace.Begin(sealedBytes: 0, _roomShare / 2);
-            Preload.Run(_store.Disk, Advance);
+            Preload.Run(_disk, Advance);
             _pace.Begin(sealedBytes: 0, _roomShare);
             _pacedFrom = progress;
         }
@@ -83,7 +89,7 @@ internal sealed class FlushRun
 
     private void Advance(double progress)
     {
-        _store.ThrowIfStopIsLate();
+        _flusher.ThrowIfStopIsLate();
         _pace.Report(progress);
         if (Elapsed < _nextLook)
         {
@@ -97,7 +103,7 @@ internal sealed class FlushRun
         _pace.IsOverloaded |= isTooSmall;
         if (MayResize(isTooSmall))
         {
-            _store.BufferSize.Adapt(_store.ReadAffordableBuffer(), isTooSmall);
+            _size.Adapt(_flusher.ReadAffordableBuffer(), isTooSmall);
         }
     }
 }

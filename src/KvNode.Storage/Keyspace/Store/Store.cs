@@ -2,40 +2,23 @@ using KvNode.Native;
 
 namespace KvNode.Storage;
 
-/// <summary>
-/// The ordered keyspace: a write buffer in memory in front of LMDB, seen by readers as one.
-/// </summary>
+/// <summary>The ordered keyspace: a write buffer in memory in front of LMDB, seen by readers as one.</summary>
 /// <remarks>
+/// <para>A transaction of LMDB for each log entry would sync twice, and rewrite a page for each key. So a SET only goes into a buffer, and a flush later writes
+/// many of them in key order. Nothing here is durable before that flush; the log is. A flush commits the data and the index and term that it covers in one
+/// transaction, so a replay starts exactly after what LMDB holds.</para>
 /// <para>Threads. One thread at a time applies (<see cref="BeginBatch"/> ... <see cref="Publish"/>). Any thread may open
-/// views; they see whole batches only. One thread of the store's own writes LMDB.</para>
+/// views; they see whole batches only (<see cref="PublishedLayers"/>). The thread of the <see cref="Flusher"/> writes LMDB.</para>
 /// <para>Layers, newest first: the active buffer, the sealed buffer that is being flushed (or none), LMDB. A view pins
 /// the three together. The flush thread commits the sealed buffer to LMDB first and takes it out of the layers
 /// afterwards, so a view may find a key in both, never in neither.</para>
-/// <para>Replacement. An installed snapshot takes the place of all layers at once (Store.Install.cs). A view keeps the LMDB
+/// <para>Replacement. An installed snapshot takes the place of all layers at once (<see cref="Swap"/>). A view keeps the LMDB
 /// files it began with, which are closed when the last such view ends.</para>
-/// <para>Durability. Nothing here is durable before a flush; the log is. A flush commits the data and the index and
-/// term it covers in one LMDB transaction, so replay starts exactly after what LMDB holds.</para>
 /// </remarks>
-public sealed partial class Store : IDisposable
+public sealed class Store : IDisposable
 {
-    private const string DiskFolder = "lmdb";
-
-    private readonly StoreOptions _options;
-    private readonly NodeScope _scope = NodeScope.Current;
-    private readonly string _directory;
-    private readonly DirectoryLock _lock;
-    private readonly SpareMemory _spares = new(bytesMax: 0);
-
-    // Held by the applying thread from BeginBatch to Publish, and by the flush thread while it seals: a buffer is only
-    // ever sealed between batches.
-    private readonly Lock _batchLock = new();
-    private bool _isBatchOpen;
-    private bool _hasBatchFailed;
-    private long _bytesBeforeBatch;
-    private ReplayWarmer? _replayWarmer;
-
-    // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
-    private readonly object _gate = new();
+    // A compaction that waits for a batch looks this often whether the store is being closed.
+    private static readonly TimeSpan BatchPatience = TimeSpan.FromMilliseconds(100);
 
     // Views that are kept for the next readers on the thread. A pass over a client's commands may have two open.
     [ThreadStatic]
@@ -44,40 +27,36 @@ public sealed partial class Store : IDisposable
     [ThreadStatic]
     private static StoreReadView? t_secondView;
 
+    private readonly StoreOptions _options;
+    private readonly NodeScope _scope = NodeScope.Current;
+    private readonly DirectoryLock _lock;
+    private readonly SpareMemory _spares = new(bytesMax: 0);
     private readonly StoreNotes _notes = new();
+    private readonly TablePool _tables = new();
+    private readonly BatchLock _batchLock = new();
+    private readonly PublishedLayers _published;
     private readonly WriteView _writer;
-    private readonly Thread _flushThread;
-
-    private volatile Layers _layers;
-    private volatile bool _isClosed;
-    private volatile PinnedRecord? _pinned;
     private volatile Func<long>? _viewTime;
 
-    // Published state, readable without a lock: odd version = being changed (a sequence lock with one writer).
-    private long _publishedVersion;
-    private PublishedState _published;
-
-    // The engine's bytes as of _published. Under _batchLock, so that reading them with the state they belong to is possible.
-    private readonly ByteBuffer _publishedEngine = new();
+    // The applying thread's.
+    private bool _isBatchOpen;
+    private long _bytesBeforeBatch;
+    private ReplayWarmer? _replayWarmer;
 
     /// <summary>The folder of LMDB's files in a data directory.</summary>
-    public static string FolderIn(string directory) => Path.Combine(directory, DiskFolder);
+    public static string FolderIn(string directory) => StoreFiles.FolderIn(directory);
 
-    public static string DataFileIn(string directory) => Path.Combine(directory, DiskFolder, DataFile);
+    public static string DataFileIn(string directory) => StoreFiles.DataFileIn(directory);
 
     /// <summary>Reads every record of a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <param name="directory">As given to <see cref="Open"/>.</param>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
     public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, IJobProgress? progress = null) =>
-        DiskVerifier.Verify(Path.Combine(directory, DiskFolder), layouts, progress);
+        DiskVerifier.Verify(FolderIn(directory), layouts, progress);
 
     /// <summary>Deletes a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <exception cref="IOException">It could not be deleted.</exception>
-    public static void Delete(string directory)
-    {
-        DeleteIfThere(Path.Combine(directory, DiskFolder));
-        Libc.SyncDirectory(directory);
-    }
+    public static void Delete(string directory) => StoreFiles.Delete(directory);
 
     public static Store Open(string directory, StoreOptions options)
     {
@@ -86,9 +65,9 @@ public sealed partial class Store : IDisposable
         DiskKeyspace? disk = null;
         try
         {
-            DeleteUnfinished(directory);
+            StoreFiles.DeleteUnfinished(directory);
             disk = DiskKeyspace.Open(
-                Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true, Pages = options.Pages });
+                FolderIn(directory), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true, Pages = options.Pages });
             return new Store(directory, options, directoryLock, disk);
         }
         catch
@@ -101,27 +80,19 @@ public sealed partial class Store : IDisposable
 
     private Store(string directory, StoreOptions options, DirectoryLock directoryLock, DiskKeyspace disk)
     {
-        _directory = directory;
         _options = options;
-        _pause = options.FlushInterval;
-        BufferSize = new BufferSize(directory, options, _spares);
-        _pace = new FlushPace(BufferSize, TimeProvider.System);
         _lock = directoryLock;
-        _dataPath = Path.GetFullPath(DataFileIn(directory));
-        _dataFileId = disk.DataFileId;
-        _durable = _sealedState = DurableState.Read(disk, out var tablesTaken, out var sizes, _notes);
+        Files = new StoreFiles(directory, disk.DataFileId);
+        BufferSize = new BufferSize(directory, options, _spares);
+        var durable = DurableState.Read(disk, out var tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
-        Size.Reset(sizes, _durable.State.Databases);
-        _hasRemovals = !Size.IsCounted;
+        Size.Reset(sizes, durable.State.Databases);
         _tables.Reset(tablesTaken);
-        _published = _durable.State;
-        _pinned = _published.Pinned;
-        _publishedEngine.Set(_durable.EngineState.Span);
-        _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
-        _writer = new WriteView(_notes, Layouts) { Compresses = Compresses };
+        _published = new PublishedLayers(LayersOf(disk, durable), durable);
+        _writer = new WriteView(_notes, Layouts) { Compresses = options.Compresses };
         Compactor = new StoreCompactor(this);
-        _flushThread = NodeWork.NewThread("kv-flush", RunFlushes);
-        _flushThread.Start();
+        Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced);
+        Flusher.Start();
     }
 
     public DirectoryLock DirectoryLock => _lock;
@@ -146,7 +117,7 @@ public sealed partial class Store : IDisposable
     public bool HoldsItemTimes => _notes.HoldsItemTimes;
 
     /// <inheritdoc cref="DiskKeyspace.HasColdPages"/>
-    public bool HasColdPages => _layers.Disk.HasColdPages;
+    public bool HasColdPages => Disk.HasColdPages;
 
     /// <summary>True when a key expires by this time that has not expired by the state's clock. It may be true without
     /// need after keys of a write buffer have expired. Any thread.</summary>
@@ -168,7 +139,7 @@ public sealed partial class Store : IDisposable
         if (_notes.DueKeys.IsOn != isOn)
         {
             _notes.DueKeys.IsOn = isOn;
-            RequestSeal();
+            RequestFlush();
         }
     }
 
@@ -182,33 +153,80 @@ public sealed partial class Store : IDisposable
     public ulong DurableIndex => DurablePosition.Index;
 
     /// <summary>LMDB's durable state; all its parts are of one moment.</summary>
-    public DurableState DurablePosition
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _durable;
-            }
-        }
-    }
+    public DurableState DurablePosition => Flusher.Durable;
 
     /// <summary>The state's own clock: the greatest leader time published, milliseconds since the Unix epoch.</summary>
-    public long ClockMs => ReadPublished().ClockMs;
+    public long ClockMs => _published.ReadState().ClockMs;
 
     /// <inheritdoc cref="KeyspaceView.ClockOffset"/>
-    public ClockOffset ClockOffset => ReadPublished().ClockOffset;
+    public ClockOffset ClockOffset => _published.ReadState().ClockOffset;
 
     /// <summary>The size at which a write buffer is sealed now. Any thread.</summary>
     public long WriteBufferBytes => BufferSize.Bytes;
 
     public LiveSize Size { get; }
 
+    public StoreCompactor Compactor { get; }
+
     /// <summary>As of the last published batch; null: there is none. Any thread.</summary>
-    public PinnedRecord? Pinned => _pinned;
+    public PinnedRecord? Pinned => _published.Pinned;
 
     /// <summary>Index of the last published batch.</summary>
-    public ulong AppliedIndex => ReadPublished().Index;
+    public ulong AppliedIndex => _published.ReadState().Index;
+
+    /// <summary>
+    /// The reason to refuse new writes now: the disk is full and the buffer cannot be emptied. Null when all is well.
+    /// Only new proposals are refused: committed entries must still be applied.
+    /// </summary>
+    public string? WriteRefusal => Flusher.WriteRefusal;
+
+    /// <summary>A further reason for <see cref="WriteRefusal"/>, from an owner that needs the rest of the disk.</summary>
+    public string? OutsideRefusal { get => Flusher.OutsideRefusal; set => Flusher.OutsideRefusal = value; }
+
+    /// <summary>That owner is at work to free space.</summary>
+    public bool IsMakingRoom
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>As <see cref="WriteRefusal"/>, for committed entries: by now they would fill the memory.</summary>
+    public string? EntryRefusal => Flusher.EntryRefusal;
+
+    /// <summary>Why the last flush has failed; null: it has not.</summary>
+    public string? FlushError => Flusher.Error;
+
+    /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
+    public bool BatchMayWait => Flusher.BatchMayWait;
+
+    /// <summary>
+    /// Memory and disk that newer state has replaced since the store was opened. It only grows. All views together keep at
+    /// most its growth since the oldest of them was opened, and the buffers that this one began with.
+    /// </summary>
+    public long ReplacedBytes => Replaced.Bytes;
+
+    /// <summary>Memory of write buffers that only open views still hold.</summary>
+    public long KeptBufferBytes => Replaced.KeptBufferBytes;
+
+    /// <summary>Disk that the flushed keys and values take, without the free pages between them.</summary>
+    public long LiveBytes => _published.ReadDiskStatistics().LiveBytes;
+
+    /// <summary>The path of the data file, if somebody has deleted, moved or replaced it. Any thread.</summary>
+    public string? FindLostFile() => Files.FindLostFile();
+
+    /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
+    /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
+    public void LimitFlushes(FlushBudget? budget) => Flusher.Limit(budget);
+
+    /// <summary>Begins a flush of what is published, and of the present batch. It returns at once.</summary>
+    public void RequestFlush() => Flusher.RequestFlush();
+
+    /// <summary>Runs an action while no flush writes. A flush that waits for disk space would take all that the action frees.</summary>
+    public void WithoutFlush(Action action) => Flusher.WithoutFlush(action);
+
+    /// <summary>Flushes what is published and returns when it is durable in LMDB.</summary>
+    /// <exception cref="IOException">The disk is full.</exception>
+    public void Checkpoint() => Flusher.Checkpoint();
 
     /// <summary>The batches until <see cref="EndReplay"/> come from the log. They wait for no flush as long as they fit into both buffers.</summary>
     public void BeginReplay()
@@ -220,10 +238,7 @@ public sealed partial class Store : IDisposable
     public void EndReplay()
     {
         _replayWarmer = null;
-        lock (_gate)
-        {
-            BufferSize.EndReplay(_layers.Active.Bytes);
-        }
+        Flusher.EndReplay();
     }
 
     /// <summary>
@@ -232,29 +247,22 @@ public sealed partial class Store : IDisposable
     /// </summary>
     public WriteView BeginBatch()
     {
-        _replayWarmer?.Look(_layers.Disk);
-        WaitForRoom();
+        _replayWarmer?.Look(Disk);
+        Flusher.WaitForRoom();
         _scope.ThrowIfFailed();
         _batchLock.Enter();
         _isBatchOpen = true;
         var tablesTaken = _tables.Taken;
-        var layers = PinLayers(out var pin);
+        var layers = _published.PinLayers(out var pin);
         _bytesBeforeBatch = layers.Active.RecordBytes;
         layers.Active.Notes.Ranked.BytesMax = _options.WriteBufferBytes / 4;
-        Size.Begin(layers.Active, _published.Sequence);
-        _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
+        Size.Begin(layers.Active, _published.State.Sequence);
+        _writer.Begin(layers, pin, layers.Disk.RentReader(), _published.State, tablesTaken);
         return _writer;
     }
 
     /// <summary>After an exception, on the batch's thread: frees those who wait for the batch. The store flushes nothing more.</summary>
-    public void AbandonBatch()
-    {
-        if (_batchLock.IsHeldByCurrentThread)
-        {
-            _hasBatchFailed = true;
-            _batchLock.Exit();
-        }
-    }
+    public void AbandonBatch() => _batchLock.Abandon();
 
     /// <summary>Makes the batch visible, atomically, as the state at <paramref name="index"/>.</summary>
     /// <param name="clockMs">The state's own clock after the batch: milliseconds since the Unix epoch, never going back.</param>
@@ -262,15 +270,16 @@ public sealed partial class Store : IDisposable
     /// most <see cref="StoreLimits.EngineStateBytesMax"/>.</param>
     public void Publish(ulong index, ulong term, long clockMs, ReadOnlySpan<byte> engineState = default)
     {
-        Invariant.Check(index > _published.Index, "the applied index goes up with every batch", index, _published.Index);
-        Invariant.Check(clockMs >= _published.ClockMs, "the state's clock does not go back");
+        Invariant.Check(index > _published.State.Index, "the applied index goes up with every batch", index, _published.State.Index);
+        Invariant.Check(clockMs >= _published.State.ClockMs, "the state's clock does not go back");
         Invariant.Check(engineState.Length <= StoreLimits.EngineStateBytesMax, "the engine's state is small");
         Invariant.Check(clockMs >= _writer.ClockMs, "a batch ends no earlier than its last command");
+        var active = _published.Layers.Active;
         var state = new PublishedState
         {
             Sequence = _writer.Sequence,
-            Changes = _layers.Active.Changes,
-            AddedItems = _layers.Active.Items.Added.Count,
+            Changes = active.Changes,
+            AddedItems = active.Items.Added.Count,
             Index = index,
             Term = term,
             ClockMs = clockMs,
@@ -281,19 +290,11 @@ public sealed partial class Store : IDisposable
             Pinned = _writer.Pinned,
         };
         _tables.Take(_writer.TablesTaken);
-        Size.Add(_layers.Active, state.Sequence, state.Databases, _writer.Sizes is { } sizes ? sizes.Changes : default);
+        Size.Add(active, state.Sequence, state.Databases, _writer.Sizes is { } sizes ? sizes.Changes : default);
         _writer.End();
-        SetPublished(state);
-        _layers.Active.Items.Sweep(state.Sequence);
-        _publishedEngine.Set(engineState);
-        var active = _layers.Active;
-        _pace.Charge(active.RecordBytes - _bytesBeforeBatch, active.Bytes);
-        if (BufferSize.IsFull(active.Bytes, isFirst: _sealedAt == 0) || active.IsWornOut)
-        {
-            // Within the batch, so that the request cannot hit the next buffer.
-            RequestSeal();
-        }
-
+        _published.Publish(state, engineState);
+        active.Items.Sweep(state.Sequence);
+        Flusher.NoteBatch(active, active.RecordBytes - _bytesBeforeBatch);
         _isBatchOpen = false;
         _batchLock.Exit();
         Size.End();
@@ -323,11 +324,9 @@ public sealed partial class Store : IDisposable
     /// progress.</summary>
     public StoreReadView OpenView(out byte[] engineState)
     {
-        lock (_batchLock)
-        {
-            engineState = _publishedEngine.ToArray();
-            return OpenState();
-        }
+        using var locked = _batchLock.EnterScope();
+        engineState = _published.CopyEngineState();
+        return OpenState();
     }
 
     /// <summary>Waits until views show the batch in progress. A single node's read barrier does not: that batch is not acknowledged yet.</summary>
@@ -357,32 +356,8 @@ public sealed partial class Store : IDisposable
     {
         var view = t_view is { } cached && cached.BelongsTo(this) ? cached : new StoreReadView(this);
         (t_view, t_secondView) = (t_secondView, null);
-        var spin = default(SpinWait);
-        while (true)
-        {
-            var version = Volatile.Read(ref _publishedVersion);
-            var layers = PinLayers(out var pin);
-            var reader = RentReader(layers, pin);
-            var state = _published;
-            Volatile.ReadBarrier();
-            if ((version & 1) == 0 && version == Volatile.Read(ref _publishedVersion) && ReferenceEquals(layers, _layers) &&
-                reader is not null)
-            {
-                // Nothing was published and no layer came or went meanwhile: LMDB holds nothing of the active buffer,
-                // and the state is the one these layers show.
-                view.Open(layers, pin, reader, state);
-                return view;
-            }
-
-            if (reader is not null)
-            {
-                layers.Disk.ReturnReader(reader);
-            }
-
-            layers.Unpin(pin);
-            ThrowIfClosed();
-            spin.SpinOnce();
-        }
+        _published.Open(view);
+        return view;
     }
 
     /// <summary>Keys of all databases.</summary>
@@ -420,36 +395,34 @@ public sealed partial class Store : IDisposable
     {
         get
         {
-            var layers = _layers;
-            var published = ReadPublished();
-            var disk = DiskStatistics();
-            var durable = DurablePosition;
-            lock (_gate)
+            var layers = _published.Layers;
+            var published = _published.ReadState();
+            var disk = _published.ReadDiskStatistics();
+            var durable = Flusher.Durable;
+            var (flushes, flushError) = Flusher.Status;
+            return new StoreStatus
             {
-                return new StoreStatus
-                {
-                    AppliedIndex = published.Index,
-                    AppliedTerm = published.Term,
-                    DurableIndex = durable.Index,
-                    BufferBytes = layers.Active.Bytes + (layers.Sealed?.Bytes ?? 0),
-                    SpilledBytes = layers.Active.SpilledBytes + (layers.Sealed?.SpilledBytes ?? 0),
-                    BufferKeys = layers.Active.Keys + (layers.Sealed?.Keys ?? 0),
-                    FileBytes = disk.FileBytes,
-                    LiveBytes = disk.LiveBytes,
-                    Compaction = Compactor.Status,
-                    MapBytes = disk.MapBytes,
-                    Flushes = _flushes,
-                    GuardedFlushes = Interlocked.Read(ref _guardedFlushes),
-                    KeyChanges = _writer.KeyChanges,
-                    ExpiredKeys = Interlocked.Read(ref _expiredKeys),
-                    FlushMicroseconds = _flushMicroseconds,
-                    LastFlushUnixMs = _lastFlushUnixMs,
-                    BufferSizeBytes = BufferSize.Bytes,
-                    StallMicroseconds = (long)WritersWaited.TotalMicroseconds,
-                    FlushError = _flushError,
-                    Readers = disk.ReadersInUse,
-                };
-            }
+                AppliedIndex = published.Index,
+                AppliedTerm = published.Term,
+                DurableIndex = durable.Index,
+                BufferBytes = layers.BufferBytes,
+                SpilledBytes = layers.Active.SpilledBytes + (layers.Sealed?.SpilledBytes ?? 0),
+                BufferKeys = layers.Active.Keys + (layers.Sealed?.Keys ?? 0),
+                FileBytes = disk.FileBytes,
+                LiveBytes = disk.LiveBytes,
+                Compaction = Compactor.Status,
+                MapBytes = disk.MapBytes,
+                Flushes = flushes.Count,
+                GuardedFlushes = Flusher.GuardedFlushes,
+                KeyChanges = _writer.KeyChanges,
+                ExpiredKeys = Flusher.ExpiredKeys,
+                FlushMicroseconds = flushes.Microseconds,
+                LastFlushUnixMs = flushes.LastUnixMs,
+                BufferSizeBytes = BufferSize.Bytes,
+                StallMicroseconds = (long)Flusher.WritersWaited.TotalMicroseconds,
+                FlushError = flushError,
+                Readers = disk.ReadersInUse,
+            };
         }
     }
 
@@ -457,9 +430,9 @@ public sealed partial class Store : IDisposable
     /// <exception cref="InvalidOperationException">They are not. The files then stay open, for a guest until its last view ends.</exception>
     public void Dispose()
     {
-        RefuseWhileInstalling();
+        Files.Close();
         Compactor.Close();
-        if (!StopFlushing())
+        if (!Flusher.Stop())
         {
             return;
         }
@@ -471,14 +444,14 @@ public sealed partial class Store : IDisposable
             _writer.Abandon();
         }
 
-        _isClosed = true;
+        _published.Close();
         _spares.Dispose();
-        var layers = _layers;
+        var layers = _published.Layers;
         layers.Active.Pins.Retire();
         layers.Sealed?.Pins.Retire();
         try
         {
-            CloseReplaced();
+            Replaced.AwaitDisks();
             layers.Disk.Dispose();
         }
         catch (InvalidOperationException) when (_scope.IsGuest)
@@ -490,6 +463,18 @@ public sealed partial class Store : IDisposable
         _lock.Dispose();
     }
 
+    internal Flusher Flusher { get; }
+
+    internal StoreFiles Files { get; }
+
+    internal ReplacedState Replaced { get; } = new();
+
+    internal BufferSize BufferSize { get; }
+
+    internal StoreOptions Options => _options;
+
+    internal DiskKeyspace Disk => _published.Layers.Disk;
+
     internal StoreNotes Notes => _notes;
 
     /// <summary>Memory of flushed buffers that waits for the next ones.</summary>
@@ -499,83 +484,122 @@ public sealed partial class Store : IDisposable
 
     internal void ReturnView(StoreReadView view) => (t_view, t_secondView) = (view, t_view);
 
-    private Layers PinLayers(out Pin pin)
+    /// <inheritdoc cref="StoreFiles.BeginInstall"/>
+    /// <returns>The folder.</returns>
+    internal string BeginInstall()
     {
-        while (true)
-        {
-            var layers = _layers;
-            if (layers.TryPin(out pin))
-            {
-                return layers;
-            }
+        Files.BeginInstall();
 
-            // Taken out of the layers between the two lines: there is a newer set already.
-            ThrowIfClosed();
-        }
+        // The snapshot replaces what the compaction copies, and may need its space.
+        _ = Compactor.Cancel(CompactionRun.Installing);
+        return Files.InstallFolder;
     }
 
-    private void ThrowIfClosed()
+    /// <summary>Puts the finished state, open in the install's folder, in the place of the present one. No batch may be in progress.</summary>
+    /// <exception cref="InvalidOperationException">The present state is already further. Nothing was changed.</exception>
+    internal void Swap(DiskKeyspace disk)
     {
-        if (_isClosed)
-        {
-            throw new NodeStoppedException("the store is closed");
-        }
-    }
-
-    // Null when the layers are no longer the store's, which the caller then sees for itself.
-    private static DiskReader? RentReader(Layers layers, Pin pin)
-    {
+        Flusher.Suspend(CancellationToken.None);
+        var begun = false;
         try
         {
-            return layers.Disk.TryRentReader();
+            using var locked = _batchLock.EnterScope();
+            var found = new StoreNotes();
+            var installed = DurableState.Read(disk, out var tablesTaken, out var sizes, found);
+            if (installed.Index < _published.State.Index)
+            {
+                throw new InvalidOperationException($"the snapshot is of entry {installed.Index}, the state already of {_published.State.Index}");
+            }
+
+            begun = true;
+            Files.Swap(disk, Files.InstallFolder);
+            _notes.HoldsItemTimes |= found.HoldsItemTimes;
+            SwapLayers(installed, disk);
+            _notes.HoldsLongValues = found.HoldsLongValues;
+            _tables.Reset(tablesTaken);
+            Size.Reset(sizes, installed.State.Databases);
+
+            // Under the batch lock, so that no batch meets the new layers with the old durable state.
+            Flusher.ResumeWith(installed);
+        }
+        catch (Exception e) when (begun)
+        {
+            // The files may be the new ones. The flusher stays suspended forever, because a flush would be lost with the old ones.
+            _options.Fatal(e);
+            throw;
         }
         catch
         {
-            layers.Unpin(pin);
+            Flusher.Resume();
             throw;
         }
     }
 
-    private DiskStatistics DiskStatistics()
+    /// <summary>Puts a copy with the very same records in the place of the disk. The caller has suspended the flusher, and this resumes it. Write
+    /// buffers stay, and open views keep the old file.</summary>
+    /// <param name="closing">The store is being closed, so nobody applies any more.</param>
+    /// <returns>Ends when the old file is freed.</returns>
+    internal Task SwapCompacted(DiskKeyspace copy, CancellationToken closing)
     {
-        while (true)
+        try
         {
-            var disk = _layers.Disk;
-            try
-            {
-                return disk.Statistics();
-            }
-            catch (ObjectDisposedException) when (!ReferenceEquals(disk, _layers.Disk))
-            {
-                // Replaced between the two lines.
-            }
+            Files.Swap(copy, Files.CompactionFolder);
         }
+        catch (Exception e)
+        {
+            if (Files.HasCompactionFile)
+            {
+                Flusher.Resume();
+            }
+            else
+            {
+                // As for an install: a flush would go into a file without a name.
+                _options.Fatal(e);
+            }
+
+            throw;
+        }
+
+        // A batch that has failed in the middle keeps the lock.
+        var isLocked = false;
+        while (!isLocked && !closing.IsCancellationRequested)
+        {
+            isLocked = _batchLock.TryEnter(BatchPatience);
+        }
+
+        var old = Disk;
+        _published.ReplaceDisk(copy);
+        if (isLocked)
+        {
+            _batchLock.Exit();
+        }
+
+        Flusher.Resume();
+        return Retire(old);
     }
 
-    // Single writer: the thread that holds _batchLock.
-    private void SetPublished(in PublishedState state)
-    {
-        Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
-        Volatile.WriteBarrier();
-        _published = state;
-        _pinned = state.Pinned;
-        Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
-    }
+    /// <summary>Closes a keyspace whose file has lost its name, after its last reader, and frees the file in paced steps.</summary>
+    internal Task Retire(DiskKeyspace disk) => Replaced.Retire(disk, isUrgent: () => Flusher.IsStopping);
 
-    private PublishedState ReadPublished()
+    private Layers LayersOf(DiskKeyspace disk, DurableState durable) => new(new WriteBuffer(durable.State.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
+
+    private void SwapLayers(DurableState installed, DiskKeyspace disk)
     {
-        var spin = default(SpinWait);
-        while (true)
+        var old = _published.Layers;
+        _notes.HoldsLongValues = true;
+        _notes.HoldsExpiring = true;
+        _notes.DueKeys.Reset();
+        _writer.KeyChanges += installed.State.Revision == _published.State.Revision ? 0 : 1;
+        _published.ReplaceAll(LayersOf(disk, installed), installed);
+        _notes.Counter.Clear();
+        _notes.TimedCounter.Clear();
+        Replaced.CountOnDisk(old.Disk.FileBytes);
+        Replaced.Retire(old.Active);
+        if (old.Sealed is { } flushing)
         {
-            var version = Volatile.Read(ref _publishedVersion);
-            var state = _published;
-            Volatile.ReadBarrier();
-            if ((version & 1) == 0 && version == Volatile.Read(ref _publishedVersion))
-            {
-                return state;
-            }
-
-            spin.SpinOnce();
+            Replaced.Retire(flushing);
         }
+
+        _ = Retire(old.Disk);
     }
 }

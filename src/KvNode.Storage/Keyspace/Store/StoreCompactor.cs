@@ -84,7 +84,7 @@ public sealed class StoreCompactor
     private string? FindRefusal() =>
         _isClosed ? CompactionRun.Stopping
         : _run is not null ? "a compaction is in progress already"
-        : _store.IsInstalling ? CompactionRun.Installing
+        : _store.Files.IsInstalling ? CompactionRun.Installing
         : _store.Disk.IsLinked ? "the store's file is a symbolic link, which the new file would replace: link its folder instead"
         : null;
 
