@@ -12,10 +12,12 @@ internal sealed class QuestionTable
     {
         for (var i = 0; i < rows.Length; i++)
         {
-            var question = rows[i].Question;
-            if (rows.Take(i).FirstOrDefault(earlier => earlier.Question.Overlaps(question)) is { } other)
+            foreach (var earlier in rows.AsSpan(0, i))
             {
-                throw new ArgumentException($"the questions {other.Question} and {question} can have the same bytes", nameof(rows));
+                if (earlier.Question.Overlaps(rows[i].Question))
+                {
+                    throw new ArgumentException($"the questions {earlier.Question} and {rows[i].Question} can have the same bytes", nameof(rows));
+                }
             }
         }
 

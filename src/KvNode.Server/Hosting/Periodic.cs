@@ -42,7 +42,7 @@ internal sealed class Periodic : IAsyncDisposable
 
             // CONFIG SET applies the settings at once. A snapshot may bring others.
             _ => ApplySettings(store, executor),
-            _ => _control.SizeLimit?.CheckAsync(),
+            _ => CheckSize(),
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
             _ => ReadReports.Send(engine, stats.KeyUses),
             _ => features.Poll(_control),
@@ -98,6 +98,8 @@ internal sealed class Periodic : IAsyncDisposable
             _ = clients.ConfirmLoginsAsync(engine);
         }
     }
+
+    private void CheckSize() => _ = _control.SizeLimit?.CheckAsync();
 
     private void RunJobs()
     {
