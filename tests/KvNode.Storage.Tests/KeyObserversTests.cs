@@ -63,7 +63,9 @@ public sealed class KeyObserversTests : IDisposable, IKeyWatcher, IWrittenKeys
 
         view.BeginCommand();
         Writes[write](view);
+        view.TallyChanges();
 
+        Assert.Equal(1, view.TakeChanges());
         Assert.Equal(changes, _store.Status.KeyChanges - changesBefore);
         Assert.Equal(heard, string.Join(", ", _heard));
         Assert.Equal(journaled, string.Join(", ", view.Journal.Hashes.ToArray().Select(KeyOf)) + (view.Journal.HasSwapped ? "swap" : ""));

@@ -15,9 +15,6 @@ internal struct ChangeTally
 
     public void Name(long count) => _named += count;
 
-    /// <summary>This rise of the counter makes no change.</summary>
-    public void Ignore(long rise) => _keyChangesBefore += rise;
-
     public void EndCommand(long keyChanges)
     {
         _ended += Math.Max(_named, keyChanges == _keyChangesBefore ? 0 : 1);

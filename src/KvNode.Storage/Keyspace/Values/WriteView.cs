@@ -274,9 +274,7 @@ public sealed class WriteView : KeyspaceView
         }
 
         Meter.Write((long)key.Length + ValueHead.Payload(stored).Length);
-        var keyChanges = KeyChanges;
         Observers.Changing(Database, key);
-        _tally.Ignore(KeyChanges - keyChanges);
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
