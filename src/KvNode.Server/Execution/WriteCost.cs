@@ -7,7 +7,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
-/// <summary>What a batch and the <see cref="Pacer"/> know of a write or a transaction, from its <see cref="CallSize"/>. The default fits a SET.</summary>
+/// <summary>The facts about a write or a transaction that a batch and the <see cref="Pacer"/> need, from its <see cref="CallSize"/>. The default fits a SET.</summary>
 /// <param name="Estimate">In the unit of <see cref="CommandCost"/>.</param>
 /// <param name="IsLong">Its entry gets the flag <see cref="EntryHeader.IsLong"/>, whatever its estimate says.</param>
 /// <param name="IsPaced">Its own length does not bound its work, so a client's write goes through the <see cref="Pacer"/>.</param>

@@ -23,7 +23,7 @@ internal static class CommandCost
     /// <summary>For the rows that run or compile scripts. Only a run shows their work.</summary>
     public static CommandWork OfScript { get; } = static (_, _) => 0;
 
-    /// <summary>What bounds the work of a write, or of any command within a transaction.</summary>
+    /// <summary>The bound of the work of a write, or of any command within a transaction.</summary>
     public static WorkBound BoundOf(CommandSpec spec, CommandArgs args)
     {
         if (args.Count > spec.Cost.PlainArgumentsMax || spec.Cost.OptionWork?.IsGiven(args) == true || spec.Cost.CopiesValue || spec.Flags.HasFlag(CommandFlags.Slow))

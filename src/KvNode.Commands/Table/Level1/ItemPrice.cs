@@ -2,7 +2,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Level1;
 
-/// <summary>What a script of cluster level 1 pays for the items of a collection. PERSISTED: these numbers decide which command of such a script
+/// <summary>The price that a script of cluster level 1 pays for the items of a collection. PERSISTED: these numbers decide which command of such a script
 /// gets an error, so they stay when the estimates of today are tuned.</summary>
 internal static class ItemPrice
 {
