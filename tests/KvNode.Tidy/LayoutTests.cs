@@ -7,6 +7,7 @@ namespace KvNode.Tidy;
 public sealed partial class LayoutTests
 {
     private const string Server = "src/KvNode.Server";
+    private const string Raft = "src/KvNode.Raft";
     private const int ClassLinesMax = 800;
     private const int ProjectPercentMax = 30;
 
@@ -20,6 +21,16 @@ public sealed partial class LayoutTests
         ["src/KvNode.Shards"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
         [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],
+    };
+
+    /// <summary>The classes that may exceed <see cref="ClassLinesMax"/>, each up to its own ceiling. This list and its ceilings only shrink.</summary>
+    private static readonly Dictionary<(string Project, string Class), int> Ceilings = new()
+    {
+        // Elections, replication, reads and changes of the members share most of its fields, so parts would read each other's. etcd's core is one type too.
+        [(Raft, "RaftCore")] = 3030,
+
+        // It implements all of IConsensusEngine, and most members need its threads, its mailbox and the parts that exist only after its start.
+        [(Raft, "RaftEngine")] = 1731,
     };
 
     public static TheoryData<string> Projects => [.. Layers.Keys];
@@ -72,16 +83,19 @@ public sealed partial class LayoutTests
 
     [Theory]
     [MemberData(nameof(Projects))]
-    public void AClassIsOneRoomWithAllItsPartialFiles(string project)
-    {
-        var types = SourceTree.Under([project], ".cs").SelectMany(static file => TypeWithBody().Matches(SourceTree.Read(file))).ToList();
-        Assert.NotEmpty(types);
-        SourceTree.ExpectNone(
-            from type in types
-            group type.Value.Count(static c => c == '\n') + 1 by type.Groups["name"].Value into parts
-            where parts.Sum() > ClassLinesMax
-            select $"{parts.Key} has {parts.Sum()} lines");
-    }
+    [InlineData(Raft)]
+    [InlineData("src/KvNode.Storage")]
+    public void AClassIsOneRoomWithAllItsPartialFiles(string project) => SourceTree.ExpectNone(
+        from type in LinesOfTypes(project)
+        let linesMax = Ceilings.GetValueOrDefault((project, type.Key), ClassLinesMax)
+        where type.Value > linesMax
+        select $"{type.Key} has {type.Value} lines, and may have {linesMax}");
+
+    [Fact]
+    public void AClassWithACeilingStillNeedsIt() => SourceTree.ExpectNone(
+        from listed in Ceilings.Keys
+        where LinesOfTypes(listed.Project).GetValueOrDefault(listed.Class) <= ClassLinesMax
+        select $"{listed.Class} has at most {ClassLinesMax} lines: remove it from {nameof(Ceilings)}");
 
     [Fact]
     public void NoProjectHasMostOfTheCode()
@@ -90,6 +104,15 @@ public sealed partial class LayoutTests
             static files => files.Key, static files => files.Sum(static file => SourceTree.Read(file).Count(static c => c == '\n')));
         var all = lines.Values.Sum();
         SourceTree.ExpectNone(lines.Where(pair => 100L * pair.Value > (long)ProjectPercentMax * all).Select(pair => $"{pair.Key} has {pair.Value} of {all} lines"));
+    }
+
+    /// <summary>By the name of each type, with its partial files added up.</summary>
+    private static Dictionary<string, int> LinesOfTypes(string project)
+    {
+        var types = SourceTree.Under([project], ".cs").SelectMany(static file => TypeWithBody().Matches(SourceTree.Read(file))).ToList();
+        Assert.NotEmpty(types);
+        return types.GroupBy(static type => type.Groups["name"].Value, StringComparer.Ordinal).ToDictionary(
+            static parts => parts.Key, static parts => parts.Sum(static part => part.Value.Count(static c => c == '\n') + 1), StringComparer.Ordinal);
     }
 
     /// <summary>The program's entry stands in the root, and calls Hosting.</summary>
