@@ -83,7 +83,7 @@ internal sealed class WriteCommand(
     /// clients can send.</summary>
     public KeyEventRule? Event { get; init; }
 
-    /// <summary>Which calls run within a budget. A write of clients has one unless its row says otherwise. A write of nodes has none, because
+    /// <summary>Says which calls run within a budget. A write of clients has one unless its row says otherwise. A write of nodes has none, because
     /// nobody could send it again.</summary>
     public BudgetRule Budget
     {

@@ -5,7 +5,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Takes all features of one node through its life, each step in the order of <see cref="Features"/>. Where a step has a result, the class
+/// <summary>Takes all features of one node through its life, each step in the order of <see cref="Features"/>. If a step has a result, the class
 /// combines the answers: the log may be cut only up to the lowest index that any feature has released, and one objection forbids a new cluster. So
 /// the start, the stop and the periodic jobs each see one party, and need not know which features are an <see cref="INodeFeature"/>.</summary>
 /// <remarks>The members stand in the order of their first calls. <see cref="IFeature"/> and <see cref="INodeFeature"/> have their contracts.</remarks>
