@@ -18,7 +18,7 @@ internal sealed class NodeIdentity
     /// <summary>The file's name.</summary>
     public const string FileName = "identity";
 
-    private const string DraftName = FileName + ".draft";
+    private const string DraftName = FileName + DurableFile.DraftSuffix;
 
     private readonly IDisk _disk;
     private volatile IdentityRecord _record;
@@ -176,34 +176,9 @@ internal sealed class NodeIdentity
     {
         Span<byte> bytes = stackalloc byte[IdentityRecord.Bytes];
         record.Encode(bytes);
-        using (var file = OpenDraft())
-        {
-            file.Write(0, bytes);
-            file.SyncData();
-        }
-
-        _disk.Rename(DraftName, FileName);
-        _disk.SyncDirectory();
+        DurableFile.Replace(_disk, FileName, bytes);
         _record = record;
         KeepRoom(bytes);
-    }
-
-    private IDiskFile OpenDraft()
-    {
-        if (Array.IndexOf(_disk.List(), DraftName) < 0)
-        {
-            return _disk.Create(DraftName);
-        }
-
-        var draft = _disk.Open(DraftName);
-        if (draft.Length <= IdentityRecord.Bytes)
-        {
-            return draft;
-        }
-
-        draft.Dispose();
-        _disk.Delete(DraftName);
-        return _disk.Create(DraftName);
     }
 
     /// <summary>A node whose disk is full must be able to start, and that writes this file: the next draft has its room

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Features;
-using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
@@ -73,16 +73,6 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
 
     private static ulong? IdOf(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
 
-    private static void Write(string directory, ulong left, ulong node, string member)
-    {
-        var draft = Path.Combine(directory, $"{FileName}.draft");
-        using (var file = PrivateFiles.Create(draft))
-        {
-            file.Write(Encoding.UTF8.GetBytes($"{left:x16} {node:x16} {member}\n"));
-            file.Flush(flushToDisk: true);
-        }
-
-        File.Move(draft, Path.Combine(directory, FileName), overwrite: true);
-        Libc.SyncDirectory(directory);
-    }
+    private static void Write(string directory, ulong left, ulong node, string member) =>
+        DurableFile.Replace(directory, FileName, Encoding.UTF8.GetBytes($"{left:x16} {node:x16} {member}\n"));
 }

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Server.Hosting;
 
@@ -15,14 +16,15 @@ internal sealed class SettingNotes
     private const string Version = "version 2";
 
     private readonly SortedDictionary<string, (string Hash, bool IsOfFile)> _notes = new(StringComparer.Ordinal);
-    private readonly string _path;
+    private readonly string _directory;
     private string[] _saved;
 
     /// <param name="isNew">The node has no state, so notes in its directory are those of another one.</param>
     public SettingNotes(string dataDirectory, bool isNew)
     {
-        _path = Path.Combine(dataDirectory, FileName);
-        _saved = File.Exists(_path) ? File.ReadAllLines(_path) : [];
+        _directory = dataDirectory;
+        var path = Path.Combine(dataDirectory, FileName);
+        _saved = File.Exists(path) ? File.ReadAllLines(path) : [];
         foreach (var line in isNew ? [] : _saved)
         {
             if (line != Version && line.Split(' ') is [var name, var hash])
@@ -57,13 +59,7 @@ internal sealed class SettingNotes
         string[] lines = [Version, .. _notes.Select(static note => $"{(note.Value.IsOfFile ? "" : "--")}{note.Key} {note.Value.Hash}")];
         if ((evenIfEmpty || _notes.Count > 0 || _saved.Length > 0) && !lines.SequenceEqual(_saved, StringComparer.Ordinal))
         {
-            using (var file = PrivateFiles.Create(_path + ".new"))
-            {
-                file.Write(Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
-                file.Flush(flushToDisk: true);
-            }
-
-            File.Move(_path + ".new", _path, overwrite: true);
+            DurableFile.Replace(_directory, FileName, Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
             _saved = lines;
         }
     }

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Native;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Shards.Startup;
 
@@ -74,16 +74,5 @@ internal sealed record HomeNote(ulong Cluster, string Place, string[] Members)
         }
     }
 
-    public void Write(string directory)
-    {
-        var draft = Path.Join(directory, $"{FileName}.draft");
-        using (var file = PrivateFiles.Create(draft))
-        {
-            file.Write(Encoding.UTF8.GetBytes(Text));
-            file.Flush(flushToDisk: true);
-        }
-
-        File.Move(draft, Path.Join(directory, FileName), overwrite: true);
-        Libc.SyncDirectory(directory);
-    }
+    public void Write(string directory) => DurableFile.Replace(directory, FileName, Encoding.UTF8.GetBytes(Text));
 }

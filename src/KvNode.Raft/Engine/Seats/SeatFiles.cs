@@ -13,7 +13,7 @@ namespace KvNode.Raft.Engine;
 internal sealed class SeatFiles(IDisk disk, NodeIdentity identity)
 {
     private const string SeatsName = "seats";
-    private const string DraftName = SeatsName + ".draft";
+    private const string DraftName = SeatsName + DurableFile.DraftSuffix;
     private const string HeldName = "held";
     private const byte Version = 1;
     private const int HeaderBytes = 8;
@@ -48,22 +48,7 @@ internal sealed class SeatFiles(IDisk disk, NodeIdentity identity)
     }
 
     /// <summary>Durable when it returns. A crash leaves the old file or the new one.</summary>
-    public void WriteSeats(SeatState state)
-    {
-        if (Exists(DraftName))
-        {
-            disk.Delete(DraftName);
-        }
-
-        using (var file = disk.Create(DraftName))
-        {
-            file.Write(0, Frame(state.Encode()));
-            file.SyncData();
-        }
-
-        disk.Rename(DraftName, SeatsName);
-        disk.SyncDirectory();
-    }
+    public void WriteSeats(SeatState state) => DurableFile.Replace(disk, SeatsName, Frame(state.Encode()));
 
     public HeldEntries ReadHeld()
     {
