@@ -6,7 +6,7 @@ namespace KvNode.Simulation.Copies;
 /// <summary>Time, and the ways between addresses. As the transport does, it connects only nodes that are seated and know each other's seats.</summary>
 internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
 {
-    private const int HeardTicks = 4;
+    public const int HeardTicks = 4;
 
     private readonly PriorityQueue<Action, (int At, int Order)> _events = new();
     private readonly Dictionary<(ulong Process, ulong Member), (ulong Process, string Address, int At)> _heard = [];
@@ -30,15 +30,26 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
         }
     }
 
-    public void Later(Action action) => _events.Enqueue(action, (Now + dice.Between(1, DelayMax), _order++));
+    public void Later(Action action) => After(dice.Between(1, DelayMax), action);
+
+    public void After(int ticks, Action action) => _events.Enqueue(action, (Now + ticks, _order++));
 
     public SeatedNode? Reach(SeatedNode from, string? address) =>
         nodes.Find(node => node.IsAtAddress && node.Address == address && node.Core is not null && node.Side == from.Side);
 
-    /// <summary>Another process than the claimant has just sent messages as that member.</summary>
-    public bool IsOtherHeard(SeatedNode witness, SeatedNode claimant) =>
-        _heard.TryGetValue((witness.Process, claimant.Id), out var last) && last.Process != claimant.Process && Now - last.At <= HeardTicks
-        && last.Address == witness.SeatAddressOf(claimant.Id) && nodes.Exists(node => node.Process == last.Process);
+    /// <summary>The address of the process that has just sent messages as that member, and is still connected.</summary>
+    public string? HeardAt(SeatedNode witness, ulong member)
+    {
+        if (!witness.IsSeated || !_heard.TryGetValue((witness.Process, member), out var last) || Now - last.At > HeardTicks)
+        {
+            return null;
+        }
+
+        var isConnected = last.Address == witness.SeatAddressOf(member) && nodes.Exists(node => node.Process == last.Process && node.IsSeated);
+        return isConnected ? last.Address : null;
+    }
+
+    public void Disconnect(SeatedNode witness, ulong member) => _heard.Remove((witness.Process, member));
 
     public void Drain(SeatedNode node) => node.Drain(message => Send(node, message));
 
@@ -54,14 +65,14 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
 
             if (to.SeatAddressOf(from.Id) != from.Address)
             {
-                _ = to.Known.Add(from.Address);
+                to.Book.NoteCaller(from.Address);
                 from.IsInDoubt = true;
                 return;
             }
 
             if (!to.IsSeated)
             {
-                _ = to.Known.Add(from.Address);
+                to.Book.NoteCaller(from.Address);
                 return;
             }
 

@@ -163,7 +163,7 @@ internal sealed class CopyWorld
         {
             if (node.Core is null && node.DownUntil <= _network.Now)
             {
-                node.Start(_dice.Number() | 1);
+                node.Start(_dice.Number() | 1, _network);
             }
 
             if (node.Core is { } core)

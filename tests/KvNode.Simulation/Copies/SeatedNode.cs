@@ -4,7 +4,7 @@ using KvNode.Raft.Engine;
 
 namespace KvNode.Simulation.Copies;
 
-/// <summary>One directory, and the process that runs on it, with the server's own core. Its disk takes no time.</summary>
+/// <summary>One directory, and the process that runs on it, with the server's own core and witness. Its disk takes no time.</summary>
 internal sealed class SeatedNode(CopiedDirectory directory, string address)
 {
     private CopiedDirectory _directory = directory;
@@ -32,18 +32,24 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
     /// <summary>Differs for each start; 0 while no process runs.</summary>
     public ulong Process { get; private set; }
 
-    public SeatState Seats { get; set; } = directory.Seats;
+    public SeatState Seats { get; private set; } = directory.Seats;
+
+    /// <summary>Of the last start.</summary>
+    public SeatBook Book { get; private set; } = null!;
+
+    /// <inheritdoc cref="Book"/>
+    public SeatWitness Witness { get; private set; } = null!;
 
     public HeldEntries Held { get; private set; } = new();
 
-    public bool IsSeated { get; private set; }
+    public bool IsSeated => Core is not null && Book.IsSeated;
 
     public bool IsAsking { get; set; }
 
     public bool IsInDoubt { get; set; }
 
-    /// <summary>The addresses that it knows beside those of its files.</summary>
-    public HashSet<string> Known { get; } = [];
+    /// <summary>The addresses that witnesses have told it.</summary>
+    public HashSet<string> Learned { get; } = [];
 
     /// <summary>The addresses from which this process has got messages.</summary>
     public HashSet<string> Connected { get; } = [];
@@ -55,49 +61,49 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
         set => _directory = value;
     }
 
-    public Claimant Claimant => new()
-    {
-        Node = Id,
-        Process = Process,
-        Address = Address,
-        Directory = _directory.Print,
-        State = Seats,
-        Members = Core!.Membership,
-        Applied = Core.Applied,
-        LastIndex = Core.Log.Last.Index,
-        Contradicts = entry => entry.Index <= Core.Commit && Core.Log.TryTerm(entry.Index, out var term) && term != entry.Term,
-        IsSeated = IsSeated,
-    };
-
     public override string ToString() =>
         $"{Id} at {Address}{(IsProduction ? "" : ", a copy")}{(IsSeated ? ", seated" : "")}{(IsRefused ? ", refused" : "")}: {Seats.Own}, term {Core?.Term}, last {Core?.Log.Last}, "
         + $"commit {Core?.Commit}, leader {Core?.Leader}, {Seats.Floor}, granted {string.Join(' ', Seats.Granted.OrderBy(static seat => seat.Key))}";
 
-    public void Start(ulong process)
+    public void Start(ulong process, CopyNetwork network)
     {
         (Core, Process, Held) = (_directory.Open(process), process, HeldEntries.Decode(_directory.Held));
         (IsAsking, IsInDoubt) = (false, false);
-        Known.Clear();
+        Learned.Clear();
         Connected.Clear();
         Drain(static _ => { });
-        SetSeated(SeatRules.IsSeatedAtStart(Claimant));
+        var start = new Claimant
+        {
+            Node = Id,
+            Process = Process,
+            Address = Address,
+            Directory = _directory.Print,
+            State = Seats,
+            Members = Core.Membership,
+            Contradicts = entry => entry.Index <= Core.Commit && Core.Log.TryTerm(entry.Index, out var term) && term != entry.Term,
+        };
+        Book = new SeatBook(start, state => Seats = state);
+        Witness = new SeatWitness(Book, new SimulatedWitnessHost(network, this));
+        SetSeated(Book.IsSeated);
     }
 
     public void Stop()
     {
         _directory = Files;
-        (Core, Process, IsSeated) = (null, 0, false);
+        (Core, Process) = (null, 0);
     }
 
     public void SetSeated(bool isSeated)
     {
-        IsSeated = isSeated;
+        Book.IsSeated = isSeated;
         Core!.SetSeated(isSeated, Seats.Floor);
         if (isSeated)
         {
-            Seats = Seats with { Own = Seats.Own with { Address = Address }, Directory = _directory.Print };
+            Store(Seats with { Own = Seats.Own with { Address = Address }, Directory = _directory.Print });
         }
     }
+
+    public void Store(SeatState state) => Book.TryChange(_ => state);
 
     public string? SeatAddressOf(ulong member) => Seats.SeatOf(member, Core!.Membership)?.Address;
 

@@ -8,7 +8,7 @@ internal sealed class SeatBook
 {
     private const int CallersMax = 32;
 
-    private readonly SeatFiles _files;
+    private readonly Action<SeatState> _store;
     private readonly Claimant _start;
     private readonly Lock _storing = new();
     private readonly Lock _lock = new();
@@ -17,9 +17,10 @@ internal sealed class SeatBook
     private volatile bool _isSeated;
 
     /// <param name="start">The node as it starts.</param>
-    public SeatBook(SeatFiles files, Claimant start)
+    /// <param name="store">Makes a state durable.</param>
+    public SeatBook(Claimant start, Action<SeatState> store)
     {
-        _files = files;
+        _store = store;
         _start = start;
         _state = start.State;
         _isSeated = SeatRules.IsSeatedAtStart(start);
@@ -99,7 +100,7 @@ internal sealed class SeatBook
                 return false;
             }
 
-            _files.WriteSeats(next);
+            _store(next);
             _state = next;
             return true;
         }

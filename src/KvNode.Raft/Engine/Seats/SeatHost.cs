@@ -5,7 +5,7 @@ using KvNode.Raft.Transport;
 namespace KvNode.Raft.Engine;
 
 /// <summary>The parts of the engine that <see cref="SeatKeeper"/> and <see cref="SeatWitness"/> need.</summary>
-internal sealed record SeatHost
+internal sealed record SeatHost : IWitnessHost
 {
     public required NodeIdentity Identity { get; init; }
 
@@ -15,19 +15,33 @@ internal sealed record SeatHost
 
     public required HeldEntries Held { get; init; }
 
-    /// <summary>The configuration in force. Any thread.</summary>
     public required Func<Membership> Members { get; init; }
 
-    /// <summary>As <see cref="RaftEngine.Noted"/>.</summary>
     public required Action<bool, string> Note { get; init; }
 
     public required Action<Exception> Fail { get; init; }
 
     public required CancellationToken End { get; init; }
 
-    /// <param name="expected">Only this node is asked; 0: whoever is there.</param>
-    /// <returns>No report: no node of this cluster has answered. It is stalled if the address has accepted the connection.</returns>
-    /// <exception cref="OperationCanceledException">The engine has ended.</exception>
+    public string? HeardAt(ulong member) => Links.HeardAt(member);
+
+    public void MovePeer(ulong member, string address) => Links.MovePeer(member, address);
+
+    /// <summary>Calls the members at their granted seats, in place of the addresses in the configuration.</summary>
+    public void MovePeers(SeatState state)
+    {
+        foreach (var (member, seat) in state.Granted)
+        {
+            MovePeer(member, seat.Address);
+        }
+    }
+
+    public Task WaitAsync(TimeSpan time) => Task.Delay(time, RunningTime.Shared, End);
+
+    public void PostToCore(Action<RaftCore> use) => Core.Post(use);
+
+    public Task<T> AskCoreAsync<T>(Func<RaftCore, T> question) => Core.AskAsync(question, End);
+
     public async Task<(SeatReport? Report, bool IsStalled)> AskAsync(string address, ulong expected, SeatClaim claim, TimeSpan patience)
     {
         using var time = new CancellationTokenSource(patience, RunningTime.Shared);

@@ -111,7 +111,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
             var isStored = state.Own.Address == book.Address && state.Directory == book.Directory && !state.IsVouchedFor;
             return isStored ? null : state with { Own = state.Own with { Address = book.Address }, Directory = book.Directory, IsVouchedFor = false };
         }));
-        StoreHeld(await host.Core.AskAsync(core => host.Held.Update(core).Encode(), host.End));
+        StoreHeld(await host.AskCoreAsync(core => host.Held.Update(core).Encode()));
     }
 
     /// <summary>A node with a full disk must run on. The next round tries again.</summary>
@@ -133,7 +133,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 
     private async Task RunRoundAsync()
     {
-        var me = await host.Core.AskAsync(book.Describe, host.End);
+        var me = await host.AskCoreAsync(book.Describe);
         var inquiry = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.LastIndex, new Seat(0, me.Address), me.Home);
         var reports = new List<SeatReport>();
         await foreach (var asked in Task.WhenEach(AddressesToAsk(me).Select(address => host.AskAsync(address, expected: 0, inquiry, AskTimeout))))
@@ -210,11 +210,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         // This node may have granted other members' seats during the round.
         if (TryStore(() => book.TryChange(state => SeatRules.StateAfter(me with { State = state }, take, granted))))
         {
-            foreach (var (member, seat) in book.State.Granted)
-            {
-                host.Links.MovePeer(member, seat.Address);
-            }
-
+            host.MovePeers(book.State);
             SetSeated(true);
             host.Note(false, $"the other members accept this node at {me.Address}");
         }
@@ -231,7 +227,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     {
         // First the core: its mailbox gets the messages of new connections after this.
         var floor = book.State.Floor;
-        host.Core.Post(core => core.SetSeated(isSeated, floor));
+        host.PostToCore(core => core.SetSeated(isSeated, floor));
         book.IsSeated = isSeated;
         _obstacle = null;
         if (!isSeated)

@@ -8,7 +8,7 @@ using KvNode.Raft.Transport;
 namespace KvNode.Raft.Engine;
 
 /// <summary>Answers the claims of other members' seats, and tells the transport which process counts as a member. Any thread.</summary>
-internal sealed class SeatWitness(SeatBook book, SeatHost host)
+internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
 {
     private const int CopiesRememberedMax = 256;
 
@@ -44,7 +44,14 @@ internal sealed class SeatWitness(SeatBook book, SeatHost host)
             return new ControlReply((byte)AskReply.Pending, default);
         }
 
-        var member = request.From;
+        var report = await AnswerAsync(request.From, claim, request.Remote);
+        return new ControlReply((byte)AskReply.Done, report.Encode());
+    }
+
+    /// <param name="member">The node that asks about its own seat.</param>
+    /// <param name="remote">The other end of the connection, for the log.</param>
+    public async Task<SeatReport> AnswerAsync(ulong member, SeatClaim claim, string? remote)
+    {
         var seat = book.State.SeatOf(member, host.Members()) ?? claim.Seen;
         var holder = SeatHolder.Silent;
         var findings = WitnessFlags.None;
@@ -62,24 +69,23 @@ internal sealed class SeatWitness(SeatBook book, SeatHost host)
         }
 
         // After the grant, so that the report covers all that the former holder has acknowledged here.
-        var report = await host.Core.AskAsync(core => Report(book.Describe(core), core, host.Held.Update(core).Of(member)), host.End);
+        var report = await host.AskCoreAsync(core => Report(book.Describe(core), core, host.Held.Update(core).Of(member)));
         if (claim.Step == ClaimStep.Inquire && (holder == SeatHolder.Serving || (holder != SeatHolder.Claimant && report.Held > claim.LastIndex)))
         {
-            NoteCopy(claim.Process, member, $"{claim.Wanted.Address} (from {request.Remote})", seat, holder);
+            NoteCopy(claim.Process, member, $"{claim.Wanted.Address} (from {remote})", seat, holder);
         }
 
-        report = report with
+        return report with
         {
             Seat = seat,
             Holder = holder,
             Flags = report.Flags | findings,
             Callers = book.Callers,
         };
-        return new ControlReply((byte)AskReply.Done, report.Encode());
     }
 
     /// <summary>The part of a report that describes the witness. Raft thread.</summary>
-    public static SeatReport Report(Claimant witness, RaftCore core, ulong held)
+    private static SeatReport Report(Claimant witness, RaftCore core, ulong held)
     {
         _ = core.Log.TryTerm(core.Commit, out var term);
         return new SeatReport
@@ -114,7 +120,7 @@ internal sealed class SeatWitness(SeatBook book, SeatHost host)
         if (holder is SeatHolder.Silent or SeatHolder.Stalled && IsOtherHeard(member, claim))
         {
             // A firewall may block the port of a member that is connected. Pings that are newer than the claim show that it lives.
-            await Task.Delay(PingWait, RunningTime.Shared, host.End);
+            await host.WaitAsync(PingWait);
             return IsOtherHeard(member, claim) ? SeatHolder.Serving : holder;
         }
 
@@ -122,7 +128,7 @@ internal sealed class SeatWitness(SeatBook book, SeatHost host)
     }
 
     /// <summary>A claimant that takes part may be connected itself, from before this node learned the member's former address.</summary>
-    private bool IsOtherHeard(ulong member, SeatClaim claim) => host.Links.HeardAt(member) is { } address && !(claim.IsSeated && address == claim.Wanted.Address);
+    private bool IsOtherHeard(ulong member, SeatClaim claim) => host.HeardAt(member) is { } address && !(claim.IsSeated && address == claim.Wanted.Address);
 
     private async Task<SeatHolder> ProbeAsync(ulong member, Seat seat, ulong claimant)
     {
@@ -167,12 +173,12 @@ internal sealed class SeatWitness(SeatBook book, SeatHost host)
             return false;
         }
 
-        host.Links.MovePeer(member, claim.Wanted.Address);
+        host.MovePeer(member, claim.Wanted.Address);
         var moves = claim.Seen.Address != claim.Wanted.Address;
         if (moves || claim.IsVouchedFor)
         {
             // Otherwise a leader goes on to tell the member what it has acknowledged, and a member with a disk that has lost it ends.
-            host.Core.Post(core => core.ReportReplaced(member));
+            host.PostToCore(core => core.ReportReplaced(member));
         }
 
         if (moves)

@@ -21,14 +21,11 @@ internal sealed class Seats
             MayLoseTail = options.Durability != Durability.High,
             Contradicts = entry => entry.Term != 0 && entry.Index <= log.Commit && log.TryTerm(entry.Index, out var term) && term != entry.Term,
         };
-        Book = new SeatBook(files, start);
+        Book = new SeatBook(start, files.WriteSeats);
         Witness = new SeatWitness(Book, host);
         Keeper = new SeatKeeper(options, Book, files, host);
         core.SetSeated(Book.IsSeated, start.State.Floor);
-        foreach (var (member, seat) in start.State.Granted)
-        {
-            host.Links.MovePeer(member, seat.Address);
-        }
+        host.MovePeers(start.State);
     }
 
     public SeatBook Book { get; }
