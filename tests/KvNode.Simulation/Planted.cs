@@ -208,6 +208,9 @@ internal enum Bug
     /// <summary>A member at its own address believes witnesses at unknown ones.</summary>
     TrustsCopies,
 
+    /// <summary>A start that advertises its member's address takes part if nobody answers there, as a pod would that DNS does not name yet.</summary>
+    TrustsAdvertisedAddress,
+
     // These need several threads: <see cref="KvNode.Simulation.Interleavings"/> finds them.
 
     /// <summary>A thread that ends its work looks for more before others can begin.</summary>

@@ -426,9 +426,12 @@ internal sealed class NoPeers : IPeerTransport
     /// <summary>As far as anybody hears.</summary>
     public bool IsConnected(ulong peer) => OnSend is not null || Holders is not null;
 
+    /// <summary>Answers a request to an address; without it nobody is there.</summary>
+    public Func<string, CancellationToken, Task<ControlReply>>? OnAsk { get; init; }
+
     public ValueTask<ControlReply> AskAsync(
         string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0) =>
-        throw new TransportException("nobody else");
+        OnAsk is null ? throw new TransportException("nobody else") : new(OnAsk(address, cancellation));
 
     public Func<ulong, SnapshotOffer, ISnapshotSource, CancellationToken, Task<SnapshotVerdict>>? OnOffer { get; set; }
 

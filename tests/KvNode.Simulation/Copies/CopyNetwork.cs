@@ -58,7 +58,7 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
         var process = from.Process;
         Later(() =>
         {
-            if (from.Process != process || !from.IsSeated || Reach(from, from.SeatAddressOf(message.To)) is not { } to || to.Id != message.To)
+            if (from.Process != process || !from.IsSeated || Receiver(from, message.To) is not { } to || to.Id != message.To)
             {
                 return;
             }
@@ -86,6 +86,14 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
             to.Held.Hear(message);
             Step(to, message);
         });
+    }
+
+    /// <summary>A connection carries both directions. So a clone, which nobody can call, gets the answers of a member that it has called.</summary>
+    private SeatedNode? Receiver(SeatedNode from, ulong member)
+    {
+        var caller = _heard.GetValueOrDefault((from.Process, member)).Process;
+        return Reach(from, from.SeatAddressOf(member))
+            ?? nodes.Find(node => !node.IsAtAddress && node.IsSeated && node.Process == caller && node.Side == from.Side);
     }
 
     private void Step(SeatedNode node, Message message)

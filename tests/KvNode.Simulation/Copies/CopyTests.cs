@@ -11,7 +11,7 @@ public sealed class CopyTests
     private const ulong SeedsForBug = 100_000;
 
     internal static Bug[] Bugs { get; } =
-        [Bug.NewerStartWins, Bug.AdmitsOldCopies, Bug.CopyCountsItself, Bug.CopyVotesFreely, Bug.CopiesVouchForCopies, Bug.TrustsCopies];
+        [Bug.NewerStartWins, Bug.AdmitsOldCopies, Bug.CopyCountsItself, Bug.CopyVotesFreely, Bug.CopiesVouchForCopies, Bug.TrustsCopies, Bug.TrustsAdvertisedAddress];
 
     [Fact]
     public void CopiesAndMovesLeaveOneHistoryAndEachMemberOnce()

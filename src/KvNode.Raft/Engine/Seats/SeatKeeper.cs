@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Threading.Channels;
 using KvNode.Native;
 
@@ -17,9 +18,14 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     private static readonly TimeSpan RoundPauseMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StorePause = TimeSpan.FromSeconds(2);
 
+    // A start without its seat may wait for DNS, so it asks often and without back-off. A clone may wait for days, and must not load production.
+    private static readonly TimeSpan EagerPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan EagerTime = TimeSpan.FromMinutes(1);
+
     private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly HashSet<string> _learned = [];
+    private readonly long _startedAt = Stopwatch.GetTimestamp();
     private volatile string? _obstacle;
     private volatile bool _isInDoubt;
     private byte[] _storedHeld = [];
@@ -28,6 +34,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     public string? Waiting => book.IsSeated ? null : _obstacle ?? "it asks the other members whether it may act as this member";
 
     private bool IsSettled => book.IsSeated && SeatRules.IsSettled(book.Node, book.Address, book.State, host.Members(), host.Links.IsConnected);
+
+    private bool IsEager => !book.IsSeated && Stopwatch.GetElapsedTime(_startedAt) < EagerTime;
 
     /// <summary>The message with which a refused copy ends, at each start.</summary>
     public static JoinRefusedException Refusal(string finding, string directory) => new(
@@ -61,7 +69,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
                 }
 
                 await StoreAsync();
-                await PauseAsync(IsSettled ? StorePause : backoff.Next());
+                var pause = IsSettled ? StorePause : backoff.Next();
+                await PauseAsync(IsEager && pause > EagerPause ? EagerPause : pause);
             }
         }
         catch (OperationCanceledException)
@@ -134,22 +143,12 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     private async Task RunRoundAsync()
     {
         var me = await host.AskCoreAsync(book.Describe);
-        var inquiry = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.LastIndex, new Seat(0, me.Address), me.Home);
-        var reports = new List<SeatReport>();
-        await foreach (var asked in Task.WhenEach(AddressesToAsk(me).Select(address => host.AskAsync(address, expected: 0, inquiry, AskTimeout))))
+        var question = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.LastIndex, new Seat(0, me.Address), me.Home);
+        var inquiry = new SeatInquiry(me, async address => (await host.AskAsync(address, expected: 0, question, AskTimeout)).Report);
+        var reports = await inquiry.RunAsync(AddressesToAsk(me), IsEager && me.IsAtHome ? () => host.WaitAsync(EagerPause) : null);
+        foreach (var report in reports)
         {
-            if ((await asked).Report is not { } report)
-            {
-                continue;
-            }
-
-            reports.Add(report);
             _learned.UnionWith(report.Seats.Concat(report.Callers).Take(Math.Max(0, AddressesMax - _learned.Count)));
-            if (SeatRules.Decide(me, reports, isComplete: false) is SeatVerdict.Keep)
-            {
-                // A member that is down must not delay the start of another one.
-                break;
-            }
         }
 
         await CarryOutAsync(me, SeatRules.Decide(me, reports, isComplete: true));

@@ -187,7 +187,16 @@ internal static class SeatRules
     }
 
     /// <summary>The witness has called the address that this directory had, and has reached this process. So no other one is there.</summary>
-    private static bool ReachesAtHome(Claimant me, SeatReport witness) => witness.Holder == SeatHolder.Claimant && witness.Seat.Address == me.Home.Address;
+    private static bool ReachesAtHome(Claimant me, SeatReport witness)
+    {
+#if PLANTED_BUGS
+        if (Planted.Is(Bug.TrustsAdvertisedAddress) && me.IsAtHome && witness.Holder == SeatHolder.Silent && witness.Seat.Address == me.Address)
+        {
+            return true;
+        }
+#endif
+        return witness.Holder == SeatHolder.Claimant && witness.Seat.Address == me.Home.Address;
+    }
 
     /// <summary>The witness names an address that this directory has left. A configuration tells no epoch, so there the applied index decides.</summary>
     private static bool HasMissedMove(Claimant me, SeatReport witness)

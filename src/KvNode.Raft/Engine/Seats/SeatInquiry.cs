@@ -1,0 +1,52 @@
+namespace KvNode.Raft.Engine;
+
+/// <summary>
+/// Collects the witnesses' reports of one round. A pod that returns on another machine has its old name and a new IP address. It may take part only
+/// when a witness reaches it by that name, and until the witness's DNS cache expires, such a call goes to the old machine and hangs for seconds.
+/// So the inquiry can ask the members again while earlier questions are still open. Otherwise the pod would wait for those timeouts after DNS is right.
+/// </summary>
+/// <param name="ask">Asks the node at an address. Null: no node of this cluster has answered.</param>
+internal sealed class SeatInquiry(Claimant me, Func<string, Task<SeatReport?>> ask)
+{
+    /// <summary>Ends when each address has answered its first question or failed to, or as soon as the node may keep its seat.</summary>
+    /// <param name="pause">Completes when the members are to be asked again. Null: they are asked once.</param>
+    /// <returns>The last report from each address.</returns>
+    public async Task<List<SeatReport>> RunAsync(IEnumerable<string> addresses, Func<Task>? pause)
+    {
+        List<Task<SeatReport?>> first = [.. addresses.Select(ask)];
+        List<Task<SeatReport?>> open = [.. first];
+        List<SeatReport> reports = [];
+        var pauseEnd = pause?.Invoke() ?? new TaskCompletionSource().Task;
+        while (first.Exists(open.Contains))
+        {
+            var answered = Task.WhenAny(open);
+            if (await Task.WhenAny(answered, pauseEnd) == pauseEnd)
+            {
+                await pauseEnd;
+                open.AddRange(OtherSeats().Select(ask));
+                pauseEnd = pause!();
+                continue;
+            }
+
+            var answer = await answered;
+            _ = open.Remove(answer);
+            if (await answer is not { } report)
+            {
+                continue;
+            }
+
+            _ = reports.RemoveAll(earlier => earlier.Address == report.Address);
+            reports.Add(report);
+            if (SeatRules.Decide(me, reports, isComplete: false) is SeatVerdict.Keep)
+            {
+                // A member that is down must not delay the start of another one.
+                break;
+            }
+        }
+
+        return reports;
+    }
+
+    private IEnumerable<string> OtherSeats() =>
+        me.Members.Addresses.Keys.Where(member => member != me.Node).Select(member => me.State.SeatOf(member, me.Members)!.Value.Address);
+}
