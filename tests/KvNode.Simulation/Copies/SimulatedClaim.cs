@@ -1,4 +1,3 @@
-using KvNode.Raft;
 using KvNode.Raft.Engine;
 
 namespace KvNode.Simulation.Copies;
