@@ -13,7 +13,8 @@ internal sealed class SimulatedClaim(CopyNetwork network, SeatedNode node, Actio
     {
         (node.IsAsking, node.IsInDoubt) = (true, false);
         var addresses = new SortedSet<string>(
-            [.. _me.Members.Addresses.Values, .. _me.State.Granted.Values.Select(static seat => seat.Address), .. node.Book.Callers, .. node.Learned, .. join], StringComparer.Ordinal);
+            [.. _me.Members.Addresses.Values, .. _me.State.Granted.Values.Select(static seat => seat.Address), .. node.Book.Callers, .. node.Learned, .. join],
+            StringComparer.Ordinal);
         _ = addresses.Remove(_me.Address);
         _ = addresses.Add(_me.Home.Address);
         var inquiry = new SeatClaim(ClaimStep.Inquire, _process, _me.IsSeated, _me.LastIndex, new Seat(0, _me.Address), _me.Home);
