@@ -87,8 +87,8 @@ public interface IConsensusEngine : IAsyncDisposable
     /// <summary>As <see cref="TransferLeadershipAsync"/>, for a leader's own decision: a preferred voter may take over at any time.</summary>
     ValueTask<AdminOutcome> HandOverToAsync(string target) => TransferLeadershipAsync(target);
 
-    /// <summary>Asks another member's host something short, on the connection that there is.</summary>
-    /// <returns>Null when the member cannot be asked, or does not answer within a moment.</returns>
+    /// <summary>Asks the program around another member's engine a short question, on the existing connection.</summary>
+    /// <returns>Null when there is no such connection, as to this node itself, or no answer within two seconds.</returns>
     ValueTask<byte[]?> AskHostAsync(ulong member, ReadOnlyMemory<byte> question) => new((byte[]?)null);
 
     /// <summary>Writes a backup of the state machine to the snapshot directory.</summary>

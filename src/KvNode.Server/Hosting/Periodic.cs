@@ -14,7 +14,7 @@ namespace KvNode.Server.Hosting;
 /// for too long, that a certificate is about to expire, or that it has had no leader for ten seconds, so it has to look. With a timer for each
 /// job, an idle node would wake twenty times a second, and its stop would have to end each timer before the store closes.</summary>
 /// <remarks>The jobs run in the order of the list, on a thread of the pool. A job must not wait, because the next round does not wait for this one.
-/// Its exception is a fatal error of the node. No job runs once the node has lost a file.</remarks>
+/// Its exception is a fatal error of the node. No job runs once <see cref="FileWatch"/> has found a file of the node deleted.</remarks>
 internal sealed class Periodic : IAsyncDisposable
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
@@ -36,7 +36,7 @@ internal sealed class Periodic : IAsyncDisposable
         engine.LeaderChanged += _ => staleRoles.OnLeaderChanged();
         _jobs =
         [
-            // The raft thread does so too, but it sleeps on a single node to which nobody writes.
+            // The raft thread looks for a stuck socket loop too, but it sleeps on a single node to which nobody writes.
             _ => SocketLoop.ReplaceIfStuck(),
             _ => Measure(stats, _control.DatasetBytes, options.Memory.BoundBytes(store.WriteBufferBytes)),
 

@@ -118,12 +118,14 @@ internal static class Dispatcher
     {
         var held = pass.Session.Held;
         var args = held.Release();
-        if (haveUsersChanged && held.Admitted is { } read && !pass.Services.Executor.Rights.Admits(pass.Connection.Login, read, args, pass.Reply))
+        var hasLostRight = haveUsersChanged && held.Admitted is { } read && !pass.Services.Executor.Rights.Admits(pass.Connection.Login, read, args, pass.Reply);
+        var turn = hasLostRight ? Turn.Next : wait.Resume(ref pass, args);
+        if (held.Wait is null)
         {
-            return Turn.Next;
+            held.WaitedChecks = 0;
         }
 
-        return wait.Resume(ref pass, args);
+        return turn;
     }
 
     /// <param name="roomBytes">So much the client may write before the node looks at its size again.</param>

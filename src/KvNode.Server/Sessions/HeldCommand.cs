@@ -17,6 +17,9 @@ internal sealed class HeldCommand
     /// <summary>The row of a read that has passed the gate already; null for a command that will pass it again.</summary>
     public ReadCommand? Admitted { get; private set; }
 
+    /// <summary>A bit for each of the <see cref="RareChecks"/> that the command has waited for, over all the times that it was held.</summary>
+    public uint WaitedChecks { get; set; }
+
     public void Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
     {
         if (_bytes.Length < args.Raw.Length)

@@ -10,14 +10,15 @@ namespace KvNode.Server.Sessions;
 /// passes the gate anew, and the <see cref="Dispatcher"/> checks one that was admitted already.</remarks>
 internal interface IWait
 {
-    /// <summary>True: the wait begins when the client has taken all its earlier replies, and the commands behind it forget the outcome of an earlier
-    /// round. False is for a short wait in the middle of a pipeline, which must not cost that pipeline a round trip.</summary>
+    /// <summary>True: the wait begins when the client has taken all its earlier replies. False is for a short wait in the middle of a pipeline, which must
+    /// not cost that pipeline a round trip. The reads behind a short wait also keep the outcome of their last read barrier, even an error.</summary>
     bool FollowsReplies => true;
 
-    /// <summary>True: the client may expect to see writes that are acknowledged during the wait, so the <see cref="SharedBarrier"/> ends before it.</summary>
+    /// <summary>True: the client expects to see the writes that others make during the wait. Its pipelined reads share one read barrier, which is older
+    /// than these writes, so the session drops that <see cref="SharedBarrier"/>.</summary>
     bool EndsBarrier { get; }
 
-    /// <summary>Completes when it is worth trying again. The wait must have a time limit, or end when the client goes.</summary>
+    /// <summary>Completes when it is worth trying again. The wait must have a time limit, or end with <c>session.Info.Ended</c>.</summary>
     ValueTask WaitAsync(Session session);
 
     /// <summary>Goes on with the command that was held for this wait. Most commands start over, as if they had just come.</summary>

@@ -63,8 +63,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     /// <summary>A bit for each of the <see cref="RareChecks"/> that is on.</summary>
     public uint Checks { get; set; }
 
-    /// <summary>A check is on that <see cref="RareCheck.Supervises"/>: a monitor sees the commands, the node holds up or refuses some, or the client
-    /// does not want or caches replies.</summary>
+    /// <summary>A check is on that <see cref="RareCheck.Supervises"/>.</summary>
     public bool IsSupervised { get; set; }
 
     /// <summary>The present command may need pages that are not in memory, so it must not ride in a batch.</summary>
@@ -122,12 +121,16 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     public Turn WaitForReplies(Turn turn) => turn is Turn.Next or Turn.Yield ? WaitFor(BackPressure.Wait) : turn;
 
     /// <summary>Ends the pass before the present command has run. After the wait, the command goes on at <see cref="IWait.Resume"/>.</summary>
-    /// <param name="admitted">The row of a read that will not pass the gate again.</param>
+    /// <param name="admitted">For a read that has passed the gate, and goes on behind it: its row. Checks leave it out.</param>
     public Turn Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
     {
         Session.Held.Hold(args, wait, admitted);
         return WaitFor(wait);
     }
+
+    /// <summary>The present command has waited for this check already. A check whose wait has a time limit then lets it pass, or two such checks
+    /// could hold a command in turn for ever.</summary>
+    public readonly bool HasWaitedFor(IWait check) => Session.Held.WaitedChecks != 0 && (Session.Held.WaitedChecks & RareChecks.BitOf(check)) != 0;
 
     /// <summary>Ends the pass. The admitted command runs by itself, when nothing of its client is outstanding.</summary>
     public Turn Defer(CommandSpec spec, scoped CommandArgs args, bool isSlow = false) => Defer(new PendingCommand(spec, args.Raw.ToArray(), isSlow));

@@ -1,6 +1,6 @@
 namespace KvNode.Server.Sessions;
 
-/// <summary>The session's next step after a command, or after a pass.</summary>
+/// <summary>The session's next step after a command, or after a pass. It has nothing to do with a turn of Raft.</summary>
 internal enum Turn
 {
     /// <summary>Go on with the next command. No pass ends so.</summary>

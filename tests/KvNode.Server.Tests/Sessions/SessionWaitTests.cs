@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Reflection;
+using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 using Xunit;
 
@@ -29,7 +31,7 @@ public sealed class SessionWaitTests
     {
         var waits = Types.Where(static type => type.IsAssignableTo(typeof(IWait))).OrderBy(static type => type.Name, StringComparer.Ordinal)
             .Select(static type => (IWait)Activator.CreateInstance(type, nonPublic: true)!);
-        Assert.Equal(Table, waits.Select(static wait => (wait.GetType().Name, wait.FollowsReplies, wait.EndsBarrier)));
+        Assert.Equal(Table.OrderBy(static line => line.Name, StringComparer.Ordinal), waits.Select(static wait => (wait.GetType().Name, wait.FollowsReplies, wait.EndsBarrier)));
     }
 
     /// <summary>All sessions of all nodes in a process share one instance.</summary>
@@ -44,6 +46,34 @@ public sealed class SessionWaitTests
     public void EachCheckIsInTheList()
     {
         var checks = Types.Where(static type => type.IsAssignableTo(typeof(RareCheck))).ToHashSet();
-        Assert.Equal(checks, [.. Enumerable.Range(0, checks.Count).Select(static position => RareChecks.At(position).GetType())]);
+        Type[] listed = [.. Enumerable.Range(0, checks.Count).Select(static position => RareChecks.At(position).GetType())];
+        Assert.Equal(checks, [.. listed]);
+        Assert.Equal([typeof(StartupCheck), typeof(RenameCheck)], listed[..2]);
+        Assert.Equal([typeof(ReplyModeCheck), typeof(MonitorCheck)], listed[^2..]);
+    }
+
+    [Fact]
+    public void ACommandKnowsAllItsWaitsUntilItHasRun()
+    {
+        using var node = new LoneNode();
+        using var client = node.Connect();
+        var session = client.Session;
+        var moves = Enumerable.Range(0, int.MaxValue).Select(RareChecks.At).OfType<MovesCheck>().First();
+        var nothing = ReadOnlySequence<byte>.Empty;
+        session.Held.Hold(CommandReader.Parse(CommandArgs.Encode(Wire.Bytes("GET"), Wire.Bytes("k"))), moves);
+
+        node.Services.Node.Pause.Begin(milliseconds: 3_600_000, holdsAll: true);
+        Assert.Equal((Turn.Wait, true), RunPass());
+        Assert.Equal((Turn.Wait, true), RunPass());
+        node.Services.Node.Pause.End();
+        Assert.Equal((Turn.NeedMore, false), RunPass());
+
+        (Turn, bool HasWaitedForMoves) RunPass()
+        {
+            var pass = new Pass(session, ref nothing);
+            var turn = Dispatcher.Run(ref pass);
+            pass.End();
+            return (turn, pass.HasWaitedFor(moves));
+        }
     }
 }

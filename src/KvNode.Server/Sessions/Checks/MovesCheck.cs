@@ -14,7 +14,7 @@ internal sealed class MovesCheck : RareCheck, IWait
 
     public override Turn Run(ref Pass pass, CheckedCall call)
     {
-        var mustWait = call.Row is { } row && call.Waited != this && MustFollowMoves(ref pass, row, call.Args);
+        var mustWait = call.Row is { } row && !pass.HasWaitedFor(this) && MustFollowMoves(ref pass, row, call.Args);
         return mustWait ? pass.Hold(call.Args, this) : call.Proceed(ref pass);
     }
 

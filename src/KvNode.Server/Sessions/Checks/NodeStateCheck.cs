@@ -28,7 +28,7 @@ internal sealed class NodeStateCheck : RareCheck, IWait
 
         var node = pass.Services.Node;
         var maySizeChange = node.IsSizeUnsettled || (!pass.Direct && node.IsFull);
-        if (maySizeChange && call.Waited != this && pass.Client.WantsReplies && (TakesSpace(ref pass, row, call.Args) || IsScript(row)))
+        if (maySizeChange && !pass.HasWaitedFor(this) && pass.Client.WantsReplies && (TakesSpace(ref pass, row, call.Args) || IsScript(row)))
         {
             return pass.Hold(call.Args, this);
         }

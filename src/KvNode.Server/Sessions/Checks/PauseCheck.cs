@@ -25,7 +25,7 @@ internal sealed class PauseCheck : RareCheck, IWait
         var pause = session.Services.Node.Pause;
         session.Info.IsPaused = pause.IsOn;
 
-        // The session ends with its client, because the write of a client that has gone would replace those of others.
+        // The wait throws when the client leaves, which ends the session. That client may have written a newer value elsewhere, so its write must not run.
         _ = await pause.WaitAsync(session.Info.Ended);
         session.Info.IsPaused = false;
     }

@@ -9,8 +9,9 @@ namespace KvNode.Server.Sessions;
 /// <remarks>All sessions share the one instance of a check, so it has no fields.</remarks>
 internal abstract class RareCheck
 {
-    /// <summary>True: the check looks at a command's end too, or decides by the client's outstanding commands. While it is on, no read is held
-    /// after the gate, because such a read would go on outside of the check. See <see cref="Pass.IsSupervised"/>.</summary>
+    /// <summary>True for a check that has work after <see cref="CheckedCall.Proceed"/>, such as to show the command to a monitor. A read that the pass
+    /// holds later, for its barrier or its pages, would resume outside of that call. So while such a check is on, these reads join a batch or are
+    /// deferred instead. That is slower and always correct, and the checks of a paused or full node choose it too.</summary>
     public virtual bool Supervises => false;
 
     /// <summary>Each pass of each client asks this once, so it must cost no more than a few loads. False: no command of the pass meets the check.</summary>
@@ -25,16 +26,15 @@ internal readonly ref struct CheckedCall
     // A bit for each check that the command has still to meet.
     private readonly uint _checks;
 
-    public CheckedCall(CommandTable table, CommandArgs args, uint checks, IWait? waited)
-        : this(table.TryFindForClients(args, out var row) && row.ArityFits(args.Count) ? row : null, args, checks, waited)
+    public CheckedCall(CommandTable table, CommandArgs args, uint checks)
+        : this(table.TryFindForClients(args, out var row) && row.ArityFits(args.Count) ? row : null, args, checks)
     {
     }
 
-    private CheckedCall(CommandSpec? row, CommandArgs args, uint checks, IWait? waited)
+    private CheckedCall(CommandSpec? row, CommandArgs args, uint checks)
     {
         Row = row;
         Args = args;
-        Waited = waited;
         _checks = checks;
     }
 
@@ -43,11 +43,8 @@ internal readonly ref struct CheckedCall
 
     public CommandArgs Args { get; }
 
-    /// <summary>The wait that the command has just finished; null: it is new. A check whose wait has a time limit must not hold it a second time.</summary>
-    public IWait? Waited { get; }
-
     /// <summary>The same call under another name.</summary>
-    public CheckedCall With(CommandTable table, CommandArgs args) => new(table, args, _checks, Waited);
+    public CheckedCall With(CommandTable table, CommandArgs args) => new(table, args, _checks);
 
     /// <summary>Runs the next check that is on, or after the last one the command.</summary>
     public Turn Proceed(ref Pass pass)
@@ -58,6 +55,6 @@ internal readonly ref struct CheckedCall
         }
 
         var next = RareChecks.At(BitOperations.TrailingZeroCount(_checks));
-        return next.Run(ref pass, new CheckedCall(Row, Args, _checks & (_checks - 1), Waited));
+        return next.Run(ref pass, new CheckedCall(Row, Args, _checks & (_checks - 1)));
     }
 }

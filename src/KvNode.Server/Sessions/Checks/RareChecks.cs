@@ -9,12 +9,17 @@ internal static class RareChecks
     /// <summary>In the order in which a command meets them.</summary>
     private static readonly RareCheck[] All =
     [
+        // These two see the name that the client has sent.
         new StartupCheck(),
         new RenameCheck(),
+
+        // A check that may hold a command belongs into this group.
         new ColdCheck(),
         new PauseCheck(),
         new NodeStateCheck(),
         new MovesCheck(),
+
+        // These two take the command as begun, so none behind them may hold it: CLIENT REPLY SKIP would drop another reply.
         new ReplyModeCheck(),
         new MonitorCheck(),
     ];
@@ -44,11 +49,17 @@ internal static class RareChecks
     }
 
     /// <summary>Takes a command, under the name that its client has sent, through the checks and on to the gate.</summary>
-    public static Turn Run(ref Pass pass, CommandArgs args) => new CheckedCall(pass.Services.Table, args, pass.Checks, waited: null).Proceed(ref pass);
+    public static Turn Run(ref Pass pass, CommandArgs args) => new CheckedCall(pass.Services.Table, args, pass.Checks).Proceed(ref pass);
 
     /// <summary>The same for a command that has waited.</summary>
-    public static Turn RunAgain(ref Pass pass, CommandArgs args, IWait waited) =>
-        new CheckedCall(pass.Services.Table, args, pass.Checks & ~OfSentName, waited).Proceed(ref pass);
+    public static Turn RunAgain(ref Pass pass, CommandArgs args, IWait waited)
+    {
+        pass.Session.Held.WaitedChecks |= BitOf(waited);
+        return new CheckedCall(pass.Services.Table, args, pass.Checks & ~OfSentName).Proceed(ref pass);
+    }
+
+    /// <summary>0 for a wait that is no check.</summary>
+    public static uint BitOf(IWait wait) => Array.IndexOf(All, wait as RareCheck) is >= 0 and var position ? 1u << position : 0;
 
     private static uint BitsOf(Func<RareCheck, bool> holds)
     {
