@@ -105,16 +105,17 @@ public sealed class ColdStoreTests : IDisposable
         Write(step: 20, new byte[400]);
         Assert.Equal(0, disk.Reads);
         Assert.Equal(Keys, _store.CountKeys());
-        AssertReadTogether();
+        AssertReadTogether(faults: 0);
 
+        // The writer begins with the way to the table's last key, page by page.
         disk.Evict();
         _store.Checkpoint();
-        AssertReadTogether();
+        AssertReadTogether(faults: 2);
 
-        void AssertReadTogether()
+        void AssertReadTogether(int faults)
         {
             Assert.InRange(disk.Reads, Keys / 20, (Keys / 20) + 30);
-            Assert.Equal((0, ColdPages.ReadsMax), (disk.Faults, disk.MostInFlight));
+            Assert.Equal((faults, ColdPages.ReadsMax), (disk.Faults, disk.MostInFlight));
         }
     }
 

@@ -170,7 +170,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             }
         }
 
-        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, _pageBytes);
+        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, _pageBytes, (ulong)(UsedBytes / _pageBytes));
     }
 
     private static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, EnvironmentConfiguration configuration, LockTable? locks, Action<Exception>? damaged)

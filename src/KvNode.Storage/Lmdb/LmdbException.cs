@@ -18,7 +18,7 @@ public class LmdbException(int code, string operation, string meaning)
 
     /// <summary>The files are damaged or are not LMDB's; waiting and trying again does not help.</summary>
     public bool IsDamage => (MDBResultCode)Code is MDBResultCode.PageNotFound or MDBResultCode.Corrupted
-        or MDBResultCode.VersionMismatch or MDBResultCode.Invalid;
+        or MDBResultCode.VersionMismatch or MDBResultCode.Invalid or MDBResultCode.Incompatible;
 
     /// <summary>The disk failed under a write or a sync (LMDB reads through the map), so what was written may be gone.</summary>
     public bool IsDiskFailure => Code == Linux.EIO;

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using KvNode.Native;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -12,7 +13,7 @@ namespace KvNode.Storage.Lmdb;
 /// node    low 2 | middle 2 | high 2 | length of the key 2 | key | data       branch: low, middle and high are the child's number
 ///                                                                          leaf: low and middle are the length, high has flags
 /// meta    page header 16 | magic 4 | ... | free list 48 | main database 48 | last page 8 | transaction 8
-/// tree    page size 4, of the free list only | flags 2 | depth 2 | ... | root 8
+/// tree    page size 4, of the free list only | flags 2 | depth 2 | ... | records 8 | root 8
 /// free    transaction -> count 8, numbers 8 each
 /// </code>
 /// </remarks>
@@ -23,6 +24,7 @@ internal sealed class PageFile : IDisposable
     public const int HeaderBytes = 16;
     public const int NodeBytes = 8;
     public const int TreeBytes = 48;
+    public const int KeyBytesMax = 511;
     public const ushort BranchPage = 1;
     public const ushort LeafPage = 2;
     public const ushort ValuePage = 4;
@@ -32,14 +34,13 @@ internal sealed class PageFile : IDisposable
     public const int OffsetsEndAt = 12;
     public const int NodesBeginAt = 14;
     public const int NodeFlagsAt = 4;
+    public const int FreeListAt = 40;
     public const int LastPageAt = 136;
     public const int TransactionAt = 144;
     public const uint Magic = 0xBEEFC0DE;
 
     /// <summary>The root of an empty tree.</summary>
     public const ulong NoPage = ulong.MaxValue;
-
-    private const int FreeListAt = 40;
 
     private readonly FileStream _file;
     private readonly byte[] _meta = new byte[MetaBytes];
@@ -75,6 +76,12 @@ internal sealed class PageFile : IDisposable
 
     public static int DepthOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt16LittleEndian(tree[6..]);
 
+    public static int FlagsOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt16LittleEndian(tree[4..]);
+
+    public static ulong RecordsOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt64LittleEndian(tree[32..]);
+
+    public static ReadOnlySpan<byte> KeyOf(byte[] page, int node) => page.AsSpan((node + NodeBytes)..DataAt(page, node));
+
     /// <summary>The pages of a value that does not stand in its leaf.</summary>
     public static int PagesOfValue(int valueBytes, int pageBytes) => (int)(((long)valueBytes + HeaderBytes + pageBytes - 1) / pageBytes);
 
@@ -104,6 +111,12 @@ internal sealed class PageFile : IDisposable
         _file.ReadExactly(target);
         return true;
     }
+
+    /// <summary>Has the disk read a page, and does not wait for it.</summary>
+    public void StartReading(ulong page) => PageCache.StartReading(_file.SafeFileHandle, (long)page * PageBytes, PageBytes);
+
+    /// <summary>Keeps the kernel from reading more than the pages that are asked for.</summary>
+    public void StopReadahead() => PageCache.StopReadahead(_file.SafeFileHandle);
 
     /// <summary>Reads the page numbers of a node in a leaf of the free list. False when the record is damaged, or its pages are missing.</summary>
     public bool TryReadFreePages(byte[] page, int node, out ReadOnlySpan<ulong> numbers)

@@ -55,6 +55,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     private KeyCursor? _keys;
     private ItemCursor? _items;
+    private long _itemsLeft;
 
     public (long Records, long Bytes) Extent { get; } = view.Extent;
 
@@ -84,7 +85,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         EndItems();
         while (true)
         {
-            _keys ??= view.Scan(default, view.Database == 0 ? Math.Min(view.ClockMs, ImportClock.In(view.Layers)) : view.ClockMs);
+            _keys ??= ScanDatabase();
             if (_keys.MoveNext())
             {
                 return true;
@@ -103,13 +104,36 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     public void CopyValue(int offset, Span<byte> target) => _keys!.Value.CopyTo(offset, target);
 
-    public bool MoveNextItem() => (_items ??= new ItemsOfKey(view, _keys!.Records.Stored).Scan()).MoveNext();
+    /// <exception cref="DiskFormatException">The walk has not found as many items as the key's head counts.</exception>
+    public bool MoveNextItem()
+    {
+        if (_items is null)
+        {
+            _items = new ItemsOfKey(view, _keys!.Records.Stored).Scan();
+            _itemsLeft = ItemCount;
+        }
+
+        var isFound = _items.MoveNext();
+        if (!isFound && _itemsLeft > 0)
+        {
+            throw view.Layers.Disk.ReportDamage($"key {KeyText.Show(Key)} lacks {_itemsLeft} of its items");
+        }
+
+        _itemsLeft--;
+        return isFound;
+    }
 
     public void Dispose()
     {
         EndItems();
         _keys?.Dispose();
         view.Database = 0;
+    }
+
+    private KeyCursor ScanDatabase()
+    {
+        view.Layers.Disk.VerifyCount(view.Table);
+        return view.Scan(default, view.Database == 0 ? Math.Min(view.ClockMs, ImportClock.In(view.Layers)) : view.ClockMs);
     }
 
     private void EndItems()

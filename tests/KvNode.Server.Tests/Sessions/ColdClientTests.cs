@@ -144,7 +144,9 @@ public sealed class ColdClientTests
         _ = client.Ask(Encode($"SET huge {new string('x', StoreLimits.WholeStringBytesMax)}"));
         node.Store.Checkpoint();
         var disk = new ColdDisk(node.Store);
-        _ = client.Ask(Encode("EXISTS huga"));
+
+        // This miss warms only the leaf. A name that is one bit from "huge" would have the value read and verified.
+        _ = client.Ask(Encode("EXISTS hugb"));
         disk.Hold();
         var others = Enumerable.Range(0, Limits.PageFetchersMax + 6).Select(_ => node.Connect()).ToList();
         var replies = others.Select(other => other.Begin(Encode(command))).ToList();

@@ -13,6 +13,9 @@ internal static class DamagedRecord
     // An item has no key in it. In a large store it may take too long to find the collection's key.
     private static readonly TimeSpan SearchMax = TimeSpan.FromSeconds(2);
 
+    /// <summary>For damage that is not of one record.</summary>
+    public static DiskFormatException Of(string finding) => new($"the store is damaged: {finding}. {Remedy}");
+
     /// <summary>For a record that a reader found.</summary>
     public static DiskFormatException Found(DiskReader reader, int table, ReadOnlySpan<byte> key)
     {
@@ -46,7 +49,7 @@ internal static class DamagedRecord
     {
         var database = databases.OwnerOf(table) % DatabaseCode.FirstAside;
         name ??= (table == Tables.Replicated ? "record " : "key ") + KeyText.Show(key) + (database > 0 ? $" of database {database}" : "");
-        return new DiskFormatException($"the store is damaged: {name} {finding}. {Remedy}");
+        return Of($"{name} {finding}");
     }
 
     private static string? FindKeyOf(DiskReader reader, ulong id)

@@ -142,7 +142,8 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     {
         if (!IsPlain || !_keys.TryGetInlineValue(out var record))
         {
-            return ValueHead.IsDue(StoredHead, clockMs);
+            // A wrong bit in the head of a long record must not make the key expire.
+            return ValueHead.IsDue(StoredHead, clockMs) && ValueHead.IsDue(Stored, clockMs);
         }
 
         VerifyUnlessLong(record);
@@ -155,6 +156,12 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         if (_place == Place.Record)
         {
             _keys.VerifyEnd(direction);
+        }
+
+        // A link has no checksum of its own.
+        if (_place == Place.Record && _depth > 0 && Table != Tables.Expiry && Value.Length < StoreLimits.LongValueBytes)
+        {
+            _ = Stored;
         }
     }
 
@@ -232,8 +239,15 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
             return Lose();
         }
 
-        if (TrySeekRecord(_further.NameOf(Table, key)))
+        var name = _further.NameOf(Table, key);
+        if (TrySeekRecord(name))
         {
+            // A seek that hits verifies nothing, and a wrong bit may have made this key of the one before it.
+            if (_depth == 0 && _keys.Key.SequenceEqual(name))
+            {
+                _keys.VerifyEnd(1);
+            }
+
             return StepBackward();
         }
 
@@ -376,6 +390,11 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         {
             Enter();
             var target = Layout.BucketPhysical(physical, _path[_depth - 1], key[PrefixBytes(_depth)..]);
+            if (_depth == 1 && Table != Tables.Expiry)
+            {
+                _reader.Links?.VerifyGap(FurtherKeys.TreeOf(Table), _keys.Key, target);
+            }
+
             if (!_buckets!.SeekAtOrAfter(target) || !InBucket())
             {
                 return false;
@@ -528,6 +547,11 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
             || (_depth > 0 && Layout.ReadId(level.Value) <= _path[_depth - 1]))
         {
             throw Damaged("a link's value is not a bucket id, or the chain is too long");
+        }
+
+        if (_depth == 0 && Table != Tables.Expiry)
+        {
+            _reader.Links?.VerifyBucket(FurtherKeys.TreeOf(Table), chunk, Layout.ReadId(level.Value));
         }
 
         _reader.LinksPassed++;

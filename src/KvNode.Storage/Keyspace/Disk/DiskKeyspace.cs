@@ -74,6 +74,9 @@ internal sealed class DiskKeyspace : IDisposable
 
     public DiskOptions Options => _options;
 
+    /// <summary>A check of the file that is too long for the start. It runs on the writer's thread, and throws if the file must not be written.</summary>
+    public Action? BeforeFirstWrite { get; set; }
+
     public FileId? DataFileId { get; }
 
     /// <summary>Not all of the data is in memory: a look at some pages says so, or a read of the last seconds. Cheap; any thread.</summary>
@@ -143,6 +146,8 @@ internal sealed class DiskKeyspace : IDisposable
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfWriting();
+        BeforeFirstWrite?.Invoke();
+        BeforeFirstWrite = null;
         _writer.Begin(_environment.BeginWrite(), _databases);
         return _writer;
     }
@@ -337,7 +342,16 @@ internal sealed class DiskKeyspace : IDisposable
     }
 
     /// <summary>A reader of the state that the write transaction began with. It ends with the transaction.</summary>
-    internal DiskReader ReaderOf(LmdbTransaction write) => new(write, _environment, _databases, _verifier);
+    internal DiskReader ReaderOf(LmdbTransaction write)
+    {
+        var reader = new DiskReader(write, _environment, _databases, _verifier);
+        if (Options.VerifiesGaps)
+        {
+            reader.VerifyGaps();
+        }
+
+        return reader;
+    }
 
     /// <summary>The disk takes writes. Readers that are rented from now on show the new state.</summary>
     internal void OnCommitted()

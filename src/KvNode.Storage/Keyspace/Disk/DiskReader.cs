@@ -221,9 +221,57 @@ internal sealed class DiskReader(
     /// <summary>The links of long keys that cursors have followed. Only tests of cost read it.</summary>
     internal long LinksPassed { get; set; }
 
+    /// <summary>Null: this reader trusts its gaps.</summary>
+    internal LinkVerifier? Links => _trees.Gaps is null ? null : field ??= new LinkVerifier(this);
+
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));
+
+    /// <summary>The same, with advice for the operator.</summary>
+    internal DiskFormatException ReportDamage(string finding)
+    {
+        _trees.WasInterrupted = true;
+        return _verifier.Report(DamagedRecord.Of(finding));
+    }
+
+    /// <summary>Names a damaged record. The search for an item's key verifies no gap, because it could meet the same record there.</summary>
+    internal DiskFormatException Describe(int table, scoped ReadOnlySpan<byte> key)
+    {
+        var gaps = _trees.Gaps;
+        _trees.Gaps = null;
+        _trees.WasInterrupted = true;
+        try
+        {
+            return DamagedRecord.Found(this, table, key);
+        }
+        finally
+        {
+            _trees.Gaps = gaps;
+        }
+    }
+
+    /// <summary>Verifies that a walk finds as many keys in a table as were stored. Only a key behind a link can leave a walk unnoticed.</summary>
+    /// <exception cref="DiskFormatException">It does not.</exception>
+    internal void VerifyCount(int table)
+    {
+        if (!Tables.HasUserKeys(table) || CountKeys(table).Keys == 0 || StatisticsOf(Tables.Buckets).Entries == 0)
+        {
+            return;
+        }
+
+        var keys = 0L;
+        using var cursor = OpenCursor(table);
+        for (var more = cursor.SeekFirst(); more; more = cursor.Move(1))
+        {
+            keys++;
+        }
+
+        if (keys != CountKeys(table).Keys)
+        {
+            throw ReportDamage($"table {table} has {keys} keys, and should have {CountKeys(table).Keys}");
+        }
+    }
 
     /// <summary>Ends the caller's work as a cold page does, at any step, if the reader <see cref="IsPrompt"/>.</summary>
     internal void EndWalkIfPrompt()
@@ -235,9 +283,12 @@ internal sealed class DiskReader(
     }
 
     /// <summary>From now on the neighbors of each missing key are verified.</summary>
-    internal void VerifyGaps() => _trees.Gaps = new GapVerifier(_trees, VerifyNeighbor);
+    internal void VerifyGaps() => _trees.Gaps = new GapVerifier(_trees, TryVerifyNeighbor);
 
-    internal TreeCursor OpenTableCursor(int table) => new(_trees, table);
+    /// <returns>Null: this reader trusts its gaps.</returns>
+    internal ChangeVerifier? VerifyChangesOf(int table) => _trees.Gaps is { } gaps ? new(_trees, gaps, table, verifiesHits: table == Tables.Items) : null;
+
+    internal TreeCursor OpenTableCursor(int table, bool verifiesGaps = true) => new(_trees, table, verifiesGaps);
 
     internal void TakeBack(DiskCursor cursor)
     {
@@ -301,12 +352,27 @@ internal sealed class DiskReader(
         _transaction.Dispose();
     }
 
-    private void VerifyNeighbor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    private bool TryVerifyNeighbor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        var hasChecksums = table is < Tables.KeyTables or Tables.Items or Tables.Replicated;
-        if (hasChecksums && !(Layout.IsLink(key) && record.Length == Layout.BucketIdBytes))
+        if (!Tables.HasChecksums(table))
+        {
+            return true;
+        }
+
+        if (!Layout.IsLink(key) || record.Length != Layout.BucketIdBytes)
         {
             _verifier.Verify(this, table, key, record);
+            return true;
+        }
+
+        try
+        {
+            Links!.VerifyLink(table, key, Layout.ReadId(record), StoreLimits.LongValueBytes);
+            return true;
+        }
+        catch (ColdPageException)
+        {
+            return false;
         }
     }
 
@@ -366,6 +432,11 @@ internal sealed class DiskReader(
         Span<byte> physical = stackalloc byte[Layout.LinkBytes];
         for (var rest = key[Layout.LinkBytes..]; lookup == Lookup.Found; rest = rest[Layout.ChunkBytes..])
         {
+            if (value.Length != Layout.BucketIdBytes)
+            {
+                throw ReportDamage($"a link of key {KeyText.Show(key)} has no bucket id");
+            }
+
             var target = Layout.BucketPhysical(physical, Layout.ReadId(value), rest);
             lookup = _trees.Find(Tables.Buckets, target, out value);
             if (!Layout.IsLink(target))
@@ -374,7 +445,24 @@ internal sealed class DiskReader(
             }
         }
 
-        return lookup;
+        var isInDoubt = lookup == Lookup.Absent && Links is not null && Tables.HasChecksums(table) && key.Length <= LinkVerifier.KeyBytesMax;
+        return isInDoubt ? VerifyLongMiss(table, key) : lookup;
+    }
+
+    private Lookup VerifyLongMiss(int table, scoped ReadOnlySpan<byte> key)
+    {
+        try
+        {
+            // A seek verifies the link that it follows, and the gap in which it ends.
+            using var cursor = OpenCursor(table);
+            cursor.IsLazy = true;
+            _ = cursor.SeekAtOrAfter(key);
+            return Lookup.Absent;
+        }
+        catch (ColdPageException)
+        {
+            return Lookup.Cold;
+        }
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

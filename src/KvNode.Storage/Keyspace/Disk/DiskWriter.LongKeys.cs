@@ -27,24 +27,24 @@ internal sealed partial class DiskWriter
             return true;
         }
 
-        var level = Cursor(table).Records;
-        if (prefix.IsEmpty ? !level.MoveFirst() : !level.SeekAtOrAfter(prefix) || !level.Key.StartsWith(prefix))
+        var level = Cursor(table);
+        if (prefix.IsEmpty ? !level.MoveFirst() : !level.SeekAtOrAfter(prefix) || !level.Records.Key.StartsWith(prefix))
         {
             return false;
         }
 
-        var length = AppendFirst(level.Key, 0);
+        var length = AppendFirst(level.Records.Key, 0);
         Span<byte> id = stackalloc byte[Layout.BucketIdBytes];
-        while (Layout.IsLink(level.Key))
+        while (Layout.IsLink(level.Records.Key))
         {
-            BinaryPrimitives.WriteUInt64BigEndian(id, Layout.ReadId(level.Value));
+            BinaryPrimitives.WriteUInt64BigEndian(id, Layout.ReadId(level.Records.Value));
             level = Buckets;
-            if (!level.SeekAtOrAfter(id) || !level.Key.StartsWith(id))
+            if (!level.SeekAtOrAfter(id) || !level.Records.Key.StartsWith(id))
             {
                 throw new DiskFormatException($"long-key records are damaged: bucket {Layout.ReadId(id)} is empty");
             }
 
-            length = AppendFirst(level.Key[Layout.BucketIdBytes..], length);
+            length = AppendFirst(level.Records.Key[Layout.BucketIdBytes..], length);
         }
 
         key = _firstKey.AsSpan(0, length);
@@ -68,7 +68,7 @@ internal sealed partial class DiskWriter
         Span<byte> idBytes = stackalloc byte[Layout.BucketIdBytes];
         var link = Layout.FirstPhysical(key);
         ulong id;
-        var fresh = !Cursor(table).Records.SeekExact(link);
+        var fresh = !Cursor(table).SeekExact(link);
         if (fresh)
         {
             id = _nextBucketId++;
@@ -101,7 +101,7 @@ internal sealed partial class DiskWriter
             }
             else
             {
-                id = Layout.ReadId(Buckets.Value);
+                id = Layout.ReadId(Buckets.Records.Value);
             }
 
             rest = rest[Layout.ChunkBytes..];
@@ -132,14 +132,14 @@ internal sealed partial class DiskWriter
                 return true;
             }
 
-            id = Layout.ReadId(Buckets.Value);
+            id = Layout.ReadId(Buckets.Records.Value);
             rest = rest[Layout.ChunkBytes..];
         }
     }
 
     private bool DeleteLong(int table, ReadOnlySpan<byte> key)
     {
-        if (!Cursor(table).Records.SeekExact(Layout.FirstPhysical(key)))
+        if (!Cursor(table).SeekExact(Layout.FirstPhysical(key)))
         {
             return false;
         }
@@ -163,7 +163,7 @@ internal sealed partial class DiskWriter
         for (var depth = path.Length; depth > 0; depth--)
         {
             var target = Layout.BucketPhysical(physical, path[depth - 1], default);
-            if (Buckets.SeekAtOrAfter(target) && Buckets.Key.StartsWith(target))
+            if (Buckets.SeekAtOrAfter(target) && Buckets.Records.Key.StartsWith(target))
             {
                 return;
             }
@@ -173,7 +173,7 @@ internal sealed partial class DiskWriter
             var link = depth == 1
                 ? Layout.FirstPhysical(key)
                 : Layout.BucketPhysical(physical, path[depth - 2], key.Slice(chunkAt, Layout.ChunkBytes));
-            if (!Cursor(level).Records.SeekExact(link))
+            if (!Cursor(level).SeekExact(link))
             {
                 throw new DiskFormatException($"long-key records are damaged: no link to bucket {path[depth - 1]}");
             }

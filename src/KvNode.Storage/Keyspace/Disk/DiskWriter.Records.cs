@@ -19,8 +19,11 @@ internal sealed partial class DiskWriter
         if (table != Tables.Buckets && cursor.TryRaiseGreatest(physical))
         {
             Check(cursor.Records.Put(physical, value, tail, CursorPutOptions.AppendData), "put");
+            return;
         }
-        else if (_isGuarded)
+
+        cursor.Verifier?.VerifyPlace(physical);
+        if (_isGuarded)
         {
             _ = ChangeGuarded(table, RecordChange.Put(physical, value, tail), "put");
         }
@@ -34,6 +37,7 @@ internal sealed partial class DiskWriter
     private void DeleteAtCursor(int table)
     {
         var records = Cursor(table).Records;
+        Cursor(table).Verifier?.VerifyDeletion(records.Key);
         if (_isGuarded)
         {
             _ = ChangeGuarded(table, RecordChange.Delete(records.Key.ToArray()), "delete");
@@ -96,56 +100,5 @@ internal sealed partial class DiskWriter
 
         Check(result, operation);
         return true;
-    }
-
-    /// <summary>The transaction's place in one table. LMDB frees the cursor with the transaction.</summary>
-    private sealed class TableCursor
-    {
-        private readonly LmdbTransaction _transaction;
-        private readonly LightningDatabase _database;
-
-        // Invariant: no physical key of the table is greater than _greatest[.._greatestLength]; 0 = the table is empty. It does not hold for the buckets.
-        private readonly byte[] _greatest = new byte[Layout.LinkBytes];
-        private int _greatestLength;
-        private LmdbCursor? _records;
-
-        public TableCursor(LmdbTransaction transaction, LightningDatabase database)
-        {
-            (_transaction, _database) = (transaction, database);
-            if (Records.MoveLast())
-            {
-                Remember(Records.Key);
-            }
-        }
-
-        /// <summary>A guarded change closes it, so nobody keeps it across a change.</summary>
-        public LmdbCursor Records => _records ??= _transaction.OpenCursor(_database);
-
-        public bool IsAboveAll(ReadOnlySpan<byte> physical) =>
-            physical.SequenceCompareTo(_greatest.AsSpan(0, _greatestLength)) > 0;
-
-        /// <returns>True: the key is above all others, and the caller appends it.</returns>
-        public bool TryRaiseGreatest(ReadOnlySpan<byte> physical)
-        {
-            if (!IsAboveAll(physical))
-            {
-                return false;
-            }
-
-            Remember(physical);
-            return true;
-        }
-
-        public void Close()
-        {
-            _records?.Dispose();
-            _records = null;
-        }
-
-        private void Remember(ReadOnlySpan<byte> physical)
-        {
-            physical.CopyTo(_greatest);
-            _greatestLength = physical.Length;
-        }
     }
 }

@@ -47,7 +47,7 @@ internal sealed partial class DiskWriter : IDisposable
     /// <summary>True between begin and commit or abort.</summary>
     public bool IsActive => _transaction is not null;
 
-    private LmdbCursor Buckets => Cursor(Tables.Buckets).Records;
+    private TableCursor Buckets => Cursor(Tables.Buckets);
 
     /// <inheritdoc cref="FurtherKeys.NameOf"/>
     public ReadOnlySpan<byte> NameOf(int table, ReadOnlySpan<byte> key) => _further.NameOf(table, key);
@@ -69,14 +69,20 @@ internal sealed partial class DiskWriter : IDisposable
 
         var cursor = Cursor(table);
         var physical = Layout.FirstPhysical(key);
-        if (cursor.IsAboveAll(physical) || !cursor.Records.SeekExact(physical))
+        if (Layout.IsLink(physical) && key.Length <= LinkVerifier.KeyBytesMax)
+        {
+            // The reader verifies a miss.
+            _ = Before.Find(table, key, out _);
+        }
+
+        if (cursor.IsAboveAll(physical) || !cursor.SeekExact(physical))
         {
             return false;
         }
 
         if (Layout.IsLink(physical))
         {
-            return TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _) && Take(Buckets, out value);
+            return TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _) && Take(Buckets.Records, out value);
         }
 
         return Take(cursor.Records, out value);
@@ -144,7 +150,7 @@ internal sealed partial class DiskWriter : IDisposable
             return existed;
         }
 
-        if (!Cursor(table).Records.SeekExact(key))
+        if (!Cursor(table).SeekExact(key))
         {
             return false;
         }
@@ -159,7 +165,7 @@ internal sealed partial class DiskWriter : IDisposable
     public bool TryDeleteItems(ReadOnlySpan<byte> collectionId, ref int budget)
     {
         var items = Cursor(Tables.Items);
-        var more = items.Records.SeekAtOrAfter(collectionId);
+        var more = items.SeekAtOrAfter(collectionId);
         while (more && items.Records.Key.StartsWith(collectionId))
         {
             if (budget-- <= 0)
@@ -171,14 +177,14 @@ internal sealed partial class DiskWriter : IDisposable
             {
                 _ = TryGetFirst(Tables.Items, items.Records.Key, out var key) && Delete(Tables.Items, key);
                 budget -= Layout.RemovalsOf(key.Length) - 1;
-                more = items.Records.SeekAtOrAfter(collectionId);
+                more = items.SeekAtOrAfter(collectionId);
             }
             else
             {
                 _watcher?.Change(Tables.Items, items.Records.Key, 0);
                 DeleteAtCursor(Tables.Items);
                 WriteIfDue(0);
-                more = _isGuarded ? items.Records.SeekAtOrAfter(collectionId) : items.Records.MoveNext();
+                more = _isGuarded ? items.SeekAtOrAfter(collectionId) : items.Records.MoveNext();
             }
         }
 
@@ -402,7 +408,7 @@ internal sealed partial class DiskWriter : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private TableCursor Cursor(int table) => _cursors[table] ?? OpenCursor(table);
 
-    private TableCursor OpenCursor(int table) => _cursors[table] = new TableCursor(Active(), _databases[table]);
+    private TableCursor OpenCursor(int table) => _cursors[table] = new TableCursor(Active(), _databases[table], Before.VerifyChangesOf(table));
 
     private LmdbTransaction Active() =>
         _transaction ?? throw new InvalidOperationException("the disk writer has no transaction");

@@ -18,6 +18,10 @@ internal static class ExpiryKey
 
     public static int Table(ReadOnlySpan<byte> key) => ShortNumber.Read(key[TimeBytes..]);
 
+    /// <summary>The key has a time and a table whose keys can expire. A record of the index has no checksum.</summary>
+    public static bool IsWellFormed(ReadOnlySpan<byte> key) =>
+        key.Length >= PrefixBytes && key.Length >= TimeBytes + ShortNumber.BytesAt(key[TimeBytes..]) && (Tables.HasUserKeys(Table(key)) || Table(key) == Tables.Replicated);
+
     public static int BytesOf(int table, ReadOnlySpan<byte> key) => TimeBytes + ShortNumber.BytesOf(table) + key.Length;
 
     public static ReadOnlySpan<byte> UserKey(ReadOnlySpan<byte> key) => key[(TimeBytes + ShortNumber.BytesAt(key[TimeBytes..]))..];

@@ -79,5 +79,5 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     }
 
     [DoesNotReturn]
-    private void Throw(DiskReader reader, int table, ReadOnlySpan<byte> key) => throw Report(DamagedRecord.Found(reader, table, key));
+    private void Throw(DiskReader reader, int table, ReadOnlySpan<byte> key) => throw Report(reader.Describe(table, key));
 }

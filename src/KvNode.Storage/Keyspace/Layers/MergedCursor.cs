@@ -444,6 +444,12 @@ internal sealed class MergedCursor(
 
         if ((moved & Layer.Disk) != Layer.None)
         {
+            // A buffer's record must not hide another key whose name is damaged.
+            if (_current != Layer.Disk)
+            {
+                _disk!.VerifyShort();
+            }
+
             _diskLive = _disk!.Move(_direction);
         }
     }

@@ -111,7 +111,7 @@ internal sealed class FlushPass
         WriteExpiries();
         foreach (var id in _lost)
         {
-            _writer.PutSystem(RemovedKey(id), default);
+            _writer.PutSealed(RemovedKey(id), default);
         }
 
         while (budget > 0 && _writer.TryGetFirstSystem(Layout.RemovedPrefix, out var removed))
@@ -184,7 +184,7 @@ internal sealed class FlushPass
         {
             if (_written.BinarySearch(id) < 0)
             {
-                _writer.PutSystem(RemovedKey(id), default);
+                _writer.PutSealed(RemovedKey(id), default);
             }
         }
 
@@ -193,8 +193,8 @@ internal sealed class FlushPass
 
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
     /// <param name="stored">Empty: the key is gone.</param>
-    /// <param name="isIndexed">False: the caller has taken the old value out of the index of expiry.</param>
-    private void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isIndexed = true)
+    /// <param name="isDue">True: the index of expiry says that the old value is due, and the caller has taken it out of the index.</param>
+    private void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isDue = false)
     {
         if (IsFull(_oldExpiries) || IsFull(_newExpiries))
         {
@@ -203,15 +203,10 @@ internal sealed class FlushPass
 
         var expireAt = stored.IsEmpty ? 0 : ValueHead.ExpireAt(stored);
         var id = stored.IsEmpty ? 0 : ValueHead.CollectionId(stored);
-        var existed = _writer.TryGet(table, key, out var record);
+        var old = ReadOld(table, key, isDue);
+        var existed = !old.IsEmpty;
         if (existed)
         {
-            if (ValueHead.Verify(_writer.NameOf(table, key), record, _layouts) is { } finding)
-            {
-                throw DamagedRecord.Of(_databases, table, key, finding);
-            }
-
-            var old = record[..^RecordChecksum.Bytes];
             Count(table, default(KeyCounts) - KeyCounts.Of(old));
             var oldExpireAt = ValueHead.ExpireAt(old);
             if (ValueHead.CollectionId(old) is var oldId && oldId != 0 && oldId != id)
@@ -223,14 +218,14 @@ internal sealed class FlushPass
             {
                 expireAt = 0;
             }
-            else if (oldExpireAt != 0 && isIndexed)
+            else if (oldExpireAt != 0 && !isDue)
             {
                 Defer(_oldExpiries, Tables.Expiry, ExpiryKeyOf(oldExpireAt, table, key));
             }
         }
 
-        _sizes.Replace(table, key, existed ? record[..^RecordChecksum.Bytes] : default, stored);
-        IndexItemTimes(table, key, existed ? record[..^RecordChecksum.Bytes] : default, stored);
+        _sizes.Replace(table, key, old, stored);
+        IndexItemTimes(table, key, old, stored);
         if (id != 0)
         {
             _written.Add(id);
@@ -250,6 +245,24 @@ internal sealed class FlushPass
         {
             _ = _writer.Delete(table, key);
         }
+    }
+
+    /// <summary>Reads and verifies the value that a key has. The index of expiry has no checksums, so only the key's own head says that it is due.</summary>
+    /// <returns>Empty: there is no such key.</returns>
+    private ReadOnlySpan<byte> ReadOld(int table, ReadOnlySpan<byte> key, bool isDue)
+    {
+        var exists = _writer.TryGet(table, key, out var record);
+        if (exists && ValueHead.Verify(_writer.NameOf(table, key), record, _layouts) is { } finding)
+        {
+            throw DamagedRecord.Of(_databases, table, key, finding);
+        }
+
+        if (isDue && !(exists && ValueHead.ExpireAt(record) is var expireAt and not 0 && expireAt <= _clockMs))
+        {
+            throw DamagedRecord.Of(_databases, table, key, "is not due, as the index of expiry says");
+        }
+
+        return exists ? record[..^RecordChecksum.Bytes] : default;
     }
 
     /// <param name="old">Empty: there was no key.</param>
@@ -395,15 +408,18 @@ internal sealed class FlushPass
         while ((isMore = _writer.TryGetFirst(Tables.Expiry, default, out var first) && ExpiryKey.ExpireAt(first) <= _clockMs)
             && due.Count < DueKeysMax && !due.IsFull)
         {
+            if (!ExpiryKey.IsWellFormed(first))
+            {
+                throw DamagedRecord.Of($"the index of expiry has the record {KeyText.Show(first)}");
+            }
+
             due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
             _ = _writer.Delete(Tables.Expiry, first);
         }
 
         Visit(due, due.Count, (table, key) =>
         {
-            var before = _counts[table];
-            Replace(table, key, default, isIndexed: false);
-            Invariant.Check(_counts[table].Expiring == before.Expiring - 1, "every record of the index of expiry belongs to a key");
+            Replace(table, key, default, isDue: true);
             Expired++;
         });
         return isMore;

@@ -1,9 +1,24 @@
+using System.Numerics;
 using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>Throws if a record of a leaf is damaged.</summary>
-internal delegate void RecordVerifier(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
+/// <returns>False: that takes a cold page, and the reader must not wait.</returns>
+internal delegate bool RecordVerifier(int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
+
+/// <summary>The reason to verify a gap. It decides whether a neighbor's value is read if it has pages of its own, which may take a read of the disk.</summary>
+internal enum GapUse : byte
+{
+    /// <summary>One key is missing. The value is read if the neighbor's name may be this key with a wrong bit.</summary>
+    Lookup,
+
+    /// <summary>A range begins or ends in the gap, and any name may have left the range. The value is read unless it is long.</summary>
+    Walk,
+
+    /// <summary>A key is written. The value is read if it is in memory and not long.</summary>
+    Change,
+}
 
 /// <summary>Verifies that no damage hides a key between two neighbors of a tree. Threads are as for its reader.</summary>
 /// <remarks>A damaged key misleads a binary search only to its own side, so the search ends beside it. A damaged branch leads to the edge of a wrong leaf.</remarks>
@@ -19,12 +34,15 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     // Hashes of gaps that were verified in this state. Ascending keys all miss in the same one.
     private readonly ulong[] _verified = new ulong[1 << SlotBits];
 
+    // The present miss has left a value unread, so its gap is not verified for other keys.
+    private bool _hasSkipped;
+
     public void Forget() => Array.Clear(_verified);
 
     /// <summary>A search has not found its key, and has ended before this index of the leaf.</summary>
     /// <param name="route">See <see cref="Node.Extend"/>.</param>
-    /// <returns>False: the next leaf is cold, and the reader must not wait.</returns>
-    public bool TryVerifyMiss(int tree, scoped ReadOnlySpan<byte> key, ulong route, Page leaf, int index)
+    /// <returns>False: a page is cold, and the reader must not wait.</returns>
+    public bool TryVerifyMiss(int tree, scoped ReadOnlySpan<byte> key, ulong route, Page leaf, int index, GapUse use)
     {
         ref var slot = ref SlotOf(route, leaf, index, out var hash);
         if (slot == hash)
@@ -33,40 +51,45 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
         }
 
         leaf.PrefetchAround(index);
-        if (index > 0)
+        _hasSkipped = false;
+
+        // All three are asked, so that the disk reads their cold pages together.
+        var isDone = index == 0 || TryVerifyNeighbor(tree, key, leaf, index - 1, -1, use);
+        isDone &= index == leaf.Count || TryVerifyNeighbor(tree, key, leaf, index, 1, use);
+        isDone &= (index > 0 && index < leaf.Count) || TryVerifyEdge(tree, key, index == 0 ? -1 : 1, use);
+        if (isDone && !_hasSkipped)
         {
-            VerifyNeighbor(tree, leaf, index - 1, -1);
+            slot = hash;
         }
 
-        if (index < leaf.Count)
-        {
-            VerifyNeighbor(tree, leaf, index, 1);
-        }
-
-        if ((index == 0 || index == leaf.Count) && !TryVerifyEdge(tree, key, index == 0 ? -1 : 1))
-        {
-            return false;
-        }
-
-        slot = hash;
-        return true;
+        return isDone;
     }
 
     /// <summary>Verifies the record that bounds a gap. Its offset may be that of another record, so the next one outward must be in order.</summary>
-    /// <remarks>It reads no value that has pages of its own: a miss would wait for the disk twice more.</remarks>
-    public void VerifyNeighbor(int tree, Page leaf, int index, int outward)
+    /// <inheritdoc cref="TryVerifyRecord"/>
+    public bool TryVerifyNeighbor(int tree, scoped ReadOnlySpan<byte> key, Page leaf, int index, int outward, GapUse use)
     {
         var node = leaf[index];
         Require(leaf.Holds(node, reader.File.PageBytes));
+        var isDone = TryVerifyRecord(tree, key, node, use);
+        Require((uint)(index + outward) >= (uint)leaf.Count || leaf[index + outward].Key.SequenceCompareTo(node.Key) * outward > 0);
+        return isDone;
+    }
 
+    /// <summary>Verifies a record's checksum, unless its value has pages of its own that are not worth reading for this use.</summary>
+    /// <param name="key">The missing one, for <see cref="GapUse.Lookup"/>.</param>
+    /// <returns>False: the value is cold, and the reader must not wait.</returns>
+    public bool TryVerifyRecord(int tree, scoped ReadOnlySpan<byte> key, Node node, GapUse use)
+    {
         // This checks the numbers of such pages.
         var value = reader.ValueOf(node);
-        if (!node.HasOwnPages)
+        if (node.HasOwnPages && !IsWorthReading(key, node.Key, value, use))
         {
-            verifyRecord(tree, node.Key, value);
+            _hasSkipped = true;
+            return true;
         }
 
-        Require((uint)(index + outward) >= (uint)leaf.Count || leaf[index + outward].Key.SequenceCompareTo(node.Key) * outward > 0);
+        return (!node.HasOwnPages || reader.TryNeed(value)) && verifyRecord(tree, node.Key, value);
     }
 
     /// <summary>Verifies that a leaf shows all of its records, and belongs at the end of this path.</summary>
@@ -81,15 +104,28 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
         }
     }
 
-    private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction)
+    /// <summary>One wrong bit in the name or in its length would make one of these keys of the other.</summary>
+    private static bool IsOneBitApart(ReadOnlySpan<byte> key, ReadOnlySpan<byte> name)
     {
-        _path.Clear();
-        var page = reader.TryRead(reader.RootOf(tree), 0);
-        for (; page is { IsMissing: false, IsBranch: true }; page = reader.TryRead(_path.Child, _path.Depth))
+        var same = key.CommonPrefixLength(name);
+        if (key.Length != name.Length)
         {
-            _path.Push(page, page.FindChild(key));
+            return same == Math.Min(key.Length, name.Length) && BitOperations.IsPow2(key.Length ^ name.Length);
         }
 
+        return same < key.Length && BitOperations.IsPow2(key[same] ^ name[same]) && key[(same + 1)..].SequenceEqual(name[(same + 1)..]);
+    }
+
+    private bool IsWorthReading(scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, GapUse use) => use switch
+    {
+        GapUse.Lookup => IsOneBitApart(key, name),
+        GapUse.Walk => value.Length < StoreLimits.LongValueBytes,
+        _ => value.Length < StoreLimits.LongValueBytes && reader.IsCached(value),
+    };
+
+    private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction, GapUse use)
+    {
+        var page = _path.Descend(tree, key);
         if (page.IsMissing)
         {
             return false;
@@ -102,12 +138,14 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
         }
 
         var next = reader.TryRead(_path.Child, _path.Depth);
-        if (!next.IsMissing)
+        if (next.IsMissing)
         {
-            VerifyBranches(_path, next);
+            return false;
         }
 
-        return !next.IsMissing;
+        // A split may have put the leaf's edge between a damaged key and its true place.
+        VerifyBranches(_path, next);
+        return TryVerifyNeighbor(tree, key, next, direction > 0 ? 0 : next.Count - 1, direction, use);
     }
 
     private void VerifyBranches(TreePath path, Page leaf)

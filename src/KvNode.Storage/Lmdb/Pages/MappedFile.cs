@@ -36,12 +36,14 @@ internal sealed unsafe class MappedFile : IDisposable
     private long _coldUntilMs;
 
     /// <param name="start">The map's first byte.</param>
-    public MappedFile(string path, byte* start, int pageBytes)
+    /// <param name="pages">The pages that the file has.</param>
+    public MappedFile(string path, byte* start, int pageBytes, ulong pages)
     {
         _file = File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
         PageCache.StopReadahead(_file);
         Start = start;
         PageBytes = pageBytes;
+        Checked = new CheckedPages(pages);
 
         // A page that was just touched is in memory. A kernel that denies it would send every read to the disk's queue.
         Span<byte> first = stackalloc byte[1];
@@ -54,6 +56,8 @@ internal sealed unsafe class MappedFile : IDisposable
 
     /// <summary>The size of LMDB's pages.</summary>
     public int PageBytes { get; }
+
+    public CheckedPages Checked { get; }
 
     /// <summary>Somebody has met a cold page in the last seconds.</summary>
     public bool HasColdPages => Environment.TickCount64 < ColdUntilMs;

@@ -15,13 +15,15 @@ internal readonly unsafe struct Page(byte* start)
     public bool IsLeaf => (Flags & PageFile.LeafPage) != 0;
 
     /// <summary>The number of its nodes.</summary>
-    public int Count => (*(ushort*)(Start + PageFile.OffsetsEndAt) - PageFile.HeaderBytes) >> 1;
+    public int Count => (OffsetsEnd - PageFile.HeaderBytes) >> 1;
 
     public ulong Number => *(ulong*)Start;
 
-    private int NodesBegin => *(ushort*)(Start + PageFile.NodesBeginAt);
+    public int NodesBegin => *(ushort*)(Start + PageFile.NodesBeginAt);
 
-    private ushort Flags => *(ushort*)(Start + PageFile.FlagsAt);
+    public ushort Flags => *(ushort*)(Start + PageFile.FlagsAt);
+
+    private int OffsetsEnd => *(ushort*)(Start + PageFile.OffsetsEndAt);
 
     public Node this[int index] => new(Start + ((ushort*)(Start + PageFile.HeaderBytes))[index]);
 
@@ -46,6 +48,12 @@ internal readonly unsafe struct Page(byte* start)
     /// <summary>The offsets name each node once. LMDB leaves no space between nodes, so each end is another one's start, and their squares cancel out.</summary>
     public bool IsWhole(int pageBytes)
     {
+        // LMDB would take a page with the flag "dirty" for its own copy, and write into the map.
+        if (Flags is not (PageFile.BranchPage or PageFile.LeafPage) || OffsetsEnd % sizeof(ushort) != 0 || OffsetsEnd > NodesBegin || NodesBegin > pageBytes)
+        {
+            return false;
+        }
+
         var rest = ((long)pageBytes * pageBytes) - ((long)NodesBegin * NodesBegin);
         for (var i = Count - 1; i >= 0; i--)
         {
@@ -57,10 +65,39 @@ internal readonly unsafe struct Page(byte* start)
             }
 
             var end = (offset + (IsLeaf ? node.BytesInLeaf : PageFile.NodeBytes + node.Key.Length) + 1) & ~1L;
+            if (end > pageBytes || node.Key.Length > PageFile.KeyBytesMax)
+            {
+                return false;
+            }
+
             rest -= (end * end) - (offset * offset);
         }
 
         return rest == 0;
+    }
+
+    /// <summary>The page <see cref="IsWhole"/>, its keys ascend, and its records are plain ones. Not for LMDB's own trees.</summary>
+    public bool IsSound(int pageBytes)
+    {
+        if (!IsWhole(pageBytes) || (IsBranch && Count < 2))
+        {
+            return false;
+        }
+
+        // The first node of a branch has no key, and no key is empty.
+        var previous = default(ReadOnlySpan<byte>);
+        for (var i = IsLeaf ? 0 : 1; i < Count; i++)
+        {
+            var node = this[i];
+            if (node.Key.SequenceCompareTo(previous) <= 0 || (IsLeaf && node.Flags > PageFile.DataOnOwnPages))
+            {
+                return false;
+            }
+
+            previous = node.Key;
+        }
+
+        return true;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -101,8 +138,11 @@ internal readonly unsafe struct Node(byte* start)
     /// <summary>Of a leaf.</summary>
     public int ValueBytes => Unsafe.ReadUnaligned<int>(Start);
 
+    /// <summary>Of a leaf.</summary>
+    public ushort Flags => *(ushort*)(Start + PageFile.NodeFlagsAt);
+
     /// <summary>The value stands behind the header of <see cref="ValuePage"/>, and not in the leaf.</summary>
-    public bool HasOwnPages => (*(ushort*)(Start + PageFile.NodeFlagsAt) & PageFile.DataOnOwnPages) != 0;
+    public bool HasOwnPages => (Flags & PageFile.DataOnOwnPages) != 0;
 
     public ulong ValuePage => Unsafe.ReadUnaligned<ulong>(Data);
 

@@ -6,7 +6,8 @@ namespace KvNode.Storage.Lmdb;
 /// <summary>A position in one tree of a <see cref="TreeReader"/>. A walk over cold pages reads ahead, the more the longer it is.</summary>
 /// <remarks>The branches name the next leaves. So a walk reads only pages of its own, wherever they lie in the file. After a move that
 /// answered false, only a seek may follow. Each member may throw <see cref="ColdPageException"/> if the reader must not wait.</remarks>
-internal sealed class TreeCursor(TreeReader reader, int tree)
+/// <param name="verifiesGaps">False: the cursor serves the verification of a gap, and starts no other.</param>
+internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
 {
     /// <summary>Of a long value, <see cref="Value"/> brings so many bytes into memory.</summary>
     public const int HeadBytes = 4096;
@@ -42,6 +43,8 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     /// <summary>The walk reads long values to their ends, so it reads that much ahead. A seek clears it.</summary>
     public bool ReadsWholeValues { get; set; }
 
+    private GapVerifier? Gaps => verifiesGaps ? reader.Gaps : null;
+
     /// <returns>False: the value is not in the leaf.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryGetInlineValue(out ReadOnlySpan<byte> value)
@@ -69,7 +72,7 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
 
         Enter(page, 1);
         _index = page.FindRecord(key, out var isFound) - 1;
-        if (!isFound && reader.Gaps?.TryVerifyMiss(tree, key, _path.Route, page, _index + 1) == false)
+        if (!isFound && Gaps?.TryVerifyMiss(tree, key, _path.Route, page, _index + 1, GapUse.Walk) == false)
         {
             reader.ThrowCold();
         }
@@ -78,7 +81,13 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     }
 
     /// <summary>A walk in this direction ends because of the present key, which damage may have put out of its range.</summary>
-    public void VerifyEnd(int direction) => reader.Gaps?.VerifyNeighbor(tree, _leaf, _index, direction);
+    public void VerifyEnd(int direction)
+    {
+        if (Gaps?.TryVerifyNeighbor(tree, default, _leaf, _index, direction, GapUse.Walk) == false)
+        {
+            reader.ThrowCold();
+        }
+    }
 
     /// <summary>Goes down at random, to a record from one key to before another.</summary>
     /// <param name="end">Empty: any record of the tree.</param>
@@ -191,7 +200,7 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
     /// <summary>Goes to the nearest record of the next leaf.</summary>
     private bool TryLeave(int direction)
     {
-        reader.Gaps?.VerifyLeaf(_path, _leaf);
+        Gaps?.VerifyLeaf(_path, _leaf);
         switch (_path.Step(direction))
         {
             case Lookup.Absent:

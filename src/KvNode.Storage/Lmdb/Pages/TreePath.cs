@@ -51,6 +51,20 @@ internal sealed class TreePath(TreeReader reader)
         }
     }
 
+    /// <summary>Goes to the way to a key, in a tree that is not empty.</summary>
+    /// <returns>The leaf; <see cref="Page.IsMissing"/> if the reader must not wait for a page.</returns>
+    public Page Descend(int tree, scoped ReadOnlySpan<byte> key)
+    {
+        Clear();
+        var page = reader.TryRead(reader.RootOf(tree), 0);
+        for (; page is { IsMissing: false, IsBranch: true }; page = reader.TryRead(Child, _depth))
+        {
+            Push(page, page.FindChild(key));
+        }
+
+        return page;
+    }
+
     /// <summary>Goes to the way to the next leaf, and does not touch this leaf.</summary>
     /// <param name="direction">1 or -1.</param>
     /// <returns>Absent at the tree's end. After Cold the path leads nowhere.</returns>

@@ -21,6 +21,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
     private readonly ulong[] _roots = new ulong[names.Length];
     private readonly ColdPages _ahead = new();
+    private readonly CheckedPages _checked = file.Checked;
 
     // The state of which these are the roots; 0: unknown.
     private nuint _state;
@@ -34,8 +35,8 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     /// <summary>Set: the reader does not wait for the disk, and notes here what it lacks.</summary>
     public ColdPages? Cold { get; set; }
 
-    /// <summary>A <see cref="ColdPageException"/> has ended somebody's work since <see cref="Begin"/>.</summary>
-    public bool WasInterrupted { get; private set; }
+    /// <summary>A <see cref="ColdPageException"/> or damage has ended somebody's work since <see cref="Begin"/>.</summary>
+    public bool WasInterrupted { get; set; }
 
     /// <summary>The transaction has been renewed.</summary>
     /// <param name="state">Its number.</param>
@@ -78,7 +79,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
                 var index = page.FindRecord(key, out var isFound);
                 if (!isFound)
                 {
-                    return Gaps?.TryVerifyMiss(tree, key, route, page, index) == false ? Lookup.Cold : Lookup.Absent;
+                    return Gaps?.TryVerifyMiss(tree, key, route, page, index, GapUse.Lookup) == false ? Lookup.Cold : Lookup.Absent;
                 }
 
                 value = ValueOf(page[index]);
@@ -127,7 +128,33 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
             ThrowDamaged(MDBResultCode.Corrupted);
         }
 
+        if (!_checked.Contains(number))
+        {
+            Check(page);
+        }
+
         return page;
+    }
+
+    /// <summary>Verifies the header of a value's own pages, by which LMDB frees them.</summary>
+    public void VerifyOwnPages(Node node)
+    {
+        var needed = (ulong)PageFile.PagesOfValue(OwnPagesOf(node).Length, File.PageBytes);
+        var first = new Page(AddressOf(node.ValuePage));
+        var kept = *(uint*)(first.Start + PageFile.OffsetsEndAt);
+        var isSound = first.Number == node.ValuePage && first.Flags == PageFile.ValuePage && kept >= needed;
+
+        // A value that became shorter may have kept its pages. A page that begins with its own number is not one of them.
+        for (var number = node.ValuePage + needed; isSound && number < node.ValuePage + kept; number++)
+        {
+            var page = new Page(AddressOf(number));
+            isSound = page.Number != number || page.Flags is not (PageFile.BranchPage or PageFile.LeafPage or PageFile.ValuePage);
+        }
+
+        if (!isSound)
+        {
+            ThrowDamaged(MDBResultCode.Corrupted);
+        }
     }
 
     /// <summary>The value of a node in a leaf. It touches only the leaf.</summary>
@@ -178,7 +205,22 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     }
 
     [DoesNotReturn]
-    public void ThrowDamaged(MDBResultCode code) => LmdbException.Throw(code, "read of a page", damaged);
+    public void ThrowDamaged(MDBResultCode code)
+    {
+        WasInterrupted = true;
+        LmdbException.Throw(code, "read of a page", damaged);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Check(Page page)
+    {
+        if (!page.IsSound(File.PageBytes))
+        {
+            ThrowDamaged(MDBResultCode.Corrupted);
+        }
+
+        _checked.Add(page.Number);
+    }
 
     private bool MayWaitFor(Page page)
     {

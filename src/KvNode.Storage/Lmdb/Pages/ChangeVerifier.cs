@@ -1,0 +1,129 @@
+namespace KvNode.Storage.Lmdb;
+
+/// <summary>Verifies the pages of one tree that LMDB is about to search or change. It lives as long as the write transaction.</summary>
+/// <remarks>LMDB trusts each page. With a wrong bit in a branch, it would insert a key into the wrong leaf, and the new record would make the misses
+/// beside it look sound: hundreds of keys would be lost in silence. With a wrong offset it would move memory outside of the page. So each key goes down
+/// the committed tree first, by the verifying reader. The transaction's own pages are copies of pages that have passed here.</remarks>
+/// <param name="reader">Shows the state that the transaction began with, and waits for the disk.</param>
+/// <param name="verifiesHits">False: the caller verifies each record that it replaces.</param>
+internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tree, bool verifiesHits)
+{
+    // LMDB moves records between a leaf and its sibling when a deletion leaves less than this part of the leaf in use.
+    private const int FillDivisor = 4;
+
+    private readonly TreePath _path = new(reader);
+    private readonly TreePath _sibling = new(reader);
+    private readonly byte[] _key = new byte[PageFile.KeyBytesMax];
+    private int _keyBytes = -1;
+
+    // The leaf of the last key, and its bytes that no change has replaced.
+    private Page _leaf;
+    private long _keptBytes;
+    private Siblings _siblings;
+
+    // The nodes of branches between whose keys a search leads to that leaf; null: there is no bound.
+    private Node? _lower;
+    private Node? _upper;
+
+    private enum Siblings : byte
+    {
+        Unread,
+        CachedOnesRead,
+        Read,
+    }
+
+    /// <summary>Verifies the way to a key, and its record or the gap in which it would stand.</summary>
+    public void VerifyPlace(ReadOnlySpan<byte> key)
+    {
+        if (key.Length == _keyBytes && key.SequenceEqual(_key.AsSpan(0, _keyBytes)))
+        {
+            return;
+        }
+
+        if (!IsInLeaf(key) && !TryEnterLeaf(key))
+        {
+            return;
+        }
+
+        var index = _leaf.FindRecord(key, out var isFound);
+        if (isFound)
+        {
+            VerifyHit(index);
+        }
+        else
+        {
+            _ = gaps.TryVerifyMiss(tree, key, _path.Route, _leaf, index, GapUse.Change);
+        }
+
+        key.CopyTo(_key);
+        _keyBytes = key.Length;
+    }
+
+    /// <summary>Verifies the same for a deletion, and the leaves with which LMDB may merge the key's leaf.</summary>
+    public void VerifyDeletion(ReadOnlySpan<byte> key)
+    {
+        VerifyPlace(key);
+        var needed = _keptBytes * FillDivisor < reader.File.PageBytes ? Siblings.Read : Siblings.CachedOnesRead;
+        if (!_leaf.IsMissing && _siblings < needed)
+        {
+            _siblings = needed;
+            ReadSibling(-1);
+            ReadSibling(1);
+        }
+    }
+
+    private bool IsInLeaf(ReadOnlySpan<byte> key) =>
+        !_leaf.IsMissing && (_lower is not { } lower || key.SequenceCompareTo(lower.Key) >= 0) && (_upper is not { } upper || key.SequenceCompareTo(upper.Key) < 0);
+
+    /// <returns>False: the tree was empty.</returns>
+    private bool TryEnterLeaf(ReadOnlySpan<byte> key)
+    {
+        if (reader.RootOf(tree) == PageFile.NoPage)
+        {
+            return false;
+        }
+
+        _leaf = _path.Descend(tree, key);
+        gaps.VerifyLeaf(_path, _leaf);
+        (_lower, _upper) = (null, null);
+        foreach (var (branch, index) in _path.Branches)
+        {
+            _lower = index > 0 ? branch[index] : _lower;
+            _upper = index + 1 < branch.Count ? branch[index + 1] : _upper;
+        }
+
+        _keptBytes = reader.File.PageBytes - _leaf.NodesBegin;
+        _siblings = Siblings.Unread;
+        return true;
+    }
+
+    private void VerifyHit(int index)
+    {
+        var node = _leaf[index];
+        _keptBytes -= node.BytesInLeaf + 1;
+        if (node.HasOwnPages)
+        {
+            reader.VerifyOwnPages(node);
+        }
+
+        if (verifiesHits)
+        {
+            _ = gaps.TryVerifyRecord(tree, default, node, GapUse.Change);
+        }
+    }
+
+    /// <summary>The reader checks a page when it reads it first.</summary>
+    private void ReadSibling(int direction)
+    {
+        _sibling.CopyFrom(_path);
+        if (_sibling.Step(direction) != Lookup.Found || reader.File.Checked.Contains(_sibling.Child))
+        {
+            return;
+        }
+
+        if (_siblings == Siblings.Read || reader.IsCached(_sibling.Child))
+        {
+            _ = reader.TryRead(_sibling.Child, _sibling.Depth);
+        }
+    }
+}
