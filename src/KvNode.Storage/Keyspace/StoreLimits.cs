@@ -49,4 +49,10 @@ public static class StoreLimits
 
     /// <summary>The pages of a store that this machine creates. LMDB takes the kernel's size, up to 32 KiB.</summary>
     public static int NewPageBytes { get; } = Math.Min(Environment.SystemPageSize, 32 * 1024);
+
+    /// <summary>The start checks all branches and leaves of a data file up to this size. See <c>StartCheck</c>.</summary>
+    internal const long LeavesCheckedFileBytesMax = 32L << 20;
+
+    /// <summary>The start checks all branches of a data file up to this size. They are about a hundredth of it.</summary>
+    internal const long BranchesCheckedFileBytesMax = 4L << 30;
 }

@@ -86,6 +86,11 @@ public static class DiskVerifier
                     state = structure.State;
                     var reader = new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null));
                     keys = new ContentCheck(reader, layouts, structure.Removed, findings, progress, cancellation).Run();
+                    if (findings.Lines.Count == 0 && SystemCheck.Find(reader) is { } finding)
+                    {
+                        findings.Add(finding);
+                    }
+
                     if (findings.Lines.Count == 0)
                     {
                         progress?.Begin("verifying the sizes");

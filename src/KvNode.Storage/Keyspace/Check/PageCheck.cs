@@ -4,12 +4,29 @@ using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
 
+/// <summary>How much of the tables a <see cref="PageCheck"/> reads. Each scope includes the ones before it, and all of LMDB's own trees and of <c>sys</c>.</summary>
+internal enum PageScope : byte
+{
+    /// <summary>The way to each table's first leaf.</summary>
+    Roots,
+    Branches,
+
+    /// <summary>Also the first page of each value that has pages of its own.</summary>
+    Leaves,
+
+    /// <summary>Also the order of the keys.</summary>
+    Keys,
+}
+
 /// <summary>Looks at each page of LMDB's trees before LMDB does: a damaged one would crash the process without a word.</summary>
 /// <remarks>It counts all pages too: each one belongs to one tree, or stands in the free list once.</remarks>
 internal sealed class PageCheck
 {
     private const int DepthMax = 32;
-    private const ushort Kinds = 0x6F;
+
+    // The flags of a tree that change how LMDB reads it, and the one that its free list has.
+    private const int TreeFlags = 0x7E;
+    private const int IntegerKeys = 0x08;
 
     private readonly PageFile _file;
     private readonly Findings _findings;
@@ -19,9 +36,11 @@ internal sealed class PageCheck
 
     // One for each level of a tree.
     private readonly byte[]?[] _pages = new byte[]?[DepthMax + 1];
-    private readonly Queue<byte[]> _trees = new();
+    private readonly Queue<(byte[] Record, bool IsSystem)> _trees = new();
 
+    private PageScope _scope;
     private bool _isInFreeList;
+    private bool _isWalkable = true;
     private long _seenCount = PageFile.MetaPages;
 
     private PageCheck(PageFile file, Findings findings, IJobProgress? progress, CancellationToken cancellation)
@@ -34,88 +53,169 @@ internal sealed class PageCheck
     }
 
     /// <summary>The file has all of its pages (see <see cref="CutFile"/>).</summary>
-    /// <param name="lostPages">Pages that are neither used nor free. They cost only their space.</param>
-    /// <returns>True when LMDB can walk through all of its trees.</returns>
-    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation, IJobProgress? progress = null)
+    /// <param name="lostPages">Pages that are neither used nor free. They cost only their space. Known only if the scope has the leaves.</param>
+    /// <returns>True when LMDB can walk through all pages of the scope.</returns>
+    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation, IJobProgress? progress = null, PageScope scope = PageScope.Keys)
     {
         lostPages = 0;
         using var file = PageFile.Open(path);
-        var before = findings.Lines.Count;
-        if (file.HasMeta)
+        if (MetaCheck.Find(file) is { } finding)
         {
-            progress?.Begin("verifying the store", "pages", (long)file.Pages);
-            var check = new PageCheck(file, findings, progress, cancellation);
-            check.Walk(file.Main);
-            while (check._trees.TryDequeue(out var tree))
-            {
-                check.Walk(tree);
-            }
-
-            check._isInFreeList = true;
-            check.Walk(file.FreeList);
-            lostPages = (long)file.Pages - check._seenCount;
+            findings.Add(finding);
+            return false;
         }
 
-        return findings.Lines.Count == before;
+        if (!file.HasMeta)
+        {
+            return true;
+        }
+
+        if (scope < PageScope.Leaves)
+        {
+            file.StopReadahead();
+        }
+
+        progress?.Begin("verifying the store", "pages", (long)file.Pages);
+        var check = new PageCheck(file, findings, progress, cancellation);
+        check.Walk(file.Main, PageScope.Keys);
+        while (check._trees.TryDequeue(out var tree))
+        {
+            // LMDB's own functions read the system records.
+            check.Walk(tree.Record, tree.IsSystem ? PageScope.Keys : scope);
+        }
+
+        check._isInFreeList = true;
+        check.Walk(file.FreeList, PageScope.Keys);
+        lostPages = (long)file.Pages - check._seenCount;
+        return check._isWalkable;
     }
 
-    private void Walk(ReadOnlySpan<byte> tree)
+    private static unsafe bool IsWhole(byte[] page)
     {
-        var (root, depth) = (PageFile.RootOf(tree), PageFile.DepthOf(tree));
-        if (depth > DepthMax || (depth == 0) != (root == PageFile.NoPage))
+        fixed (byte* start = page)
         {
+            return new Page(start).IsWhole(page.Length);
+        }
+    }
+
+    private static int NodeAt(byte[] page, int index) => PageFile.ReadShort(page, PageFile.HeaderBytes + (index * sizeof(ushort)));
+
+    private void Walk(ReadOnlySpan<byte> tree, PageScope scope)
+    {
+        _scope = scope;
+        var (root, depth) = (PageFile.RootOf(tree), PageFile.DepthOf(tree));
+        var hasItsFlags = (PageFile.FlagsOf(tree) & TreeFlags) == (_isInFreeList ? IntegerKeys : 0);
+        var hasItsCount = _isInFreeList || (depth == 0) == (PageFile.RecordsOf(tree) == 0);
+        if (depth > DepthMax || (depth == 0) != (root == PageFile.NoPage) || !hasItsFlags || !hasItsCount)
+        {
+            _isWalkable = false;
             _findings.Add($"{_file.Name} has a damaged tree: {depth} levels from page {root}");
         }
         else if (depth > 0)
         {
-            Walk(root, depth);
+            Walk(root, depth, isFirst: true, lower: default, upper: default);
         }
     }
 
     /// <param name="number">The page.</param>
     /// <param name="depth">Levels from here to the leaves; 1: this is one.</param>
-    private void Walk(ulong number, int depth)
+    /// <param name="isFirst">The page is on the way to the first leaf, which each scope reads: it shows whether the tree's depth is right.</param>
+    /// <param name="lower">No key of the page is less.</param>
+    /// <param name="upper">All keys of the page are less; empty: there is no bound.</param>
+    private void Walk(ulong number, int depth, bool isFirst, ReadOnlySpan<byte> lower, ReadOnlySpan<byte> upper)
     {
         _cancellation.ThrowIfCancellationRequested();
         _progress?.Note(_seenCount);
-        var page = _pages[depth] ??= new byte[_file.PageBytes];
         var isLeaf = depth == 1;
-        if (!TryEnter(number, 1, page, isLeaf ? PageFile.LeafPage : PageFile.BranchPage))
+        if (!isFirst && _scope < (isLeaf ? PageScope.Leaves : PageScope.Branches))
+        {
+            _ = TryClaim(number, 1, "it belongs to two others, or does not exist");
+            return;
+        }
+
+        var page = _pages[depth] ??= new byte[_file.PageBytes];
+        if (!TryEnter(number, 1, page, isLeaf ? PageFile.LeafPage : PageFile.BranchPage) || !TryCheckNodes(number, page, isLeaf, out var count))
         {
             return;
         }
 
+        if (_scope == PageScope.Keys && !IsOrdered(page, isLeaf ? 0 : 1, count, lower, upper))
+        {
+            _findings.Add($"page {number} of {_file.Name} is damaged: a key is out of order");
+        }
+
+        for (var i = 0; i < count && depth > 2 && _scope == PageScope.Branches; i++)
+        {
+            _file.StartReading(Math.Min(PageFile.ChildOf(page, NodeAt(page, i)), _file.Pages));
+        }
+
+        for (var i = 0; i < count && !isLeaf; i++)
+        {
+            var from = i == 0 ? lower : PageFile.KeyOf(page, NodeAt(page, i));
+            var to = i + 1 == count ? upper : PageFile.KeyOf(page, NodeAt(page, i + 1));
+            Walk(PageFile.ChildOf(page, NodeAt(page, i)), depth - 1, isFirst && i == 0, from, to);
+        }
+    }
+
+    private bool TryCheckNodes(ulong number, byte[] page, bool isLeaf, out int count)
+    {
         int end = PageFile.ReadShort(page, PageFile.OffsetsEndAt);
         int begin = PageFile.ReadShort(page, PageFile.NodesBeginAt);
+        count = (end - PageFile.HeaderBytes) / sizeof(ushort);
 
         // LMDB ends the process at a branch with one child, except in its free list.
         var nodesMin = isLeaf || _isInFreeList ? 1 : 2;
-        if (end < PageFile.HeaderBytes + (nodesMin * sizeof(ushort)) || end % sizeof(ushort) != 0 || end > begin || begin > page.Length)
+        if (count < nodesMin || end % sizeof(ushort) != 0 || end > begin || begin > page.Length)
         {
             Report(number, "its nodes have no place");
-            return;
+            return false;
         }
 
-        for (var at = PageFile.HeaderBytes; at < end; at += sizeof(ushort))
+        for (var i = 0; i < count; i++)
         {
-            int node = PageFile.ReadShort(page, at);
+            var node = NodeAt(page, i);
             if (node < begin || node + PageFile.NodeBytes > page.Length || PageFile.DataAt(page, node) > page.Length
                 || (isLeaf && !TryCheckData(page, node)))
             {
                 Report(number, "a node does not fit into it");
-                return;
+                return false;
             }
 
-            if (!isLeaf)
-            {
-                Walk(PageFile.ChildOf(page, node), depth - 1);
-            }
-            else if (_isInFreeList)
+            if (isLeaf && _isInFreeList)
             {
                 CheckFreePages(number, page, node);
             }
         }
+
+        if (!IsWhole(page))
+        {
+            Report(number, "its nodes overlap or leave a gap");
+            return false;
+        }
+
+        return true;
     }
+
+    private bool IsOrdered(byte[] page, int first, int count, ReadOnlySpan<byte> lower, ReadOnlySpan<byte> upper)
+    {
+        for (var i = first; i < count; i++)
+        {
+            var key = PageFile.KeyOf(page, NodeAt(page, i));
+            if ((_isInFreeList && key.Length != sizeof(ulong)) || Compare(key, lower) < (i == 0 ? 0 : 1) || (!upper.IsEmpty && Compare(key, upper) >= 0))
+            {
+                return false;
+            }
+
+            lower = key;
+        }
+
+        return true;
+    }
+
+    /// <summary>The keys of the free list are numbers of transactions.</summary>
+    private int Compare(ReadOnlySpan<byte> key, ReadOnlySpan<byte> other) => _isInFreeList && other.Length == sizeof(ulong)
+        ? BinaryPrimitives.ReadUInt64LittleEndian(key).CompareTo(BinaryPrimitives.ReadUInt64LittleEndian(other))
+        : key.SequenceCompareTo(other);
 
     private void CheckFreePages(ulong leaf, byte[] page, int node)
     {
@@ -143,7 +243,7 @@ internal sealed class PageCheck
             case 0:
                 return length >= 0 && length <= page.Length - data;
             case PageFile.DataIsTree when length == PageFile.TreeBytes && length <= page.Length - data:
-                _trees.Enqueue(page[data..(data + length)]);
+                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(Layout.SystemRecords)));
                 return true;
             case PageFile.DataOnOwnPages when length >= 0 && sizeof(ulong) <= page.Length - data:
                 CheckValue(PageFile.ReadLong(page, data), length);
@@ -183,7 +283,7 @@ internal sealed class PageCheck
             return false;
         }
 
-        if (PageFile.ReadLong(beginning, 0) != number || (PageFile.ReadShort(beginning, PageFile.FlagsAt) & Kinds) != kind)
+        if (PageFile.ReadLong(beginning, 0) != number || PageFile.ReadShort(beginning, PageFile.FlagsAt) != kind)
         {
             Report(number, "another page is in its place");
             return false;
@@ -209,5 +309,9 @@ internal sealed class PageCheck
         return true;
     }
 
-    private void Report(ulong page, string flaw) => _findings.Add($"page {page} of {_file.Name} is damaged: {flaw}");
+    private void Report(ulong page, string flaw)
+    {
+        _isWalkable = false;
+        _findings.Add($"page {page} of {_file.Name} is damaged: {flaw}");
+    }
 }

@@ -86,7 +86,7 @@ internal sealed class StructureCheck(
         return isWhole;
     }
 
-    private static bool IsKnown(ReadOnlySpan<byte> name)
+    public static bool IsKnown(ReadOnlySpan<byte> name)
     {
         foreach (var emptyKey in Tables.EmptyKeyNames)
         {

@@ -66,8 +66,11 @@ public sealed class Store : IDisposable
         try
         {
             StoreFiles.DeleteUnfinished(directory);
+            var check = new StartCheck(DataFileIn(directory), options.StartScope);
+            check.VerifyPages();
             disk = DiskKeyspace.Open(
                 FolderIn(directory), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal, VerifiesGaps = true, Pages = options.Pages });
+            check.VerifyOpened(disk);
             return new Store(directory, options, directoryLock, disk);
         }
         catch

@@ -50,6 +50,9 @@ public sealed record StoreOptions
 
     public PageOptions Pages { get; init; } = new();
 
+    /// <summary>For tests: the pages that the start checks. Null: the size of the file decides.</summary>
+    internal PageScope? StartScope { get; init; }
+
     /// <summary>First size of LMDB's map in bytes; where the address space has no room for it, less.</summary>
     public long MapBytes { get; init; } = DefaultMapBytes;
 
