@@ -1,0 +1,209 @@
+using System.Diagnostics;
+using KvNode.Testing;
+using Xunit;
+using static KvNode.Storage.Tests.SampleStore;
+
+namespace KvNode.Storage.Tests;
+
+/// <summary>One bit of a stopped store is wrong. Each answer is then the true one, or the store reports the damage, and so does its offline check.</summary>
+/// <remarks>The store runs in the test's process, so a SIGSEGV ends the run. The directory that it leaves behind is named after the bit.
+/// The start of a small store would find most damaged pages. So the tests ask for the check that a large one gets, which reads no leaves.</remarks>
+public sealed class FlippedBitTests : IDisposable
+{
+    private readonly DiskTestDirectory _directory = new();
+    private readonly byte[] _sound;
+    private readonly List<FilePlace> _places;
+
+    public FlippedBitTests()
+    {
+        new SampleStore(_directory.Path, PageScope.Leaves).Fill();
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
+        _sound = File.ReadAllBytes(Store.DataFileIn(_directory.Path));
+        _places = new FilePlaces(Store.DataFileIn(_directory.Path)).All;
+    }
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public void NoBitOfAnyKindOfPlaceGivesAWrongAnswer() => Seeds.Run(nameof(NoBitOfAnyKindOfPlaceGivesAWrongAnswer), random =>
+    {
+        var truth = new SampleStore(_directory.Path, PageScope.Leaves);
+        truth.Use();
+        Assert.Equal("ended", truth.Answers["second life"]);
+        Assert.DoesNotContain(truth.Answers, static answer => answer.Value == Reported || answer.Value.Contains("Exception", StringComparison.Ordinal));
+        var kinds = _places.GroupBy(static place => place.Kind, static (_, places) => places.ToArray()).ToList();
+        Assert.Superset(
+            new HashSet<string> { "d branch key", "c branch child", "c key of own pages", "d link", "x value", "e leaf key", "r value", "sys leaf key", "free page number" },
+            _places.Select(static place => place.Kind).ToHashSet());
+
+        var failures = new List<string>();
+        var flips = 0;
+        var watch = Stopwatch.StartNew();
+        do
+        {
+            foreach (var place in kinds.Select(places => places[random.Next(places.Length)]))
+            {
+                var (at, bit) = (place.At + random.Next(place.Bytes), random.Next(8));
+                flips++;
+
+                // Only the leaves show that a pointer leads to an old copy of its value.
+                var scope = place.Kind.EndsWith("pointer to own pages", StringComparison.Ordinal) ? PageScope.Leaves : PageScope.Branches;
+                if (FindWrong(truth, at, bit, scope) is { } wrong)
+                {
+                    failures.Add($"{place.Kind} of {KeyText.Show(place.Key.AsSpan(0, Math.Min(place.Key.Length, 24)))}, byte {at - place.At}, bit {bit}: {wrong}");
+                }
+            }
+        }
+        while (watch.Elapsed < Soak.Time(TimeSpan.Zero));
+
+        Console.WriteLine($"{flips} bits in {kinds.Count} kinds of places");
+        Assert.True(failures.Count == 0, string.Join('\n', failures));
+    });
+
+    [Fact]
+    public void AWrongTimeInTheIndexOfExpiryDeletesNoKey()
+    {
+        // The first of the keys with a month left gets a time that is due, and that is still in order.
+        var entry = _places.First(static place => place.Kind == "e leaf key" && ExpiryKey.ExpireAt(place.Key) > StartMs + MonthMs);
+        var late = new byte[entry.Bytes];
+        _ = ExpiryKey.Write(late, StartMs + 1900, ExpiryKey.Table(entry.Key), ExpiryKey.UserKey(entry.Key));
+        var data = _sound.ToArray();
+        late.CopyTo(data, entry.At);
+        ExpectReport(data, static store => Flush(store, StartMs + 2000, static view => view.SetString("new"u8, "1"u8)));
+    }
+
+    [Fact]
+    public void AWrongNameOfAChunkGivesNoZeros()
+    {
+        // The last chunk of the first string in chunks moves behind the string's end.
+        var chunk = _places.First(static place => place.Kind == "c key of own pages" && place.Key is [.., (byte)'b', 0, 0, 0, 5]);
+        ExpectReport(Flip(chunk.At + chunk.Bytes - 1, 3), static store => Read(store, static view => view.TryGet("key008"u8, out var value) ? $"{value.Length}" : "absent"));
+    }
+
+    [Fact]
+    public void AWrongNameOfAValueOf3KBIsNoMiss()
+    {
+        var key = Find("d key of own pages", "key002");
+        ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store => Read(store, static view => $"{view.Exists("key002"u8)}"));
+    }
+
+    [Fact]
+    public void AKeyThatHasBecomeTheEndOfARangeIsNotPassed()
+    {
+        var key = Find("d leaf key", "key032");
+        ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store => Read(store, static view =>
+        {
+            using var keys = view.Scan(new KeyRange { End = "key033"u8, HasEnd = true, Descending = true });
+            return $"{keys.MoveNext()}";
+        }));
+    }
+
+    [Fact]
+    public void AFlushInsertsNothingByAWrongBranch()
+    {
+        // The separator becomes greater than the first keys of its leaf, and stays less than the next separator.
+        var separator = _places.First(static place => place.Kind == "d branch key" && place.Key is [.., var tens, _] && tens % 2 == 0 && place.Bytes == 6);
+        ExpectReport(Flip(separator.At + 4, 0), store => Flush(store, StartMs, view => view.SetString([.. separator.Key, (byte)'+'], "1"u8)));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(7)]
+    public void AFlushChangesNoLeafWithAWrongOffset(int bit) =>
+        ExpectReport(Flip(Find("d leaf offset", "key100").At + 1, bit), static store => Flush(store, StartMs, static view => view.SetString("key102"u8, "1"u8)));
+
+    [Theory]
+    [InlineData(nameof(PageScope.Roots))]
+    [InlineData(nameof(PageScope.Branches))]
+    public void APageInUseIsNeverTakenAsFree(string scope)
+    {
+        var data = _sound.ToArray();
+        var leaf = _places.Last(static place => place.Kind == "d leaf number");
+        data.AsSpan(leaf.At, sizeof(ulong)).CopyTo(data.AsSpan(_places.Last(static place => place.Kind == "free page number").At));
+        ExpectReport(data, static store => Flush(store, StartMs, static view => view.SetString("new"u8, "1"u8)), Enum.Parse<PageScope>(scope));
+    }
+
+    [Fact]
+    public void ARecordThatHasLeftItsBucketIsNotAbsent()
+    {
+        // The record at one end of the bucket that long keys share gets the id of the bucket beside it.
+        var shared = _places.Where(static place => place.Kind == "x leaf end of id").GroupBy(static place => Layout.ReadId(place.Key)).MaxBy(static bucket => bucket.Count())!;
+        var record = shared.Key % 2 == 0 ? shared.Last() : shared.First();
+        byte[] key = [.. Bytes("shared".PadRight(Layout.LinkBytes, 's')), .. record.Key[Layout.BucketIdBytes..]];
+        ExpectReport(Flip(record.At, 0), store => Read(store, view => $"{view.Exists(key)}"));
+    }
+
+    [Theory]
+    [InlineData("engine")]
+    [InlineData("empty1")]
+    public void ARenamedSystemRecordIsNotAbsent(string name)
+    {
+        var key = Find("sys leaf key", name);
+        ExpectReport(Flip(key.At + key.Bytes - 1, 1), static _ => "opened");
+    }
+
+    [Fact]
+    public void AWrongIdOfADeadCollectionDeletesNoLiveItems()
+    {
+        using (var disk = DiskKeyspace.Open(Store.FolderIn(_directory.Path), new DiskOptions()))
+        {
+            using var writer = disk.BeginWrite();
+            writer.PutSealed([.. Layout.RemovedPrefix, 0, 0, 0, 0, 0, 0, 0x40, 2], default);
+            writer.Commit();
+        }
+
+        var data = File.ReadAllBytes(Store.DataFileIn(_directory.Path));
+        var key = new FilePlaces(Store.DataFileIn(_directory.Path)).All.Single(static place => place.Kind == "sys leaf key" && place.Key.AsSpan().StartsWith(Layout.RemovedPrefix));
+        data[key.At + key.Bytes - 2] ^= 0x40;
+        ExpectReport(data, static _ => "opened");
+    }
+
+    private static string Read(Store store, Func<StoreReadView, string> read)
+    {
+        using var view = store.OpenView();
+        return read(view);
+    }
+
+    private FilePlace Find(string kind, string key) => _places.Single(place => place.Kind == kind && place.Key.AsSpan().SequenceEqual(Bytes(key)));
+
+    private byte[] Flip(int at, int bit)
+    {
+        var data = _sound.ToArray();
+        data[at] ^= (byte)(1 << bit);
+        return data;
+    }
+
+    private void ExpectReport(byte[] data, Func<Store, string> use, PageScope scope = PageScope.Branches)
+    {
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+        Assert.NotEmpty(Store.Verify(_directory.Path, Layouts).Findings);
+        var sample = new SampleStore(_directory.Path, scope);
+        Assert.Equal(Reported, sample.Ask("use", () =>
+        {
+            using var store = sample.Open();
+            return use(store);
+        }));
+    }
+
+    /// <returns>The first wrong answer; null: there is none.</returns>
+    private string? FindWrong(SampleStore truth, int at, int bit, PageScope scope)
+    {
+        var directory = Path.Combine(_directory.Path, $"byte-{at}-bit-{bit}");
+        _ = Directory.CreateDirectory(Store.FolderIn(directory));
+        File.WriteAllBytes(Store.DataFileIn(directory), Flip(at, bit));
+        var sample = new SampleStore(directory, scope);
+        var offline = sample.Ask("offline check", () => Store.Verify(directory, Layouts) is { Findings.Count: 0, AppliedIndex: FilledIndex } ? "sound" : Reported);
+        sample.Answers.Clear();
+        sample.Use();
+        Directory.Delete(directory, recursive: true);
+        foreach (var (question, answer) in sample.Answers)
+        {
+            if (answer != Reported && answer != truth.Answers[question])
+            {
+                return $"{question} is {answer}, and not {truth.Answers[question]}";
+            }
+        }
+
+        return offline == Reported || (offline == "sound" && !sample.Answers.ContainsValue(Reported)) ? null : $"the offline check says {offline}";
+    }
+}
