@@ -43,6 +43,41 @@ public sealed class CompactionTests : IDisposable
     }
 
     [Fact]
+    public void PagesThatAreATenthFullCountAsMostlyFree()
+    {
+        using var store = Open(bufferBytes: 64 << 20);
+        store.Fill(0, Keys, valueBytes: 900);
+        store.Checkpoint();
+
+        // LMDB merges pages after a deletion, but not after a shorter value.
+        store.Fill(0, Keys, valueBytes: 60);
+        store.Checkpoint();
+        Assert.InRange(store.CompactedBytes, 1, store.LiveBytes / 5);
+        AssertTheEstimateHolds(store);
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(1400)]
+    [InlineData(2100)]
+    [InlineData(4100)]
+    public void TheEstimateOfTheCopyHoldsForValuesThatFitPagesBadly(int valueBytes)
+    {
+        using var store = Open(bufferBytes: 64 << 20);
+        var (random, value) = (new Random(1), new byte[valueBytes]);
+        store.Write(view =>
+        {
+            for (var number = 0; number < Keys; number++)
+            {
+                random.NextBytes(value);
+                view.SetString(Key(number), value);
+            }
+        });
+        store.Checkpoint();
+        AssertTheEstimateHolds(store);
+    }
+
+    [Fact]
     public void TheCopyWaitsForTheRemovalOfAnEmptiedDatabase()
     {
         using var store = Open(bufferBytes: 64 << 20);
@@ -229,7 +264,7 @@ public sealed class CompactionTests : IDisposable
         using var store = OpenFilled();
         store.Checkpoint();
         Assert.Equal("no compaction is in progress", store.Compactor.Cancel("early"));
-        var needed = store.LiveBytes + (2 * BufferBytes) + (16 << 20);
+        var needed = store.CompactedBytes + (2 * BufferBytes) + (16 << 20);
         store.Compactor.FreeBytesOverride = () => needed - 1;
         Assert.Equal($"not enough disk space: the compaction needs {needed} bytes, and {needed - 1} are free", store.Compactor.Start());
         Assert.Equal(new CompactionStatus(), store.Compactor.Status);
@@ -362,6 +397,13 @@ public sealed class CompactionTests : IDisposable
         }
 
         AssertReopensAs(store, digest);
+    }
+
+    private static void AssertTheEstimateHolds(Store store)
+    {
+        var estimate = store.CompactedBytes;
+        store.Compact();
+        Assert.InRange(store.LiveBytes, estimate / 2, estimate * 3 / 2);
     }
 
     private static StoreDigest Digest(Store store) => store.ComputeDigest(TestContext.Current.CancellationToken);

@@ -239,6 +239,7 @@ internal sealed class DiskKeyspace : IDisposable
                 UsedBytes = _environment.UsedBytes,
                 MapBytes = _environment.MapBytes,
                 LiveBytes = reader.LiveBytes,
+                ValuePageBytes = reader.ValuePageBytes,
                 Records = reader.Records,
                 ReadersInUse = _pool.InUse - 1,
             };

@@ -48,6 +48,9 @@ internal readonly record struct DiskStatistics
     /// <summary>Pages that hold user keys and values now.</summary>
     public required long LiveBytes { get; init; }
 
+    /// <summary>The part of <see cref="LiveBytes"/> in pages that belong to one value each.</summary>
+    public long ValuePageBytes { get; init; }
+
     /// <summary>Address space mapped.</summary>
     public required long MapBytes { get; init; }
 

@@ -87,9 +87,12 @@ internal sealed class DiskReader(
     /// <summary>Bytes of the pages that keys, values and items take.</summary>
     public long LiveBytes => Sum(static table => table.Bytes);
 
+    /// <inheritdoc cref="DiskStatistics.ValuePageBytes"/>
+    public long ValuePageBytes => Sum(static table => (long)table.OverflowPages * table.PageSize);
+
     /// <summary>Whether the pages of values that have pages of their own are enough for a long one, or a long string was in chunks.</summary>
     public bool MayHoldLongValues =>
-        Sum(static table => (long)table.OverflowPages * table.PageSize) >= StoreLimits.LongValueBytes
+        ValuePageBytes >= StoreLimits.LongValueBytes
         || _transaction.TryGet(_databases.System, Layout.LongStringKey, out _);
 
     /// <summary>False: no value is compressed.</summary>

@@ -71,23 +71,11 @@ internal sealed class CompactionRun : IDisposable
     /// <inheritdoc cref="StoreCompactor.Failpoint"/>
     public Action<CompactionStep>? Failpoint { get; init; }
 
-    /// <inheritdoc cref="StoreCompactor.FreeBytesOverride"/>
-    public Func<long>? FreeBytesOverride { get; init; }
-
     /// <summary>The length of the finished copy.</summary>
     public long CopyFileBytes { get; private set; }
 
     /// <summary>The compaction leaves so much of the disk to the flushes and the log, and for its own next step.</summary>
-    private long ReserveBytes => (2 * _store.WriteBufferBytes) + OwnReserveBytes;
-
-    private long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!).AvailableFreeSpace;
-
-    /// <returns>Null when the disk has room for the copy.</returns>
-    public string? FindLackOfRoom()
-    {
-        var (needed, free) = (_store.LiveBytes + ReserveBytes, FreeBytes);
-        return free < needed ? $"not enough disk space: the compaction needs {needed} bytes, and {free} are free" : null;
-    }
+    public static long ReserveBytesOf(Store store) => (2 * store.WriteBufferBytes) + OwnReserveBytes;
 
     /// <returns>False when it is too late.</returns>
     public bool TryCancel(string reason)
@@ -327,9 +315,10 @@ internal sealed class CompactionRun : IDisposable
     {
         Failpoint?.Invoke(step);
         _cancellation.Token.ThrowIfCancellationRequested();
-        if (FreeBytes is var free && free < ReserveBytes)
+        var (free, reserve) = (_store.Compactor.FreeBytes, ReserveBytesOf(_store));
+        if (free < reserve)
         {
-            throw new IOException($"the disk is nearly full: {free} bytes are free, and the node's writes need {ReserveBytes}");
+            throw new IOException($"the disk is nearly full: {free} bytes are free, and the node's writes need {reserve}");
         }
     }
 

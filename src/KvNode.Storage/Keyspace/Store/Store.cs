@@ -214,6 +214,9 @@ public sealed class Store : IDisposable
     /// <summary>Disk that the flushed keys and values take, without the free pages between them.</summary>
     public long LiveBytes => _published.ReadDiskStatistics().LiveBytes;
 
+    /// <summary>About the length of the file that a compaction would make of the flushed records; rather more than less. It reads no record. Any thread.</summary>
+    public long CompactedBytes => CompactedSize.Estimate(_published.ReadDiskStatistics(), Size.IsCounted ? Size.Bytes : null);
+
     /// <summary>The path of the data file, if somebody has deleted, moved or replaced it. Any thread.</summary>
     public string? FindLostFile() => Files.FindLostFile();
 

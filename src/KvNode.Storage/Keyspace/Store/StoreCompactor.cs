@@ -26,6 +26,17 @@ public sealed class StoreCompactor
     /// <summary>For tests: another source of the disk's free bytes.</summary>
     internal Func<long>? FreeBytesOverride { get; set; }
 
+    internal long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!).AvailableFreeSpace;
+
+    /// <summary>Why <see cref="Start"/> would begin no compaction at this moment; null: it would. Changes nothing.</summary>
+    public string? FindObstacle()
+    {
+        lock (_lock)
+        {
+            return FindRefusal() ?? FindLackOfRoom();
+        }
+    }
+
     /// <summary>Begins a compaction in the background.</summary>
     /// <returns>Null, or why none begins.</returns>
     public string? Start()
@@ -37,15 +48,14 @@ public sealed class StoreCompactor
                 return refusal;
             }
 
-            var run = new CompactionRun(_store, Report) { Failpoint = Failpoint, FreeBytesOverride = FreeBytesOverride };
-            if (run.FindLackOfRoom() is { } lack)
+            if (FindLackOfRoom() is { } lack)
             {
                 // Deletions that are still in the write buffer lower the need of the next attempt.
                 _store.RequestFlush();
-                run.Dispose();
                 return lack;
             }
 
+            var run = new CompactionRun(_store, Report) { Failpoint = Failpoint };
             _run = run;
             _status = _status with { Phase = CompactionPhase.Preparing, OldFileBytes = _store.Disk.FileBytes };
             _thread = NodeWork.NewThread("kv-compact", () => Run(run));
@@ -87,6 +97,12 @@ public sealed class StoreCompactor
         : _store.Files.IsInstalling ? CompactionRun.Installing
         : _store.Disk.IsLinked ? "the store's file is a symbolic link, which the new file would replace: link its folder instead"
         : null;
+
+    private string? FindLackOfRoom()
+    {
+        var (needed, free) = (_store.CompactedBytes + CompactionRun.ReserveBytesOf(_store), FreeBytes);
+        return free < needed ? $"not enough disk space: the compaction needs {needed} bytes, and {free} are free" : null;
+    }
 
     private void Run(CompactionRun run)
     {
