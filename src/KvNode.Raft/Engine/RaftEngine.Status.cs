@@ -131,7 +131,7 @@ public sealed partial class RaftEngine
 
     private bool IsLagging => _driver is { CatchUp.IsDone: false } or { Lag.IsLagging: true } || _overdueBarrier is { IsCompleted: false };
 
-    private ulong AppliedIndex => _apply?.AppliedIndex ?? 0;
+    internal ulong AppliedIndex => _apply?.AppliedIndex ?? 0;
 
     /// <inheritdoc/>
     public ValueTask<ReadBarrier> ReadBarrierAsync(ReadLevel level)
@@ -141,7 +141,7 @@ public sealed partial class RaftEngine
             return ValueTask.FromResult(new ReadBarrier(new ProposalOutcome(ProposalStatus.Committed), _apply?.AppliedIndex ?? 0));
         }
 
-        var barrier = new Barrier { NeedsQuorum = level == ReadLevel.Linearizable };
+        var barrier = new BarrierProposal { NeedsQuorum = level == ReadLevel.Linearizable };
         Propose(barrier);
         return new ValueTask<ReadBarrier>(barrier.WaitAsync(this));
     }
@@ -171,7 +171,7 @@ public sealed partial class RaftEngine
             return false;
         }
 
-        var barrier = new Barrier { IsOptional = true, NeedsQuorum = level == ReadLevel.Linearizable };
+        var barrier = new BarrierProposal { IsOptional = true, NeedsQuorum = level == ReadLevel.Linearizable };
         Propose(barrier);
         var outcome = barrier.WaitAsync(this);
         Task caughtUp = outcome;
@@ -213,6 +213,20 @@ public sealed partial class RaftEngine
         machine.Checkpoint();
         return $"{OnRaftAsync(_ => _driver!.RetireAll()).GetAwaiter().GetResult()} log segments given up, the log begins at {_log!.FirstIndex}";
     });
+
+    /// <summary>Gives back the disk that an idle log does not need: spare segments, and those with no entry after the index. Between start and stop.</summary>
+    public async Task ReleaseLogAsync(ulong indexMax)
+    {
+        try
+        {
+            await NodeWork.BlockAsync(_persist!.ShrinkSegments);
+            _ = await OnRaftAsync(_ => _driver!.RetireAll(indexMax));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Fail(e);
+        }
+    }
 
     private List<RaftMember> Members(DriverView view, RaftRole own)
     {
@@ -286,30 +300,6 @@ public sealed partial class RaftEngine
         finally
         {
             _ = _admin.Release();
-        }
-    }
-
-    /// <summary>A read of nothing: its place among the reads is all that is wanted.</summary>
-    internal sealed class Barrier : Proposal
-    {
-        private readonly TaskCompletionSource<ProposalOutcome> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        /// <summary>Its caller answers without it too, and sends no client to the leader.</summary>
-        public bool IsOptional { get; init; }
-
-        /// <summary>No lease may answer it, whatever this node's other reads trust.</summary>
-        public bool NeedsQuorum { get; init; }
-
-        public override bool IsIndependent => true;
-
-        public override ReadOnlyMemory<byte> Seal() => default;
-
-        public override void Complete(ProposalOutcome outcome) => _done.SetResult(outcome);
-
-        public async Task<ReadBarrier> WaitAsync(RaftEngine engine)
-        {
-            var outcome = await _done.Task;
-            return new ReadBarrier(outcome, engine._apply?.AppliedIndex ?? 0);
         }
     }
 }

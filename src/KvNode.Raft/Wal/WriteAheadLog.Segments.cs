@@ -65,6 +65,27 @@ internal sealed partial class WriteAheadLog
         }
     }
 
+    /// <inheritdoc cref="SegmentPool.Shrink"/>
+    /// <remarks>Any thread.</remarks>
+    public void ShrinkUnusedSegments() => _pool.Shrink();
+
+    /// <summary>Goes on in the next segment, so that <see cref="Retire"/> can give up a large active one. The appending thread.</summary>
+    /// <exception cref="DiskFullException">There is no room. The log is as after an append that found none.</exception>
+    public void LeaveLargeSegment()
+    {
+        using var appending = _appendGate.EnterScope();
+        Reserve(frameBytes: 0);
+        if (_blank || _capacity <= Options.FirstSegmentBytes)
+        {
+            return;
+        }
+
+        // The last segment with a durable frame always stays, so the new one gets a frame that says nothing new.
+        Roll();
+        Append([WalRecord.Commit(Commit)]);
+        Sync();
+    }
+
     /// <summary>The path of a segment in use that somebody has deleted, moved or replaced; null: there is none. Any thread.</summary>
     public string? FindLostSegment()
     {

@@ -149,7 +149,7 @@ public sealed class DriverFollowerTests : IDisposable
     public void ALinearizableBarrierTrustsNoLease(bool needsQuorum, ulong flag)
     {
         Turn();
-        Assert.True(_mailbox.TryPropose(new RaftEngine.Barrier { NeedsQuorum = needsQuorum }));
+        Assert.True(_mailbox.TryPropose(new BarrierProposal { NeedsQuorum = needsQuorum }));
         Turn();
         Assert.Equal(flag, Assert.Single(_sent, static message => message.Type == MessageType.ReadIndex).Entry.Index);
     }

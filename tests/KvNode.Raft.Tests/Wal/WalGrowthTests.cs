@@ -40,6 +40,50 @@ public sealed class WalGrowthTests
     }
 
     [Fact]
+    public void AShrunkLogHasTwoSmallSegmentsAndGrowsAgain()
+    {
+        var rig = OpenGrown(new SimDisk());
+        rig.Shrink();
+        rig.Retire(rig.Last.Index);
+        Assert.Equal([4 << 10, 8 << 10], Sizes(rig.Disk));
+        Assert.Equal(12 << 10, rig.Log!.Bytes);
+        rig.CheckInspection();
+
+        Grow(rig);
+        rig.Restart(rig.Disk.AfterPowerLoss(new Random(1)));
+        rig.Open();
+        rig.Close();
+    }
+
+    [Fact]
+    public void PowerLossAtEveryOperationOfAShrinkLeavesAWholeLog()
+    {
+        var isDone = false;
+        for (var step = 1; !isDone; step++)
+        {
+            var rig = OpenGrown(new SimDisk());
+            var moment = rig.Disk.Operations + step;
+            rig.Disk.Fault = (_, number) =>
+            {
+                if (number >= moment)
+                {
+                    throw new PowerLossException();
+                }
+            };
+            isDone = Record.Exception(() =>
+            {
+                rig.Shrink();
+                rig.Retire(rig.Last.Index - (ulong)(step % 2));
+            }) is null;
+            Assert.True(isDone || rig.Disk.Operations >= moment, "the shrink has failed by itself");
+            rig.Restart(rig.Disk.AfterPowerLoss(new Random(step)));
+            rig.Open();
+            rig.RunRandomly(new Random(step), 5, syncAlways: true);
+            rig.Close();
+        }
+    }
+
+    [Fact]
     public void TheNextSegmentDoesNotWaitForAllRetiredOnes()
     {
         const ulong Retired = 16;
@@ -96,4 +140,25 @@ public sealed class WalGrowthTests
     }
 
     private static IEnumerable<int> Sizes(SimDisk disk) => disk.Names().Select(name => disk.Raw(name).Length);
+
+    private static WalRig OpenGrown(SimDisk disk)
+    {
+        var rig = new WalRig(disk, Growing);
+        rig.Open();
+        Grow(rig);
+        return rig;
+    }
+
+    /// <summary>Afterwards the log has segments of the ordinary size, and spares.</summary>
+    private static void Grow(WalRig rig)
+    {
+        for (var i = 0; i < 150; i++)
+        {
+            rig.AppendEntry(new byte[1500]);
+        }
+
+        rig.Sync();
+        rig.Retire(rig.Last.Index);
+        Assert.Contains(rig.Disk.Names(), static name => name.EndsWith(".spare", StringComparison.Ordinal));
+    }
 }

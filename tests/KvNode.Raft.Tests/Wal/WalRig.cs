@@ -81,6 +81,22 @@ internal sealed class WalRig(SimDisk disk, WalOptions options)
         _ = Log!.Retire(index);
     }
 
+    /// <summary>As an idle node: small segments take the place of the large ones.</summary>
+    public void Shrink()
+    {
+        Log!.ShrinkUnusedSegments();
+        var segment = Log.ActiveSegment;
+        _frames.Add([WalRecord.Commit(_model.Commit)]);
+        Log.LeaveLargeSegment();
+        if (Log.ActiveSegment == segment)
+        {
+            _frames.RemoveAt(_frames.Count - 1);
+            return;
+        }
+
+        _synced = _frames.Count;
+    }
+
     /// <summary>Goes on with another disk: the one after a crash.</summary>
     public void Restart(SimDisk disk)
     {

@@ -178,7 +178,7 @@ internal sealed class RaftDriver
 
     /// <inheritdoc cref="LogRetention.RetireAll"/>
     /// <remarks>Raft thread.</remarks>
-    public int RetireAll() => _retention.RetireAll();
+    public int RetireAll(ulong indexMax = ulong.MaxValue) => _retention.RetireAll(indexMax);
 
     /// <summary>The cluster has removed this node. It talks with no member any more, and its proposals are answered at once. Raft thread.</summary>
     public void Exclude(string reason)

@@ -45,8 +45,9 @@ internal sealed class LogRetention(
     }
 
     /// <summary>Gives up all log that the state machine has made durable, and that is archived.</summary>
+    /// <param name="indexMax">Later entries stay.</param>
     /// <returns>The number of segments.</returns>
-    public int RetireAll() => RetireThrough(Math.Min(machine.Durable.Index, ReleasedIndex));
+    public int RetireAll(ulong indexMax) => RetireThrough(Math.Min(indexMax, Math.Min(machine.Durable.Index, ReleasedIndex)));
 
     /// <summary>
     /// Gives up log that the state machine has made durable and, as a leader knows, all members have. A follower may lead next: it

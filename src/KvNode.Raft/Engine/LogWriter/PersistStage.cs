@@ -174,6 +174,32 @@ internal sealed class PersistStage
         _worker.EndAndWake();
     }
 
+    /// <summary>Lets the log go on in small segments, unless something is being written. Any thread that may wait for the disk.</summary>
+    public void ShrinkSegments()
+    {
+        _log.ShrinkUnusedSegments();
+        if (!_worker.TryBegin())
+        {
+            return;
+        }
+
+        try
+        {
+            if (!_isClosed && !HasWork)
+            {
+                _log.LeaveLargeSegment();
+            }
+        }
+        catch (DiskFullException)
+        {
+            // No write waits for this one. The next append finds out whether the disk is still full, and says so.
+        }
+        finally
+        {
+            _worker.EndAndWake();
+        }
+    }
+
     /// <summary>The thread's work, until <see cref="Close"/>; then it has written and synced everything that the disk took.</summary>
     public void Run()
     {

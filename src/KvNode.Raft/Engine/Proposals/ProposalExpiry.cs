@@ -80,7 +80,7 @@ internal sealed class ProposalExpiry(
     {
         pending.VisitReads(applier, static (applier, ref read) =>
         {
-            if (read is { Progress: not ReadProgress.Failed, Proposal: RaftEngine.Barrier { IsOptional: true } })
+            if (read is { Progress: not ReadProgress.Failed, Proposal: BarrierProposal { IsOptional: true } })
             {
                 read.Fail(new ProposalOutcome(ProposalStatus.NoLeader));
                 applier.AnswerSoon();
@@ -124,7 +124,7 @@ internal sealed class ProposalExpiry(
         if (pending.Count == pending.Writes && pending.OldestWriteSince <= before)
         {
             // Only a read tells how far the others are.
-            reads.Add(new RaftEngine.Barrier(), since: before, refusal: null);
+            reads.Add(new BarrierProposal(), since: before, refusal: null);
         }
 
         _hasMissed = false;

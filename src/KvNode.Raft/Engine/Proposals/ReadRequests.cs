@@ -27,7 +27,7 @@ internal sealed class ReadRequests(DriverOptions options, RaftCore core, TurnTim
 
         // A full disk is no reason not to read.
         var isRedirected = refusal is { Status: ProposalStatus.NotLeader } && core.Leader != 0;
-        if (refusal is { Status: not ProposalStatus.Dropped } outcome && !(isRedirected && proposal is RaftEngine.Barrier { IsOptional: true }))
+        if (refusal is { Status: not ProposalStatus.Dropped } outcome && !(isRedirected && proposal is BarrierProposal { IsOptional: true }))
         {
             read.Fail(outcome);
         }
@@ -154,7 +154,7 @@ internal sealed class ReadRequests(DriverOptions options, RaftCore core, TurnTim
             }
 
             // The answer also stands for the reads of earlier rounds.
-            NeedsQuorum |= read is { Progress: ReadProgress.Asked, Proposal: RaftEngine.Barrier { NeedsQuorum: true } };
+            NeedsQuorum |= read is { Progress: ReadProgress.Asked, Proposal: BarrierProposal { NeedsQuorum: true } };
         }
     }
 }

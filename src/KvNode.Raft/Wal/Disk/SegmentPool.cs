@@ -33,7 +33,13 @@ internal sealed class SegmentPool : IDisposable
     private readonly Queue<(ulong Id, long Bytes)> _retired = new();
     private readonly SortedDictionary<ulong, long> _ready = [];
     private readonly Queue<ulong> _spares = new();
+
+    // The names of files that Shrink has given up. One may have the name of the wanted segment, so they go first.
+    private readonly Queue<string> _unneeded = new();
     private readonly Thread? _worker;
+
+    // False from a Shrink until the segments have their ordinary size again.
+    private volatile bool _keepsSpares = true;
     private ulong _wanted;
     private long _wantedBytes;
     private IOException? _failure;
@@ -93,10 +99,42 @@ internal sealed class SegmentPool : IDisposable
 
             var doubled = 2 * (long)BitOperations.RoundUpToPowerOf2((ulong)roomBytes);
             _wantedBytes = Math.Min(Math.Max(doubled, _options.FirstSegmentBytes), _options.SegmentBytes);
-            Pace.NoteZeroed(0);
-            Volatile.Write(ref _wanted, id);
-            _failure = null;
+            _keepsSpares |= _wantedBytes == _options.SegmentBytes;
+            WantLocked(id);
+        }
+
+        if (_worker is null)
+        {
+            RunPending();
+        }
+    }
+
+    /// <summary>Deletes the spares, and replaces the ready segment by one of the first size. Returns when that one is ready, or cannot be made.</summary>
+    public void Shrink()
+    {
+        lock (_gate)
+        {
+            _keepsSpares = false;
+            while (TryTakeSpare(out var spare))
+            {
+                _unneeded.Enqueue(WalFormat.SpareName(spare));
+            }
+
+            // Of several blank segments, only the last could go without a gap.
+            if (_wanted == 0 && _ready.Count == 1 && _ready.First() is var (id, bytes) && bytes > _options.FirstSegmentBytes)
+            {
+                _ready.Clear();
+                _bytes -= bytes;
+                _unneeded.Enqueue(WalFormat.SegmentName(id));
+                _wantedBytes = _options.FirstSegmentBytes;
+                WantLocked(id);
+            }
+
             Monitor.PulseAll(_gate);
+            while (_worker is not null && _wanted != 0 && _fatal is null && !_stopping)
+            {
+                _ = Monitor.Wait(_gate);
+            }
         }
 
         if (_worker is null)
@@ -218,6 +256,14 @@ internal sealed class SegmentPool : IDisposable
         }
     }
 
+    private void WantLocked(ulong id)
+    {
+        Pace.NoteZeroed(0);
+        Volatile.Write(ref _wanted, id);
+        _failure = null;
+        Monitor.PulseAll(_gate);
+    }
+
     private void ThrowIfBrokenLocked()
     {
         if (_fatal is not null)
@@ -232,7 +278,7 @@ internal sealed class SegmentPool : IDisposable
         {
             lock (_gate)
             {
-                while (!_stopping && (_fatal is not null || (_retired.Count == 0 && _wanted == 0)))
+                while (!_stopping && (_fatal is not null || (_retired.Count == 0 && _unneeded.Count == 0 && _wanted == 0)))
                 {
                     _ = Monitor.Wait(_gate);
                 }
@@ -263,7 +309,9 @@ internal sealed class SegmentPool : IDisposable
                 RemoveOrKeep(id, bytes);
             }
 
-            if (Volatile.Read(ref _wanted) is var wanted and not 0 && !_stopping)
+            var wanted = Volatile.Read(ref _wanted);
+            DeleteUnneeded();
+            if (wanted != 0 && !_stopping)
             {
                 MakeWanted(wanted);
             }
@@ -276,6 +324,23 @@ internal sealed class SegmentPool : IDisposable
                 _fatal = e;
                 Monitor.PulseAll(_gate);
             }
+        }
+    }
+
+    private void DeleteUnneeded()
+    {
+        while (TakeUnneeded() is { } name)
+        {
+            _disk.DeleteInSteps(name, IsDeletionUrgent);
+            _disk.SyncDirectory();
+        }
+    }
+
+    private string? TakeUnneeded()
+    {
+        lock (_gate)
+        {
+            return _unneeded.TryDequeue(out var name) ? name : null;
         }
     }
 
@@ -294,7 +359,7 @@ internal sealed class SegmentPool : IDisposable
 
     private void RemoveOrKeep(ulong id, long bytes)
     {
-        var keep = bytes == _options.SegmentBytes && _spares.Count < _options.SparesMax;
+        var keep = _keepsSpares && bytes == _options.SegmentBytes && _spares.Count < _options.SparesMax;
         if (keep)
         {
             _disk.Rename(WalFormat.SegmentName(id), WalFormat.SpareName(id));

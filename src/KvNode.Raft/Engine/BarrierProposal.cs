@@ -1,0 +1,27 @@
+namespace KvNode.Raft.Engine;
+
+/// <summary>A read of nothing: its place among the reads is all that is wanted. A follower that is about to serve a GET from its own state
+/// proposes one, for example. It completes when the node has applied all that was acknowledged before it. Without that wait, the GET could miss a
+/// write whose reply another client already has.</summary>
+internal sealed class BarrierProposal : Proposal
+{
+    private readonly TaskCompletionSource<ProposalOutcome> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Its caller answers without it too, and sends no client to the leader.</summary>
+    public bool IsOptional { get; init; }
+
+    /// <summary>No lease may answer it, whatever this node's other reads trust.</summary>
+    public bool NeedsQuorum { get; init; }
+
+    public override bool IsIndependent => true;
+
+    public override ReadOnlyMemory<byte> Seal() => default;
+
+    public override void Complete(ProposalOutcome outcome) => _done.SetResult(outcome);
+
+    public async Task<ReadBarrier> WaitAsync(RaftEngine engine)
+    {
+        var outcome = await _done.Task;
+        return new ReadBarrier(outcome, engine.AppliedIndex);
+    }
+}
