@@ -405,6 +405,33 @@ internal static class Limits
     /// <summary><c>--wal-segment-size</c>: one file of the log, zero-filled before use.</summary>
     public static Bounds WalSegmentBytes { get; } = new(1 * MiB, 64 * MiB, 1024 * MiB);
 
+    /// <summary>An automatic compaction frees at least so much, so small files are left alone.</summary>
+    public const long CompactionGainBytesMin = 64 * MiB;
+
+    /// <summary>A store whose keys have not changed for so long is quiet. After half of it, its write buffer is flushed.</summary>
+    public static TimeSpan CompactionQuietTime { get; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>The least time between two such flushes.</summary>
+    public static TimeSpan CompactionFlushPause { get; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>Free space that writes have not needed for so long counts as unused.</summary>
+    public static TimeSpan CompactionWatchTime { get; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>The pause after the first compaction of a series. Each further one is four times as long.</summary>
+    public static TimeSpan CompactionPauseMin { get; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The least pause before a compaction that would only repeat the last one.</summary>
+    public static TimeSpan CompactionRepeatPause { get; } = TimeSpan.FromHours(1);
+
+    /// <summary>Twice this time without a compaction ends a series.</summary>
+    public static TimeSpan CompactionPauseMax { get; } = TimeSpan.FromHours(6);
+
+    /// <summary>A member that has not answered for so long counts as down, and holds up no compaction.</summary>
+    public static TimeSpan CompactionSilenceMax { get; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>A claim to compact next ends if its member does not renew it for so long.</summary>
+    public static TimeSpan CompactionClaimTime { get; } = TimeSpan.FromSeconds(30);
+
     /// <summary><c>--store-slack</c>.</summary>
     public static Bounds StoreSlackPercent { get; } = new(0, 100, 400);
 

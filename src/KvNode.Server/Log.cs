@@ -203,6 +203,12 @@ internal static partial class Log
     [LoggerMessage(2104, LogLevel.Error, "The compaction failed, and the store keeps its file: {Reason}")]
     public static partial void CompactionFailed(ILogger logger, string reason);
 
+    [LoggerMessage(2105, LogLevel.Information, "Automatic compaction: the store's file has {FileBytes} bytes, its data needs about {DataBytes}, and {Reason}")]
+    public static partial void CompactionIsDue(ILogger logger, long fileBytes, long dataBytes, string reason);
+
+    [LoggerMessage(2106, LogLevel.Warning, "The store's file is mostly free, but the automatic compaction must wait: {Reason}")]
+    public static partial void CompactionMustWait(ILogger logger, string reason);
+
     [LoggerMessage(EventId = 2501, Message = "{Text}")]
     public static partial void Membership(ILogger logger, LogLevel level, string text);
 

@@ -81,7 +81,8 @@ internal sealed class RigNode : IAsyncDisposable
             e => _fatal.TrySetResult(e));
         Engine.Noted += (_, text) => Notes.Enqueue(text);
         _machine.Questions = MemberQuestions.TableOf(
-            Engine, _store, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [directory]), new StartupWatch(Engine), control: static () => null);
+            Engine, _store, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [directory]), new StartupWatch(Engine),
+            new AutoCompaction(Engine, _store, slackPercent: 0, NullLogger.Instance), control: static () => null);
     }
 
     public static TimeSpan Patience => TimeSpan.FromSeconds(60);

@@ -27,7 +27,8 @@ internal static class MemberQuestions
 {
     /// <param name="control">Gives null until the node has recovered.</param>
     public static QuestionTable TableOf(
-        IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, Func<INodeControl?> control)
+        IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, AutoCompaction compaction,
+        Func<INodeControl?> control)
     {
         var state = executor.State;
         var archiver = state.Feature<ArchiveFeature>().Archiver;
@@ -38,6 +39,7 @@ internal static class MemberQuestions
             new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
             new(MemberDisk.Question, _ => probes.OwnDisk?.Encode() ?? []),
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
+            new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
             new(MemberAddresses.Question, _ => addresses.Answer()),
             new(StartupWatch.Question, _ => startup.Answer()),
             new(MemberCopies.Question, argument => MemberCopies.Answer(engine, argument)),

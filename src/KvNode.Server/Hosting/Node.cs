@@ -47,6 +47,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemberProbes _probes;
     private readonly Admission _admission;
     private readonly Listeners _listeners;
+    private readonly AutoCompaction _compaction;
     private readonly Periodic _periodic;
     private readonly MemoryWatch _memory;
     private readonly CancellationTokenRegistration _failing;
@@ -79,7 +80,8 @@ internal sealed class Node : IAsyncDisposable
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
         _admission = new Admission(options, _engine, _store, _features, users, settings, mayHaveRemotePeers: !security.LoopbackOnly, log);
         _listeners = new Listeners(options, _clients, log);
-        _periodic = new Periodic(options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, log);
+        _compaction = new AutoCompaction(_engine, _store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
+        _periodic = new Periodic(options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, log);
         ConnectChannels();
         ConnectEngine();
         _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
@@ -276,7 +278,7 @@ internal sealed class Node : IAsyncDisposable
         _engine.Noted += (isWarning, text) => Log.Membership(_log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _engine.LeaderChanged += _news.OnLeaderChanged;
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
-        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, () => _control);
+        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, _compaction, () => _control);
     }
 
     /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
@@ -363,6 +365,7 @@ internal sealed class Node : IAsyncDisposable
     {
         await _admission.StopDiskCheckAsync(steps);
         await _periodic.DisposeAsync();
+        await steps.RunAsync(_compaction.StopAsync);
         _memory.Dispose();
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();

@@ -29,7 +29,7 @@ internal sealed class Periodic : IAsyncDisposable
 
     public Periodic(
         NodeOptions options, RaftEngine engine, Store store, Executor executor, ClientList clients, ChunkedReplies replies, FileWatch files,
-        CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, ILogger log)
+        CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, AutoCompaction compaction, ILogger log)
     {
         var stats = executor.Stats;
         var staleRoles = new StaleRoleWatch(clients);
@@ -59,6 +59,7 @@ internal sealed class Periodic : IAsyncDisposable
             new TroubleWatch(engine, store, stats, clients, log).Poll,
             _ => admission.Rejoin.EndIfJoined(),
             status => probes.Poll(status, store.Status.FileBytes),
+            compaction.Poll,
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
             new RemovedGuestWatch(options, admission.Stranded).Poll,

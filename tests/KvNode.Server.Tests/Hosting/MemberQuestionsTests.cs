@@ -40,6 +40,7 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(StartCheck.Question, "confirmed", "1.3.0", 0, 0),
         new(MemberStanding.Question, "home", "1.4.0", 0, 0),
         new(MirrorCalls.Question, "mirror.called ", "1.4.0", 0, Any),
+        new(MemberCompaction.Question, "compaction", "1.4.0", 0, 0),
     ];
 
     private readonly TempDirectory _directory = new("questions");

@@ -284,6 +284,8 @@ internal sealed class FlagTable
         _ = Add("--store-slack", "PERCENT", $"{Limits.StoreSlackPercent.Default}",
             $"Free space that the store file may take while the disk is short of IOPS: 0 to {Limits.StoreSlackPercent.Max} percent of its live pages.",
             ValueParsers.Percent(Limits.StoreSlackPercent), static (options, value) => options with { Pages = options.Pages with { SlackPercent = value } });
+        AddSwitch("--auto-compact", "true", "The node compacts its store by itself when that frees most of the file, one member at a time.",
+            static (options, value) => options with { CompactsByItself = value });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
             "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });

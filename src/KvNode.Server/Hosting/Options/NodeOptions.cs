@@ -204,6 +204,9 @@ internal sealed record NodeOptions
     /// <summary><c>--compression</c>.</summary>
     public bool Compresses { get; init; } = true;
 
+    /// <summary><c>--auto-compact</c>.</summary>
+    public bool CompactsByItself { get; init; } = true;
+
     /// <summary><c>--wal-segment-size</c>.</summary>
     public int WalSegmentBytes { get; init; }
 

@@ -58,6 +58,7 @@ internal static class NodeSettings
         Setting("flush-bridges", options.Pages.Bridges.ToString().ToLowerInvariant()),
         Setting("flush-extents", options.Pages.UsesExtents ? "yes" : "no"),
         Setting("store-slack", options.Pages.SlackPercent),
+        Setting("auto-compact", options.CompactsByItself ? "yes" : "no"),
         Setting("compression", options.Compresses ? "yes" : "no"),
         Setting("peer-compression", options.PeerCompression.ToString().ToLowerInvariant()),
 
