@@ -65,6 +65,9 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? WriteRefusal { get; }
 
+    /// <summary>The <see cref="WriteRefusal"/> does not hold for this payload, because it frees space. Asked only during a refusal, within a turn.</summary>
+    bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => false;
+
     /// <summary>The leader does not hand over for its <see cref="WriteRefusal"/>, because its own work will end that. Any thread.</summary>
     bool IsMakingRoom => false;
 

@@ -432,6 +432,12 @@ internal static class Limits
     /// <summary>A claim to compact next ends if its member does not renew it for so long.</summary>
     public static TimeSpan CompactionClaimTime { get; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>A larger log gives up what it can while the store uses its reserve, because the flushes of deletions need the space.</summary>
+    public const long LogBytesOnReserve = 3 * MiB;
+
+    /// <summary><c>--disk-reserve</c>.</summary>
+    public static Bounds DiskReservePercent { get; } = new(0, 10, 50);
+
     /// <summary><c>--store-slack</c>.</summary>
     public static Bounds StoreSlackPercent { get; } = new(0, 100, 400);
 
@@ -453,7 +459,7 @@ internal static class Limits
         [
             CommandLimits.ValueBytes, QueryBufferBytes, OutputBufferBytes, Clients, CommandLimits.IdleSeconds, CommandLimits.KeepAliveSeconds, SnapshotsKeep,
             WriteBufferBytes, WalSegmentBytes, LogKeepBytes, LeaderWaitMilliseconds, ElectionMilliseconds, BackupSeconds, BackupKeepDays,
-            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes, StoreSlackPercent,
+            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes, StoreSlackPercent, DiskReservePercent,
         ];
         foreach (var bounds in all)
         {

@@ -113,7 +113,7 @@ public sealed class DiskFullTests : IDisposable
         using var node = NodeProcess.Start(new NodeOptions
         {
             DataDirectory = data,
-            Arguments = ["--wal-segment-size", "1mb", "--write-buffer", "1mb"],
+            Arguments = ["--wal-segment-size", "1mb", "--write-buffer", "1mb", "--disk-reserve", "0"],
             Environment = faults.Environment,
         });
         using var client = node.Connect();
@@ -135,6 +135,120 @@ public sealed class DiskFullTests : IDisposable
         SetWhenAccepted(client, "resumed", [1]);
         Assert.Equal("ok", CompactionTests.Compact(client));
         Assert.Equal(":2501", client.Text("DBSIZE"));
+    }
+
+    [Fact]
+    public void AfterFlushAllAFullNodeCompactsAndTakesWritesAgain()
+    {
+        Mount("64m");
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
+        using var client = node.Connect();
+        _ = FillToTheReserve(client);
+        Assert.Equal("+OK", client.Text("FLUSHALL"));
+        Assert.Equal("ok", CompactionTests.Compact(client));
+        Assert.InRange(long.Parse(CompactionTests.Info(client, "store_file_bytes")), 1, 1 << 20);
+        SetWhenAccepted(client, "resumed", [1]);
+    }
+
+    [Fact]
+    public void DeletionsPassBesideRefusedWritesAndAfterAKill()
+    {
+        Mount("64m");
+        using var node = new NodeSlot(NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb"));
+        using var first = node.Current.Connect();
+        var stored = FillToTheReserve(first);
+        node.Current.Kill9();
+        node.Replace(node.Current.Restart());
+        using var client = node.Current.Connect();
+        AssertServesReads(client, stored);
+        DeleteBesideWrites(node.Current, stored);
+        SetWhenAccepted(client, "resumed", [1]);
+        node.Current.Kill9();
+        node.Replace(node.Current.Restart());
+        using var last = node.Current.Connect();
+        AssertServesReads(last, stored / 2);
+    }
+
+    /// <summary>Each deleted key rewrites a page of its own, so all deletions together would need the whole store once more.</summary>
+    [Fact]
+    public void ScatteredDeletionsAreFlushedInPortionsThatFitTheReserve()
+    {
+        const int Spread = 7919;
+        Mount("40m");
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
+        using var client = node.Connect();
+        var batches = 0;
+        while (client.Text(["MSET", .. KeysOf(batches).SelectMany(static key => (RespArgument[])[key, new byte[500]])]) == "+OK")
+        {
+            batches++;
+        }
+
+        foreach (var batch in Enumerable.Range(0, batches).Where(static batch => batch % 10 != 0))
+        {
+            Assert.Equal(":100", client.Text(["DEL", .. KeysOf(batch)]));
+        }
+
+        Assert.Equal("+OK", client.Text("RAFTSHRINKLOG"));
+        SetWhenAccepted(client, "resumed", [1]);
+
+        static IEnumerable<RespArgument> KeysOf(int batch) => Enumerable.Range(100 * batch, 100).Select(static i => (RespArgument)Key(i * Spread % 100_003));
+    }
+
+    [Fact]
+    public void ALeaderOnItsReserveTakesTheDeletionsOfAnotherMember()
+    {
+        // Both members are short of space, so a hand-over does not help.
+        Mount("128m");
+        using var first = NodeProcess.Start(Path.Combine(_mount, "first"), "--wal-segment-size", "1mb");
+        using var second = NodeProcess.Start(Path.Combine(_mount, "second"), "--wal-segment-size", "1mb", "--join", $"127.0.0.1:{first.Port}");
+        using var client = second.Connect();
+        var stored = FillToTheReserve(client);
+        DeleteBesideWrites(client.Call("ROLE")[0].Text == "master" ? first : second, stored);
+        SetWhenAccepted(client, "resumed", [1]);
+        AssertServesReads(client, stored / 2);
+    }
+
+    /// <summary>A refusal may end once more, when the log gives up a segment. The last refused write is a script, which has no flag that says that it takes space.</summary>
+    private static int FillToTheReserve(RespClient client)
+    {
+        var stored = 0;
+        Waiting.Until(
+            () =>
+            {
+                stored = FillUntilRefused(client, stored);
+                return client.Text("EVAL", "return redis.call('SET', 'a', 'b')", "0").Contains("kept for commands that delete", StringComparison.Ordinal);
+            },
+            "the node does not refuse writes for its reserve");
+        return stored;
+    }
+
+    /// <summary>Deletes the upper half of the keys, while other clients try to write.</summary>
+    private static void DeleteBesideWrites(NodeProcess node, int stored)
+    {
+        using var done = new CancellationTokenSource();
+        var writers = Enumerable.Range(0, 3).Select(_ => Task.Factory.StartNew(Write, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)).ToArray();
+        try
+        {
+            using var client = node.Connect();
+            foreach (var keys in Enumerable.Range(stored / 2, stored - (stored / 2)).Chunk(20))
+            {
+                Assert.Equal($":{keys.Length}", client.Text([keys[0] % 3 == 0 ? "UNLINK" : "DEL", .. keys.Select(static i => (RespArgument)Key(i))]));
+            }
+        }
+        finally
+        {
+            done.Cancel();
+            Task.WaitAll(writers);
+        }
+
+        void Write()
+        {
+            using var writer = node.Connect();
+            while (!done.IsCancellationRequested)
+            {
+                _ = writer.Text("SET", "other", "value");
+            }
+        }
     }
 
     private static int FillUntilRefused(RespClient client, int from)
@@ -185,8 +299,9 @@ public sealed class DiskFullTests : IDisposable
         return value;
     }
 
+    /// <summary>Without a reserve, so that the log and the flush meet the end of the disk.</summary>
     private NodeProcess Start() => NodeProcess.Start(
-        Path.Combine(_mount, "data"), "--wal-segment-size", "1mb", "--write-buffer", "1mb");
+        Path.Combine(_mount, "data"), "--wal-segment-size", "1mb", "--write-buffer", "1mb", "--disk-reserve", "0");
 
     private void Mount(string size)
     {

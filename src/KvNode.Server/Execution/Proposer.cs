@@ -113,8 +113,22 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     {
         var batch = new CommandBatch(this);
         batch.AddUrgentWrite(sink, raw, cost);
-        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes);
-        engine.Propose(batch);
+        ProposeAlone(batch);
+    }
+
+    /// <summary>As <see cref="AddLoneWrite"/>, for one of the <see cref="Deletions"/>. A leader that is short of disk would refuse it together with
+    /// another client's SET, so it gets a batch of its own then.</summary>
+    public void AddLoneDeletion(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    {
+        if (!ExpectsRefusal || raw.Length >= CommandLimits.LargeCommandBytes)
+        {
+            AddLoneWrite(sink, raw, cost);
+            return;
+        }
+
+        var batch = new CommandBatch(this) { IsLoneDeletion = true };
+        batch.AddWrite(sink, raw, cost);
+        ProposeAlone(batch);
     }
 
     /// <summary>Adds one read. Not within a turn.</summary>
@@ -135,7 +149,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void End(CommandBatch batch, ProposalOutcome outcome)
     {
         // Each loop reads it for each write, so it is written only when it changes.
-        if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
+        if (batch.PayloadBytes > 0 && !batch.IsLoneDeletion && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
         {
             _wasRefused = !_wasRefused;
         }
@@ -147,6 +161,12 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void NoteBytes(long bytes, bool isLarge = false) => Interlocked.Add(ref isLarge ? ref _largeBytesInFlight : ref _bytesInFlight, bytes);
 
     public void NoteBacklog(long bytes) => Interlocked.Add(ref _backlogBytes, bytes);
+
+    private void ProposeAlone(CommandBatch batch)
+    {
+        NoteBytes(batch.HeldBytes);
+        engine.Propose(batch);
+    }
 
     /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
     private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)

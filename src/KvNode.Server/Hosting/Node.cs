@@ -388,6 +388,9 @@ internal sealed class Node : IAsyncDisposable
         _store.BeginReplay();
         await _engine.StartAsync(_machine, CancellationToken.None);
         _store.EndReplay();
+
+        // A node that can be a shard keeps its last space for a move of slots.
+        _store.Reserve.Begin(_options.IsClusterMode ? 0 : _options.DiskReservePercent);
         DirectoryLock[] locks = _logLock is null ? [_store.DirectoryLock] : [_store.DirectoryLock, _logLock];
         _files.Begin(new FileWatch.Parts(_store, _engine, _machine, locks, () => NodeWork.Queue(static ports => _ = ports.StopAsync(), _listeners)));
         LogPlace.Note(_options.DataDirectory, _options.LogDirectory);

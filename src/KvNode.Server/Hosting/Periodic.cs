@@ -59,6 +59,7 @@ internal sealed class Periodic : IAsyncDisposable
             new TroubleWatch(engine, store, stats, clients, log).Poll,
             _ => admission.Rejoin.EndIfJoined(),
             status => probes.Poll(status, store.Status.FileBytes),
+            _ => store.Reserve.Poll(),
             compaction.Poll,
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,

@@ -117,6 +117,10 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
         Discard();
     }
 
+    /// <summary>Why the leader's state machine takes no such payload now; null if it does.</summary>
+    public static string? WriteRefusalOf(IReplicatedStateMachine machine, ReadOnlySpan<byte> payload) =>
+        machine.WriteRefusal is { } refusal && !machine.IsExemptFromRefusal(payload) ? refusal : null;
+
     /// <summary>Empties the entry. Its forwarded proposals wait for the next one.</summary>
     public void Discard()
     {
@@ -140,7 +144,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
             return (ForwardRefusal.AsStranger, "the leader does not know this node as a member");
         }
 
-        return (ForwardRefusal.ForNow, machine.WriteRefusal);
+        return (ForwardRefusal.ForNow, WriteRefusalOf(machine, payload));
     }
 
     /// <summary>A large payload is an entry by itself, so that the entry can be made of it and be sent as a reference.</summary>

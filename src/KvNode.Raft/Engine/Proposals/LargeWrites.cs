@@ -41,7 +41,7 @@ internal sealed class LargeWrites(
         for (var i = 0; i < _ahead.Count;)
         {
             var ahead = _ahead[i];
-            var refusal = intake.RefusalNow();
+            var refusal = intake.RefusalNow(ahead.Payload.Body.Span);
             if (IsWaiting(ahead, refusal is not null))
             {
                 if (!ahead.IsSent && ahead.FitsEntry)

@@ -45,8 +45,8 @@ internal sealed class ProposalIntake(
 
         while (mailbox.ProposalCount > 0 && MaySeal() && mailbox.TryTakeProposal(out var proposal))
         {
-            var refusal = RefusalNow(proposal!.IsUrgent);
-            Add(proposal, proposal.Seal(), refusal);
+            var payload = proposal!.Seal();
+            Add(proposal, payload, RefusalNow(payload.Span, proposal.IsUrgent));
         }
     }
 
@@ -84,7 +84,7 @@ internal sealed class ProposalIntake(
         options.Follower != FollowerMode.Refuse && time.Now - Math.Max(since, time.NoLeaderSince) <= options.LeaderWaitNs;
 
     /// <summary>Why a proposal cannot be executed now, certainly; null when it can be tried.</summary>
-    public ProposalOutcome? RefusalNow(bool isUrgent = false)
+    public ProposalOutcome? RefusalNow(ReadOnlySpan<byte> payload, bool isUrgent = false)
     {
         if (cluster.Exclusion is { } reason)
         {
@@ -94,7 +94,7 @@ internal sealed class ProposalIntake(
         if (core.IsLeader)
         {
             var refusal = cluster.IsAlone ? persist.Refusal : null;
-            refusal ??= isUrgent ? null : machine.WriteRefusal;
+            refusal ??= isUrgent ? null : EntryBuilder.WriteRefusalOf(machine, payload);
             return refusal is null ? null : new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal);
         }
 

@@ -17,7 +17,7 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
     private bool _isObstacleLogged;
     private bool _isLogDue;
 
-    /// <summary>False: the node only answers, so that the others wait for a compaction that an operator has begun.</summary>
+    /// <summary>False: the node begins no compaction. It still answers, and shrinks its log while the store uses its <see cref="DiskReserve"/>.</summary>
     public bool IsOn { get; init; }
 
     public MemberCompaction Answer()
@@ -32,11 +32,13 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
     {
         lock (_polling)
         {
-            if (IsOn && _round.IsCompleted)
+            if (!_round.IsCompleted)
             {
-                _round.GetAwaiter().GetResult();
-                _round = RunRoundAsync(status);
+                return;
             }
+
+            _round.GetAwaiter().GetResult();
+            _round = RunRoundAsync(status);
         }
     }
 
@@ -44,6 +46,19 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
     public Task StopAsync() => _round;
 
     private async Task RunRoundAsync(NodeStatus status)
+    {
+        if (store.Reserve.IsInUse && status.LogBytes > Limits.LogBytesOnReserve)
+        {
+            await ReleaseLogAsync(status);
+        }
+
+        if (IsOn)
+        {
+            await CompactIfDueAsync(status);
+        }
+    }
+
+    private async Task CompactIfDueAsync(NodeStatus status)
     {
         var space = StoreSpace.Of(store);
         _policy.Observe(space);
@@ -76,7 +91,8 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
         }
 
         Log.CompactionIsDue(log, space.FileBytes, space.DataBytes, reason);
-        _isLogDue |= IsWayClear(store.Compactor.Start());
+        _isLogDue = true;
+        _ = IsWayClear(store.Compactor.Start());
         _turn.Withdraw();
     }
 
@@ -116,12 +132,13 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
         }
     }
 
-    /// <summary>An obstacle may last for days, so it is logged once while the compaction stays due.</summary>
+    /// <summary>An obstacle may last for days, so it is logged once while the compaction stays due. The log's space may end it.</summary>
     private bool IsWayClear(string? obstacle)
     {
         if (obstacle is not null && !_isObstacleLogged)
         {
             _isObstacleLogged = true;
+            _isLogDue = true;
             Log.CompactionMustWait(log, obstacle);
         }
 

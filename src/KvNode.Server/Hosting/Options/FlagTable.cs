@@ -286,6 +286,9 @@ internal sealed class FlagTable
             ValueParsers.Percent(Limits.StoreSlackPercent), static (options, value) => options with { Pages = options.Pages with { SlackPercent = value } });
         AddSwitch("--auto-compact", "true", "The node compacts its store by itself when that frees most of the file, one member at a time.",
             static (options, value) => options with { CompactsByItself = value });
+        _ = Add("--disk-reserve", "PERCENT", $"{Limits.DiskReservePercent.Default}",
+            $"The last part of the store's disk, which only deletions may use: 0 to {Limits.DiskReservePercent.Max} percent of the disk, or of 10 GiB if it is larger.",
+            ValueParsers.Percent(Limits.DiskReservePercent), static (options, value) => options with { DiskReservePercent = value });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
             "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });

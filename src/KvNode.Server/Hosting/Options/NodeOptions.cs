@@ -207,6 +207,9 @@ internal sealed record NodeOptions
     /// <summary><c>--auto-compact</c>.</summary>
     public bool CompactsByItself { get; init; } = true;
 
+    /// <summary><c>--disk-reserve</c>.</summary>
+    public int DiskReservePercent { get; init; } = (int)Limits.DiskReservePercent.Default;
+
     /// <summary><c>--wal-segment-size</c>.</summary>
     public int WalSegmentBytes { get; init; }
 

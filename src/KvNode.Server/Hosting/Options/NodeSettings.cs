@@ -59,6 +59,7 @@ internal static class NodeSettings
         Setting("flush-extents", options.Pages.UsesExtents ? "yes" : "no"),
         Setting("store-slack", options.Pages.SlackPercent),
         Setting("auto-compact", options.CompactsByItself ? "yes" : "no"),
+        Setting("disk-reserve", options.DiskReservePercent),
         Setting("compression", options.Compresses ? "yes" : "no"),
         Setting("peer-compression", options.PeerCompression.ToString().ToLowerInvariant()),
 

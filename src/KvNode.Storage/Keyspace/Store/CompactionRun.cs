@@ -75,7 +75,12 @@ internal sealed class CompactionRun : IDisposable
     public long CopyFileBytes { get; private set; }
 
     /// <summary>The compaction leaves so much of the disk to the flushes and the log, and for its own next step.</summary>
-    public static long ReserveBytesOf(Store store) => (2 * store.WriteBufferBytes) + OwnReserveBytes;
+    /// <remarks>Flushes that the <see cref="DiskReserve"/> limits need less, and a nearly full disk has no more.</remarks>
+    public static long ReserveBytesOf(Store store)
+    {
+        var usualBytes = (2 * store.WriteBufferBytes) + OwnReserveBytes;
+        return store.Reserve.LimitsFlushes ? Math.Min(usualBytes, store.Reserve.Bytes / 4) : usualBytes;
+    }
 
     /// <returns>False when it is too late.</returns>
     public bool TryCancel(string reason)
@@ -138,6 +143,11 @@ internal sealed class CompactionRun : IDisposable
         Step(CompactionStep.Prepare);
         _store.Files.DeleteCompactionFolder();
         AwaitDeletions();
+        if (_store.Compactor.FindLackOfRoom() is { } lack)
+        {
+            throw new IOException(lack);
+        }
+
         _target = DiskKeyspace.Open(
             _store.Files.CompactionFolder, _source.Options with { MapBytesFloor = Math.Min(_source.Options.MapBytes, MapBytesFloor) });
         _source.Watcher = _backlog;

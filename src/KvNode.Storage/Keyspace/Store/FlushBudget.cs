@@ -5,6 +5,10 @@ namespace KvNode.Storage;
 public sealed record FlushBudget(long Bytes, long LiveBytes)
 {
     private const long PageBytes = 4096;
+    private const int RemovalsMin = 64;
+
+    /// <summary>A flush may remove so many records that nobody can see any more. Each may rewrite a page of its own.</summary>
+    internal int Removals => (int)Math.Clamp(Bytes / PageBytes, RemovalsMin, FlushPass.RemovalsMax);
 
     /// <summary>At worst a value fills half of its pages, and each record rewrites a page of its own.</summary>
     public bool Covers(long bufferBytes, long records) => records == 0 || (2 * bufferBytes) + Math.Min(LiveBytes, records * PageBytes) <= Bytes;

@@ -69,6 +69,9 @@ internal sealed class FlushPass
     /// <summary>The size of a write buffer. The lists of keys grow with it, because each full list is one more pass over its table.</summary>
     public long BufferBytes { get; init; }
 
+    /// <summary>Fewer than <see cref="RemovalsMax"/> on a disk that is short of space.</summary>
+    public int Removals { get; init; } = RemovalsMax;
+
     /// <summary>As of the work so far. The caller writes them.</summary>
     public DiskSizes Sizes => _sizes.Sizes;
 
@@ -99,7 +102,7 @@ internal sealed class FlushPass
     public bool Clean()
     {
         var isMore = RemoveDueKeys();
-        var budget = RemovalsMax;
+        var budget = Removals;
         for (var table = 0; table < _counts.End && budget > 0; table++)
         {
             if (_counts[table].Keys > 0 && !_databases.Contains(table))

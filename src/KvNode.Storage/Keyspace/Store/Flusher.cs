@@ -122,6 +122,9 @@ internal sealed class Flusher
         set => _outsideRefusal = value;
     }
 
+    /// <summary>Called on the flush thread after each flush, and after each attempt that has found the disk full.</summary>
+    public Action? SpaceChanged { get; init; }
+
     /// <summary>For tests: called before each attempt to flush; what it throws happens there.</summary>
     public Action? Failpoint { get; set; }
 
@@ -593,6 +596,7 @@ internal sealed class Flusher
         var began = Stopwatch.GetTimestamp();
         while (!TryFlush(buffer))
         {
+            SpaceChanged?.Invoke();
             lock (_gate)
             {
                 if (_isStopping)
@@ -632,6 +636,7 @@ internal sealed class Flusher
         }
 
         _size.End();
+        SpaceChanged?.Invoke();
         Flushed?.Invoke();
         if (buffer is not null)
         {
@@ -706,7 +711,11 @@ internal sealed class Flusher
             writer.Urgency = FindUrgency;
             writer.ExpectChanges((buffer?.Records ?? 0) + (_hasRemovals ? FlushPass.RemovalsMax : 0));
             var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
-            var pass = new FlushPass(disk, writer, _options.Layouts, dueMs, state.Databases, run.Report) { BufferBytes = _bufferSize.Bytes };
+            var pass = new FlushPass(disk, writer, _options.Layouts, dueMs, state.Databases, run.Report)
+            {
+                BufferBytes = _bufferSize.Bytes,
+                Removals = _budget?.Removals ?? FlushPass.RemovalsMax,
+            };
             if (buffer is not null)
             {
                 pass.Write(buffer);

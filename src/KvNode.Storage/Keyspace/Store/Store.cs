@@ -94,7 +94,8 @@ public sealed class Store : IDisposable
         _published = new PublishedLayers(LayersOf(disk, durable), durable);
         _writer = new WriteView(_notes, Layouts) { Compresses = options.Compresses };
         Compactor = new StoreCompactor(this);
-        Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced);
+        Reserve = new DiskReserve(this);
+        Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced) { SpaceChanged = Reserve.Update };
         Flusher.Start();
     }
 
@@ -170,6 +171,8 @@ public sealed class Store : IDisposable
     public LiveSize Size { get; }
 
     public StoreCompactor Compactor { get; }
+
+    public DiskReserve Reserve { get; }
 
     /// <summary>As of the last published batch; null: there is none. Any thread.</summary>
     public PinnedRecord? Pinned => _published.Pinned;

@@ -28,7 +28,10 @@ public sealed class StoreCompactor
 
     internal long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!).AvailableFreeSpace;
 
-    /// <summary>Why <see cref="Start"/> would begin no compaction at this moment; null: it would. Changes nothing.</summary>
+    /// <summary>Deletions are on their way into the file, as right after a FLUSHALL on a full disk. The run looks for its room when they have arrived.</summary>
+    private bool IsShrinking => _store.Flusher.HasRemovals || (_store.AppliedIndex > _store.DurableIndex && _store.Reserve.Bytes > FreeBytes / 2);
+
+    /// <summary>Why no compaction can run at this moment; null: one can. Changes nothing.</summary>
     public string? FindObstacle()
     {
         lock (_lock)
@@ -48,7 +51,7 @@ public sealed class StoreCompactor
                 return refusal;
             }
 
-            if (FindLackOfRoom() is { } lack)
+            if (!IsShrinking && FindLackOfRoom() is { } lack)
             {
                 // Deletions that are still in the write buffer lower the need of the next attempt.
                 _store.RequestFlush();
@@ -77,6 +80,13 @@ public sealed class StoreCompactor
         }
     }
 
+    /// <returns>Null when the disk has room for the copy.</returns>
+    internal string? FindLackOfRoom()
+    {
+        var (needed, free) = (_store.CompactedBytes + CompactionRun.ReserveBytesOf(_store), FreeBytes);
+        return free < needed ? $"not enough disk space: the compaction needs {needed} bytes, and {free} are free" : null;
+    }
+
     /// <summary>Cancels the running compaction and waits for its thread. No other one begins.</summary>
     internal void Close()
     {
@@ -97,12 +107,6 @@ public sealed class StoreCompactor
         : _store.Files.IsInstalling ? CompactionRun.Installing
         : _store.Disk.IsLinked ? "the store's file is a symbolic link, which the new file would replace: link its folder instead"
         : null;
-
-    private string? FindLackOfRoom()
-    {
-        var (needed, free) = (_store.CompactedBytes + CompactionRun.ReserveBytesOf(_store), FreeBytes);
-        return free < needed ? $"not enough disk space: the compaction needs {needed} bytes, and {free} are free" : null;
-    }
 
     private void Run(CompactionRun run)
     {

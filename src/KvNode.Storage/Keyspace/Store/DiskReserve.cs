@@ -1,0 +1,87 @@
+namespace KvNode.Storage;
+
+/// <summary>Keeps the last part of the store's disk for deletions. A deletion needs space before it frees any: its entry goes into the log, and its
+/// flush writes new pages before the old ones are free. On a disk that writes have filled to the last byte, even a FLUSHALL waits for ever behind a
+/// flush that cannot end. So the store refuses other writes while the reserve is still there, and keeps each flush so small that it cannot take it.</summary>
+/// <remarks>The reserve is a number and no file, so another program can take it. The store then fails its flushes as on any full disk. Any thread.</remarks>
+public sealed class DiskReserve
+{
+    public const string Refusal = "the disk is nearly full, and its last space is kept for commands that delete";
+
+    private readonly Store _store;
+    private readonly Lock _lock = new();
+    private volatile bool _isInUse;
+    private volatile bool _limitsFlushes;
+    private volatile int _percent;
+    private long _bytes;
+
+    internal DiskReserve(Store store) => _store = store;
+
+    /// <summary>The store refuses writes to keep the reserve.</summary>
+    public bool IsInUse => _isInUse;
+
+    /// <summary>The disk is short of space, so each flush takes only a part of what is left.</summary>
+    public bool LimitsFlushes => _limitsFlushes;
+
+    /// <summary>0: there is no reserve.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
+
+    /// <summary>From here on the reserve owns <see cref="Store.OutsideRefusal"/> and <see cref="Store.LimitFlushes"/>.</summary>
+    /// <param name="percent">Of the disk. 0: there is no reserve.</param>
+    public void Begin(int percent)
+    {
+        _percent = percent;
+        Update();
+    }
+
+    /// <summary>Once a second, because the log and other programs change the free space too. Deletions free their pages only in a flush.</summary>
+    public void Poll()
+    {
+        Update();
+        if (_isInUse && _store.AppliedIndex > _store.DurableIndex)
+        {
+            _store.RequestFlush();
+        }
+    }
+
+    /// <summary>After each attempt to flush. Writes can fill a small disk between two polls.</summary>
+    internal void Update()
+    {
+        if (_percent == 0)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            var error = _store.FlushError;
+            var plan = TryMeasure(hasFlushFailed: error is not null) is { } space ? ReservePlan.Of(space, _percent, _isInUse) : default;
+            Volatile.Write(ref _bytes, plan.Bytes);
+            _isInUse = plan.IsInUse;
+            _limitsFlushes = plan.Budget is not null;
+
+            // Deletions behind a failed flush would add up to a buffer that the reserve cannot hold.
+            _store.OutsideRefusal = plan.IsInUse ? error ?? Refusal : null;
+
+            // Committed entries must not wait for a flush that cannot end.
+            _store.LimitFlushes(error is null ? plan.Budget : null);
+        }
+    }
+
+    /// <param name="hasFlushFailed">The room that is left has proved too small, so it counts as none.</param>
+    private VolumeSpace? TryMeasure(bool hasFlushFailed)
+    {
+        try
+        {
+            var drive = new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!);
+            var store = _store.Status;
+            var space = new VolumeSpace(drive.TotalSize, drive.AvailableFreeSpace, store.FreeBytes, store.LiveBytes, store.BufferSizeBytes);
+            return hasFlushFailed ? space with { FreeBytes = 0, FreePageBytes = 0 } : space;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A lost folder or a failing disk is the flush's to report.
+            return null;
+        }
+    }
+}

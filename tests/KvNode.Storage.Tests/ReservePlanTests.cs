@@ -1,0 +1,45 @@
+using Xunit;
+
+namespace KvNode.Storage.Tests;
+
+public sealed class ReservePlanTests
+{
+    private const long MiB = 1 << 20;
+    private const long GiB = 1 << 30;
+
+    [Theory]
+    [InlineData(1000 * MiB, 10, 100 * MiB)]
+    [InlineData(10 * GiB, 10, GiB)]
+    [InlineData(900 * GiB, 10, GiB)]
+    [InlineData(900 * GiB, 0, 0)]
+    public void TheReserveIsAPartOfTheDiskUpToTenGiB(long total, int percent, long bytes) =>
+        Assert.Equal(bytes, ReservePlan.Of(new VolumeSpace(total, 0, 0, 0, MiB), percent, wasInUse: false).Bytes);
+
+    [Theory]
+    [InlineData(false, 100 * MiB, 500 * MiB, false)]
+    [InlineData(false, (100 * MiB) - 1, 500 * MiB, true)]
+    [InlineData(true, (150 * MiB) - 1, 500 * MiB, true)]
+    [InlineData(true, 150 * MiB, 500 * MiB, false)]
+    [InlineData(false, 10 * MiB, 100 * MiB, true)]
+    [InlineData(false, 10 * MiB, (100 * MiB) - 1, false)]
+    [InlineData(true, 10 * MiB, 50 * MiB, true)]
+    [InlineData(true, 10 * MiB, (50 * MiB) - 1, false)]
+    public void WritesAreRefusedWhileRoomIsShortAndThereIsDataToDelete(bool wasInUse, long room, long live, bool isInUse) =>
+        Assert.Equal(isInUse, ReservePlan.Of(new VolumeSpace(1000 * MiB, room - MiB, MiB, live, MiB), percent: 10, wasInUse).IsInUse);
+
+    [Theory]
+    [InlineData(500 * MiB, 0, 100 * MiB)]
+    [InlineData(200 * MiB, 0, 25 * MiB)]
+    [InlineData(0, 0, 100 * MiB / 8)]
+    [InlineData(60 * MiB, 440 * MiB, 30 * MiB)]
+    public void FlushesGetSmallerNearTheReserve(long free, long freePages, long budget) =>
+        Assert.Equal(budget, ReservePlan.Of(new VolumeSpace(1000 * MiB, free, freePages, 400 * MiB, 128 * MiB), percent: 10, wasInUse: false).Budget?.Bytes);
+
+    [Theory]
+    [InlineData(5 * GiB, 512 * MiB, false)]
+    [InlineData(5 * GiB, (512 * MiB) + 1, true)]
+    [InlineData(16 * GiB, 80 * GiB, false)]
+    [InlineData((16 * GiB) - 1, 80 * GiB, true)]
+    public void ADiskWithAmpleRoomLimitsNoFlush(long free, long live, bool isLimited) =>
+        Assert.Equal(isLimited, ReservePlan.Of(new VolumeSpace(100 * GiB, free, 0, live, 128 * MiB), percent: 10, wasInUse: false).Budget is not null);
+}
