@@ -11,14 +11,14 @@ namespace KvNode.Server.Execution;
 /// <remarks>One thread at a time uses an instance.</remarks>
 internal sealed class Deletions(CommandTable table)
 {
-    private static readonly FrozenSet<string> Names = FrozenSet.Create(
+    private readonly CommandsAhead _commands = new(table);
+    private ArgRange[] _ranges = new ArgRange[16];
+
+    public static FrozenSet<string> Names { get; } = FrozenSet.Create(
         StringComparer.Ordinal,
         "DEL", "UNLINK", "FLUSHALL", "FLUSHDB", "PDEL", "DELEX", "DELIF", "DELIFEQ", "GETDEL", "HDEL", "HGETDEL", "LPOP", "RPOP", "LMPOP", "LREM", "LTRIM",
         "SREM", "SPOP", "ZREM", "ZPOPMIN", "ZPOPMAX", "ZMPOP", "ZREMRANGEBYLEX", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE", "XDEL", "XDELEX", "XACKDEL", "XTRIM",
-        "JSON.DEL", "JSON.FORGET", "FT.DROPINDEX");
-
-    private readonly CommandsAhead _commands = new(table);
-    private ArgRange[] _ranges = new ArgRange[16];
+        "JSON.DEL", "JSON.FORGET");
 
     public static bool Includes(CommandSpec? spec) => spec is WriteCommand && Names.Contains(spec.Name);
 

@@ -5,6 +5,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
@@ -84,6 +85,14 @@ public class CommandTableTests
             Assert.False(table.TryFind(Wire.Bytes(other), out _), other);
         }
     }
+
+    /// <summary>The leader sees only writes in a payload, so the name of another kind of row would promise a way out of a full disk in vain.</summary>
+    [Fact]
+    public void EachDeletionIsAWriteThatNeedsNoSpace() => Assert.All(Deletions.Names, static name =>
+    {
+        Assert.True(CommandTable.Default.TryFind(Wire.Bytes(name), out var row));
+        Assert.False(Assert.IsType<WriteCommand>(row).Flags.HasFlag(CommandFlags.DenyOutOfSpace));
+    });
 
     [Fact]
     public void AllRowsShareFewPropertiesAndEachKindAddsAtMostFive()
