@@ -38,8 +38,16 @@ internal sealed class TableCursor
 
     public bool SeekExact(ReadOnlySpan<byte> physical)
     {
-        Verifier?.VerifyPlace(physical);
-        return Records.SeekExact(physical);
+        Verifier?.VerifyWay(physical);
+        var records = Records;
+        if (!records.SeekExact(physical))
+        {
+            Verifier?.VerifyInLeaf(physical);
+            return false;
+        }
+
+        Verifier?.VerifyFound(physical, records.Value);
+        return true;
     }
 
     public bool SeekAtOrAfter(ReadOnlySpan<byte> physical)

@@ -1,3 +1,6 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>Verifies the pages of one tree that LMDB is about to search or change. It lives as long as the write transaction.</summary>
@@ -13,8 +16,10 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
 
     private readonly TreePath _path = new(reader);
     private readonly TreePath _sibling = new(reader);
+
+    // The last key that was verified. A put follows the search for its key.
     private readonly byte[] _key = new byte[PageFile.KeyBytesMax];
-    private int _keyBytes = -1;
+    private int _keyBytes;
 
     // The leaf of the last key, and its bytes that no change has replaced.
     private Page _leaf;
@@ -35,13 +40,42 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     /// <summary>Verifies the way to a key, and its record or the gap in which it would stand.</summary>
     public void VerifyPlace(ReadOnlySpan<byte> key)
     {
-        if (key.Length == _keyBytes && key.SequenceEqual(_key.AsSpan(0, _keyBytes)))
+        if (!key.SequenceEqual(_key.AsSpan(0, _keyBytes)) || _leaf.IsMissing)
         {
+            VerifyWay(key);
+            VerifyInLeaf(key);
+        }
+    }
+
+    /// <summary>Verifies only the pages on the way to a key, so that LMDB can search them. <see cref="VerifyFound"/> or <see cref="VerifyInLeaf"/> must
+    /// follow. Most keys of a flush exist, and LMDB's own search then spares the one here, which costs more than all the rest.</summary>
+    public void VerifyWay(ReadOnlySpan<byte> key)
+    {
+        if (!IsInLeaf(key) && reader.RootOf(tree) != PageFile.NoPage)
+        {
+            EnterLeaf(key);
+        }
+    }
+
+    /// <summary>LMDB has found the key after <see cref="VerifyWay"/>.</summary>
+    public void VerifyFound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        if (verifiesHits || MayHaveOwnPages(value))
+        {
+            VerifyInLeaf(key);
             return;
         }
 
-        if (!IsInLeaf(key) && !TryEnterLeaf(key))
+        _keptBytes -= PageFile.NodeBytes + key.Length + value.Length + 1;
+        Remember(key);
+    }
+
+    /// <summary>Verifies the record of a key, or the gap in which it would stand, after <see cref="VerifyWay"/>.</summary>
+    public void VerifyInLeaf(ReadOnlySpan<byte> key)
+    {
+        if (_leaf.IsMissing)
         {
+            // The tree was empty.
             return;
         }
 
@@ -55,8 +89,7 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
             _ = gaps.TryVerifyMiss(tree, key, _path.Route, _leaf, index, GapUse.Change);
         }
 
-        key.CopyTo(_key);
-        _keyBytes = key.Length;
+        Remember(key);
     }
 
     /// <summary>Verifies the same for a deletion, and the leaves with which LMDB may merge the key's leaf.</summary>
@@ -75,14 +108,18 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     private bool IsInLeaf(ReadOnlySpan<byte> key) =>
         !_leaf.IsMissing && (_lower is not { } lower || key.SequenceCompareTo(lower.Key) >= 0) && (_upper is not { } upper || key.SequenceCompareTo(upper.Key) < 0);
 
-    /// <returns>False: the tree was empty.</returns>
-    private bool TryEnterLeaf(ReadOnlySpan<byte> key)
+    private void Remember(ReadOnlySpan<byte> key)
     {
-        if (reader.RootOf(tree) == PageFile.NoPage)
-        {
-            return false;
-        }
+        key.CopyTo(_key);
+        _keyBytes = key.Length;
+    }
 
+    /// <summary>A value with pages of its own begins right behind a page's header, where a leaf has its offsets.</summary>
+    private unsafe bool MayHaveOwnPages(ReadOnlySpan<byte> value) =>
+        (((byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(value)) - reader.File.Start) & (reader.File.PageBytes - 1)) == PageFile.HeaderBytes;
+
+    private void EnterLeaf(ReadOnlySpan<byte> key)
+    {
         _leaf = _path.Descend(tree, key);
         gaps.VerifyLeaf(_path, _leaf);
         (_lower, _upper) = (null, null);
@@ -94,7 +131,6 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
 
         _keptBytes = reader.File.PageBytes - _leaf.NodesBegin;
         _siblings = Siblings.Unread;
-        return true;
     }
 
     private void VerifyHit(int index)
