@@ -25,7 +25,9 @@ public sealed class AutoCompactionTests : IDisposable
         Assert.Equal("+OK", client.Text("FLUSHALL"));
         Assert.Equal("+OK", client.Text("SET", "before", "1"));
         AwaitShrinking(client, storeBytesMax: MiB);
-        Assert.Contains("quiet after it has lost most of its data", node.Current.LogWith("Automatic compaction"), StringComparison.Ordinal);
+
+        // A quiet store has two reasons. The node looks once a second, so it may not have seen the data that it has lost.
+        Assert.Contains("and the store is quiet", node.Current.LogWith("Automatic compaction"), StringComparison.Ordinal);
         Waiting.Until(() => BytesIn("data") < 5 * MiB, "the log's files stay", pauseMs: 50);
 
         Assert.Equal("+OK", client.Text("SET", "after", "2"));
