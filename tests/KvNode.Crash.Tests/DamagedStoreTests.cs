@@ -54,6 +54,42 @@ public sealed class DamagedStoreTests : IDisposable
         Assert.Contains("data.mdb is cut short", refused.Message, StringComparison.Ordinal);
     }
 
+    /// <summary>The program reads the store's format before it opens the store, so a test of the store alone does not meet all readers of these pages.</summary>
+    [Theory]
+    [InlineData(12, 2)]
+    [InlineData(12, 4)]
+    [InlineData(13, 7)]
+    public void ADamagedPageOnTheWayToTheFormatCrashesNeitherTheCheckNorTheStart(int offset, int bit)
+    {
+        const int Branch = 1;
+        const int FlagsAt = 10;
+        Fill();
+        var sound = File.ReadAllBytes(DataFile);
+        var found = 0;
+        for (var at = 0; at < sound.Length; at += Environment.SystemPageSize)
+        {
+            var page = sound.AsSpan(at, Environment.SystemPageSize);
+            if (page[FlagsAt] != Branch && page.IndexOf("format"u8) < 0 && page.IndexOf("sys"u8) < 0)
+            {
+                continue;
+            }
+
+            byte[] damaged = [.. sound];
+            damaged[at + offset] ^= (byte)(1 << bit);
+            File.WriteAllBytes(DataFile, damaged);
+
+            // The check passes if the page is a free one.
+            if (Tool.Run(Repository.NodeBinary, ["check", Data]).ExitCode is not ExitCodes.Success and var code)
+            {
+                Assert.Equal(ExitCodes.BadData, code);
+                Assert.Equal(ExitCodes.BadData, Assert.Throws<NodeStartException>(() => NodeProcess.Start(Data)).ExitCode);
+                found++;
+            }
+        }
+
+        Assert.InRange(found, 2, int.MaxValue);
+    }
+
     private void Fill()
     {
         using var node = NodeProcess.Start(Data, "--compression", "false");

@@ -47,6 +47,12 @@ public sealed class RawStore : IDisposable
         NativeLibraries.Require();
         try
         {
+            // This is a start's first look at the file, and LMDB would crash at a damaged page on the way to the record.
+            if (!PageCheck.Run(Path.Combine(folder, FileName), new Findings(), out _, CancellationToken.None, scope: PageScope.Roots))
+            {
+                return 0;
+            }
+
             using var store = new RawStore(folder);
             return store.TryGet(Layout.SystemRecords, Layout.FormatKey, out var record) && Layout.TryReadFormat(record, out var version) ? version : 0;
         }
