@@ -151,6 +151,21 @@ public sealed class DiskFullTests : IDisposable
     }
 
     [Fact]
+    public void ANodeOnItsReserveDeliversMessagesAndLetsAnOperatorTurnOnEviction()
+    {
+        Mount("64m");
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        using var subscriber = node.Connect();
+        _ = subscriber.Call("SUBSCRIBE", "news");
+        _ = FillToTheReserve(client);
+        Assert.Equal(":1", client.Text("PUBLISH", "news", "full"));
+        Assert.Equal("+OK", client.Text("ACL", "SETUSER", "ann", "on"));
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "5mb", "maxmemory-policy", "allkeys-lru"));
+        SetWhenAccepted(client, "resumed", [1]);
+    }
+
+    [Fact]
     public void DeletionsPassBesideRefusedWritesAndAfterAKill()
     {
         Mount("64m");

@@ -212,7 +212,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public override bool IsUrgent => _isUrgent;
 
     /// <summary>The leader may take this batch while it refuses others, so its outcome says nothing about them.</summary>
-    public bool IsLoneDeletion { get; set; }
+    public bool MayUseReserve { get; set; }
 
     public override bool IsIndependent => _isIndependent;
 
@@ -426,7 +426,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         _estimate = 0;
         _mayBeOvertaken = false;
         _isUrgent = false;
-        IsLoneDeletion = false;
+        MayUseReserve = false;
         _isIndependent = false;
         _times = default;
         _writesDatabase = 0;

@@ -22,7 +22,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     private readonly EntryWarmer _warmer = new(store, executor.Table);
 
     private readonly EntryCheck _check = new(executor.Table);
-    private readonly Deletions _deletions = new(executor.Table);
+    private readonly ReserveWrites _reserveWrites = new(executor.Table);
 
     // Of the last applied entry.
     private ulong _term;
@@ -80,7 +80,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? WriteRefusal => store.WriteRefusal;
 
-    public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.WriteRefusal == DiskReserve.Refusal && _deletions.AreAllOf(payload);
+    public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.WriteRefusal == DiskReserve.Refusal && _reserveWrites.AreAllOf(payload);
 
     public bool IsMakingRoom => store.IsMakingRoom;
 

@@ -116,9 +116,9 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         ProposeAlone(batch);
     }
 
-    /// <summary>As <see cref="AddLoneWrite"/>, for one of the <see cref="Deletions"/>. A leader that is short of disk would refuse it together with
+    /// <summary>As <see cref="AddLoneWrite"/>, for one of the <see cref="ReserveWrites"/>. A leader that is short of disk would refuse it together with
     /// another client's SET, so it gets a batch of its own then.</summary>
-    public void AddLoneDeletion(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    public void AddReserveWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         if (!ExpectsRefusal || raw.Length >= CommandLimits.LargeCommandBytes)
         {
@@ -126,7 +126,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             return;
         }
 
-        var batch = new CommandBatch(this) { IsLoneDeletion = true };
+        var batch = new CommandBatch(this) { MayUseReserve = true };
         batch.AddWrite(sink, raw, cost);
         ProposeAlone(batch);
     }
@@ -149,7 +149,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void End(CommandBatch batch, ProposalOutcome outcome)
     {
         // Each loop reads it for each write, so it is written only when it changes.
-        if (batch.PayloadBytes > 0 && !batch.IsLoneDeletion && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
+        if (batch.PayloadBytes > 0 && !batch.MayUseReserve && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
         {
             _wasRefused = !_wasRefused;
         }

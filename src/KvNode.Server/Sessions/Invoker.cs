@@ -172,9 +172,9 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
         var cost = CostOf(write.Spec, write.Args, write.Size);
-        if (Deletions.Includes(write.Spec))
+        if (ReserveWrites.Includes(write.Spec))
         {
-            services.Proposer.AddLoneDeletion(sink, form ?? write.Raw, cost);
+            services.Proposer.AddReserveWrite(sink, form ?? write.Raw, cost);
         }
         else
         {
