@@ -80,7 +80,7 @@ public sealed class StoreInstall : IDisposable
             MapBytes = store.Options.MapBytes,
             VerifiesGaps = true,
             MapBytesFloor = Math.Min(store.Options.MapBytes, MapBytesFloor),
-            Damaged = store.Options.Fatal,
+            Damaged = StoreCompactor.HandlerOfDamage(store.Options.Fatal),
             Pages = store.Disk.Options.Pages,
         };
         _loader = NodeWork.NewThread("kv-install", RunLoader);
