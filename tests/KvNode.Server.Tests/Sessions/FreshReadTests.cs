@@ -201,6 +201,18 @@ public sealed class FreshReadTests : IDisposable
         Assert.Equal(expected, Ask(commands));
     }
 
+    /// <summary>CONFIG GET passes a barrier, which would cover the rest of its pipeline.</summary>
+    [Fact]
+    public async Task AReadBehindAPauseSeesTheWritesFromDuringThePause()
+    {
+        _ = Ask("SET k before");
+        var replies = _client.Begin(Pipeline("CONFIG GET maxmemory|CLIENT PAUSE 3600000 ALL|GET k"));
+        Assert.True(SpinWait.SpinUntil(() => _client.Session.Info.IsPaused, TimeSpan.FromMinutes(1)));
+        _node.Miss("SET k during");
+        _node.Services.Node.Pause.End();
+        Assert.EndsWith("+OK during", Words(await replies), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void ARightThatWasGrantedCountsAtOnceAndARefusalIsLoggedOnce()
     {
