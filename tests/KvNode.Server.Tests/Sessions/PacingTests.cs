@@ -115,10 +115,15 @@ public sealed class PacingTests : IDisposable
         var ranks = Enumerable.Range(0, Calls).SelectMany(i => Encode($"EVAL redis.call('ZRANK','b{i % sets}','m9000')return(redis.call('INCR','n')) 0"));
         var commands = Commands;
         _node.HoldBatches();
-        var replies = Connect().Begin([.. Repeat($"{Script} n 1", 3), .. ranks]);
-        WaitFor(() => Commands > commands + 3 + Calls);
+
+        // A slow machine reads the pipeline in several passes, and the first pass would make a batch of its part. Behind a held call all parts wait together.
+        var client = Connect();
+        await client.SendAsync(Encode($"{Script} n 0"));
+        WaitFor(() => Commands > commands);
+        var replies = client.Begin([.. Repeat($"{Script} n 1", 3), .. ranks]);
+        WaitFor(() => Commands > commands + 4 + Calls);
         _node.ResumeBatches();
-        Assert.Equal(Counting(3 + Calls), await replies);
+        Assert.Equal(Counting(4 + Calls), await replies);
         Assert.Equal(stops, Entries.PostponedWrites > 0);
         RequireShortEntries();
     }
