@@ -70,7 +70,7 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     /// <summary>Its clients wait for what is new.</summary>
     public bool IsServing { get; set; }
 
-    /// <summary>It has said so on this connection: see <see cref="CommitOffer"/>.</summary>
+    /// <summary>The peer has said on this connection that it takes a <see cref="CommitOffer"/>.</summary>
     public bool TakesOffers { get; private set; }
 
     /// <summary>The highest offer, on any connection. The peer may have committed up to here.</summary>

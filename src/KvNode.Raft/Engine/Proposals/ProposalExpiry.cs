@@ -169,16 +169,9 @@ internal sealed class ProposalExpiry(
 
             return true;
         });
-        pending.VisitReads((before, outcome, commit: core.Commit), static (at, ref read) =>
-        {
-            // A confirmed read needs the leader too, until this node knows that its index is committed.
-            if (!read.IsReady(at.commit) && read.Since <= at.before)
-            {
-                read.Fail(at.outcome);
-            }
 
-            return true;
-        });
+        // A confirmed read needs the leader too, until this node knows that its index is committed.
+        FailReads(core.Commit, before, outcome);
         applier.AnswerSoon();
     }
 
@@ -198,15 +191,21 @@ internal sealed class ProposalExpiry(
         });
 
         // A read that what is applied suffices for is served as soon as what stands before it is answered.
-        pending.VisitReads((refusal, expired, applied: applier.AppliedIndex), static (at, ref read) =>
+        FailReads(applier.AppliedIndex, expired, refusal);
+        applier.AnswerSoon();
+    }
+
+    /// <summary>Fails the reads that came up to a time and are not ready at an index.</summary>
+    private void FailReads(ulong index, long before, ProposalOutcome outcome)
+    {
+        pending.VisitReads((index, before, outcome), static (at, ref read) =>
         {
-            if (!read.IsReady(at.applied) && read.Since <= at.expired)
+            if (!read.IsReady(at.index) && read.Since <= at.before)
             {
-                read.Fail(at.refusal);
+                read.Fail(at.outcome);
             }
 
             return true;
         });
-        applier.AnswerSoon();
     }
 }

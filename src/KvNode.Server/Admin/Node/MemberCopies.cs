@@ -5,7 +5,7 @@ namespace KvNode.Server.Admin;
 
 /// <summary>The number of other members that have a committed entry in their logs, for one WAIT. Only the leader knows it, so a follower asks.</summary>
 /// <remarks>ON THE WIRE, little-endian: the argument is the index and the id of the asking member. The answer is an i32.
-/// It is empty from a node that does not lead.</remarks>
+/// A node that does not lead gives an empty answer.</remarks>
 internal sealed class MemberCopies(INodeControl node, ulong index)
 {
     private Task _asking = Task.CompletedTask;
