@@ -17,13 +17,20 @@ public static class DurableFile
     public static void Replace(string directory, string name, ReadOnlySpan<byte> content) => Replace(FileDisk.OpenExisting(directory), name, content);
 
     /// <inheritdoc cref="Replace(string, string, ReadOnlySpan{byte})"/>
-    internal static void Replace(IDisk disk, string name, ReadOnlySpan<byte> content)
+    /// <param name="mustExist">A file that somebody has deleted is not made again: this throws a <see cref="FileNotFoundException"/>.</param>
+    internal static void Replace(IDisk disk, string name, ReadOnlySpan<byte> content, bool mustExist = false)
     {
         var draftName = name + DraftSuffix;
         using (var draft = OpenDraft(disk, draftName, content.Length))
         {
             draft.Write(0, content);
             draft.SyncData();
+        }
+
+        // After the sync, which may take long.
+        if (mustExist && disk.IsLost(name))
+        {
+            throw new FileNotFoundException($"the file '{name}' in '{disk.Location}' is lost");
         }
 
         disk.Rename(draftName, name);

@@ -75,7 +75,7 @@ internal sealed class NodeIdentity
         Invariant.Check(record.NodeId != 0);
         Invariant.Check(record.Incarnation < ulong.MaxValue);
         var identity = new NodeIdentity(disk, record);
-        identity.Save(record with { Incarnation = Math.Max(record.Incarnation + 1, nowMs) });
+        identity.Save(record with { Incarnation = Math.Max(record.Incarnation + 1, nowMs) }, mustExist: false);
         return identity;
     }
 
@@ -172,11 +172,12 @@ internal sealed class NodeIdentity
                 + "again with a new directory");
     }
 
-    private void Save(IdentityRecord record)
+    /// <param name="mustExist">The node looks for a deleted file only once a second. A change in that second must not hide the deletion.</param>
+    private void Save(IdentityRecord record, bool mustExist = true)
     {
         Span<byte> bytes = stackalloc byte[IdentityRecord.Bytes];
         record.Encode(bytes);
-        DurableFile.Replace(_disk, FileName, bytes);
+        DurableFile.Replace(_disk, FileName, bytes, mustExist);
         _record = record;
         KeepRoom(bytes);
     }

@@ -38,6 +38,17 @@ public sealed class NodeIdentityTests
         Assert.Equal([NodeIdentity.FileName, "identity.draft"], Directory.GetFiles(path).Select(Path.GetFileName).Order());
     }
 
+    [Fact]
+    public void AChangeDoesNotHideThatTheFileWasDeleted()
+    {
+        using var directory = new TempDirectory();
+        var node = NodeIdentity.OpenOrCreate(FileDisk.OpenOrCreate(directory.Path), NewId, nowMs: 0);
+        var path = Path.Combine(directory.Path, NodeIdentity.FileName);
+        File.Delete(path);
+        _ = Assert.Throws<FileNotFoundException>(() => node.Note(isJoining: false, isMember: true));
+        Assert.Equal(path, node.FindLostFile());
+    }
+
     /// <summary>Whatever copy of the file is put back, and whatever the clock does.</summary>
     [Fact]
     public void AnIncarnationIsLaterThanThoseOfAllEarlierTimes()

@@ -126,6 +126,12 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
         Failpoint?.Invoke(InstallStep.RenameData);
         lock (_naming)
         {
+            // The rename would hide a deletion that nobody has seen yet.
+            if (FileId.IsLost(_dataPath, _dataFileId))
+            {
+                throw new FileNotFoundException($"the store's file '{_dataPath}' is lost");
+            }
+
             File.Move(Path.Combine(folder, DataFile), Path.Combine(target, DataFile), overwrite: true);
             _dataFileId = disk.DataFileId;
         }
