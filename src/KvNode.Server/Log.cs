@@ -311,6 +311,9 @@ internal static partial class Log
         "The users of this node's flags are not stored yet, and it tries again. A leader with the same flags stores them too. The cause: {Problem}")]
     public static partial void FirstUsersNotStored(ILogger logger, string problem);
 
+    [LoggerMessage(2800, LogLevel.Error, "{Finding}")]
+    public static partial void StoreDamaged(ILogger logger, string finding);
+
     [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);
 

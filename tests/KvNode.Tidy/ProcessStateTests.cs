@@ -34,7 +34,6 @@ public sealed class ProcessStateTests
         ["Poller.t_current"] = OfThread,
         ["PageFetchers.t_isLent"] = OfThread,
         ["ReadQuota.Current"] = OfThread,
-        ["StoreCompactor.t_isAutomatic"] = OfThread,
         ["Store.t_view"] = "a spare view, which only its own store takes",
         ["Store.t_secondView"] = "a spare view, which only its own store takes",
         ["ClientConnection.t_reply"] = Scratch,

@@ -209,6 +209,7 @@ internal sealed class Node : IAsyncDisposable
         var options = PartOptions.OfStore(_options, Fail) with
         {
             AvailableMemory = () => _options.Memory.Limit.ReadAvailable(ownBytes: _options.IsGuest ? GuestBytes : null),
+            Damaged = e => Log.StoreDamaged(_log, e.Message),
             EnsureLogDurable = index => _engine.EnsureLogDurable(index),
         };
         var store = Store.Open(_options.DataDirectory, options);

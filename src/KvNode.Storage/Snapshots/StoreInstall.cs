@@ -80,7 +80,7 @@ public sealed class StoreInstall : IDisposable
             MapBytes = store.Options.MapBytes,
             VerifiesGaps = true,
             MapBytesFloor = Math.Min(store.Options.MapBytes, MapBytesFloor),
-            Damaged = StoreCompactor.HandlerOfDamage(store.Options.Fatal),
+            Damaged = store.Options.Damaged,
             Pages = store.Disk.Options.Pages,
         };
         _loader = NodeWork.NewThread("kv-install", RunLoader);

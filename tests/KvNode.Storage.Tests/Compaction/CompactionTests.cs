@@ -250,10 +250,6 @@ public sealed class CompactionTests : IDisposable
         bytes[bytes.AsSpan().IndexOf("easy to find"u8)] ^= 1;
         File.WriteAllBytes(DataFile, bytes);
         using var store = Open();
-        Assert.Null(store.Compactor.Start(isAutomatic: true));
-        Assert.Contains("victim", store.AwaitCompaction().LastError, StringComparison.Ordinal);
-        Assert.Empty(_fatal);
-
         Assert.Null(store.Compactor.Start());
         var status = store.AwaitCompaction();
         Assert.Equal(CompactionOutcome.Failed, status.LastOutcome);

@@ -92,7 +92,7 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
 
         Log.CompactionIsDue(log, space.FileBytes, space.DataBytes, reason);
         _isLogDue = true;
-        _ = IsWayClear(store.Compactor.Start(isAutomatic: true));
+        _ = IsWayClear(store.Compactor.Start());
         _turn.Withdraw();
     }
 

@@ -5,8 +5,7 @@ using System.Runtime.InteropServices;
 namespace KvNode.Storage;
 
 /// <summary>Verifies records when they are read from disk. One for all readers of a keyspace; any thread.</summary>
-/// <param name="damaged">Told of the first mismatch before it is thrown. The process must end: a node that went on could answer
-/// or write something else than the others. Null: the exception is enough.</param>
+/// <param name="damaged">Told of each mismatch before it is thrown. Null: the exception is enough.</param>
 internal sealed class ReadVerifier(Action<Exception>? damaged)
 {
     /// <summary>A longer record is verified when it is read first, and not again while it stands at the same place: GETRANGE and

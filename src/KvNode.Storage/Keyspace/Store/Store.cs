@@ -68,9 +68,8 @@ public sealed class Store : IDisposable
             StoreFiles.DeleteUnfinished(directory);
             var check = new StartCheck(DataFileIn(directory), options.StartScope);
             check.VerifyPages();
-            var damaged = StoreCompactor.HandlerOfDamage(options.Fatal);
             disk = DiskKeyspace.Open(
-                FolderIn(directory), new DiskOptions { MapBytes = options.MapBytes, Damaged = damaged, VerifiesGaps = true, Pages = options.Pages });
+                FolderIn(directory), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Damaged, VerifiesGaps = true, Pages = options.Pages });
             check.VerifyOpened(disk);
             return new Store(directory, options, directoryLock, disk);
         }

@@ -6,10 +6,6 @@ namespace KvNode.Storage;
 /// <remarks>Each compaction has a thread of its own, which runs a <see cref="CompactionRun"/>.</remarks>
 public sealed class StoreCompactor
 {
-    // This thread runs a compaction that nobody has asked for.
-    [ThreadStatic]
-    private static bool t_isAutomatic;
-
     private readonly Store _store;
     private readonly Lock _lock = new();
     private volatile CompactionStatus _status = new();
@@ -45,10 +41,8 @@ public sealed class StoreCompactor
     }
 
     /// <summary>Begins a compaction in the background.</summary>
-    /// <param name="isAutomatic">Nobody has asked for it. Damage then fails only the compaction: the node would otherwise end for a record that no
-    /// client reads, and again after each start.</param>
     /// <returns>Null, or why none begins.</returns>
-    public string? Start(bool isAutomatic = false)
+    public string? Start()
     {
         lock (_lock)
         {
@@ -67,7 +61,7 @@ public sealed class StoreCompactor
             var run = new CompactionRun(_store, Report) { Failpoint = Failpoint };
             _run = run;
             _status = _status with { Phase = CompactionPhase.Preparing, OldFileBytes = _store.Disk.FileBytes };
-            _thread = NodeWork.NewThread("kv-compact", () => Run(run, isAutomatic));
+            _thread = NodeWork.NewThread("kv-compact", () => Run(run));
             _thread.Start();
             return null;
         }
@@ -85,15 +79,6 @@ public sealed class StoreCompactor
                 : "the compacted file is the store already, and the node is freeing the old one";
         }
     }
-
-    /// <summary>Makes the handler for damage that a reader finds. The reader throws afterwards in any case.</summary>
-    internal static Action<Exception> HandlerOfDamage(Action<Exception> fatal) => damage =>
-    {
-        if (!t_isAutomatic)
-        {
-            fatal(damage);
-        }
-    };
 
     /// <returns>Null when the disk has room for the copy.</returns>
     internal string? FindLackOfRoom()
@@ -123,9 +108,8 @@ public sealed class StoreCompactor
         : _store.Disk.IsLinked ? "the store's file is a symbolic link, which the new file would replace: link its folder instead"
         : null;
 
-    private void Run(CompactionRun run, bool isAutomatic)
+    private void Run(CompactionRun run)
     {
-        t_isAutomatic = isAutomatic;
         var began = Stopwatch.GetTimestamp();
         Changed?.Invoke(_status);
         var (outcome, error) = run.Run();

@@ -62,7 +62,11 @@ public sealed record StoreOptions
     /// </summary>
     public Action<ulong>? EnsureLogDurable { get; set; }
 
-    /// <summary>Told when the flush thread cannot go on, and when a reader finds a damaged record. It must end the process, or fail the
+    /// <summary>Told when a reader finds damage, before the reader throws. It may return, and the store then goes on. Any thread, and perhaps
+    /// many times. Without it, damage is <see cref="Fatal"/>.</summary>
+    public Action<Exception> Damaged { get => field ?? Fatal; init; }
+
+    /// <summary>Told when the flush thread cannot go on. It must end the process, or fail the
     /// <see cref="NodeScope"/>. Any thread, and perhaps several times.</summary>
     public required Action<Exception> Fatal { get; init; }
 }
