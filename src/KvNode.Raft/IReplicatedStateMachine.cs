@@ -71,6 +71,13 @@ public interface IReplicatedStateMachine
     /// <summary>The leader does not hand over for its <see cref="WriteRefusal"/>, because its own work will end that. Any thread.</summary>
     bool IsMakingRoom => false;
 
+    /// <summary>No leader hands over to this node for its reach or its priority, because its state is damaged. Cheap; any thread.</summary>
+    bool DeclinesLead => false;
+
+    /// <summary>The machine stands in for a state that is being repaired, and drops what it is given to apply. So the engine takes a snapshot although
+    /// its log has all entries, and leaves the log as it is. The host then starts a new engine on the new state.</summary>
+    bool IsStandIn => false;
+
     /// <summary>Why no further entry can be applied, not even a committed one; null when all is well. Any thread.</summary>
     string? EntryRefusal => null;
 

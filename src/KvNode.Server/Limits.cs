@@ -426,14 +426,41 @@ internal static class Limits
     /// <summary>Twice this time without a compaction ends a series.</summary>
     public static TimeSpan CompactionPauseMax { get; } = TimeSpan.FromHours(6);
 
-    /// <summary>A member that has not answered for so long counts as down, and holds up no compaction.</summary>
-    public static TimeSpan CompactionSilenceMax { get; } = TimeSpan.FromSeconds(10);
+    /// <summary>A member that has not answered for so long counts as down, and holds up no compaction or repair.</summary>
+    public static TimeSpan TurnSilenceMax { get; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>A claim to compact next ends if its member does not renew it for so long.</summary>
-    public static TimeSpan CompactionClaimTime { get; } = TimeSpan.FromSeconds(30);
+    /// <summary>A claim to compact or repair next ends if its member does not renew it for so long.</summary>
+    public static TimeSpan TurnClaimTime { get; } = TimeSpan.FromSeconds(30);
 
     /// <summary>A larger log gives up what it can while the store uses its reserve, because the flushes of deletions need the space.</summary>
     public const long LogBytesOnReserve = 3 * MiB;
+
+    /// <summary><c>--scrub-interval</c>.</summary>
+    public static Bounds ScrubSeconds { get; } = new(0, 86_400, 366 * 86_400);
+
+    /// <summary><c>--scrub-share</c>.</summary>
+    public static Bounds ScrubSharePercent { get; } = new(1, 3, 100);
+
+    /// <summary>From the node's start to its first pass, and from a step that it has missed to its next attempt.</summary>
+    public static TimeSpan ScrubFirstDelay { get; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>From a finding to the next pass, which shows whether it is gone.</summary>
+    public static TimeSpan ScrubPauseAfterFinding { get; } = TimeSpan.FromSeconds(60);
+
+    /// <summary>The longest pause between two steps. A step may have taken long because its process was stopped.</summary>
+    public static TimeSpan ScrubPauseMax { get; } = TimeSpan.FromSeconds(60);
+
+    /// <summary>Members wait so long for one that has not applied a step's entry yet.</summary>
+    public static TimeSpan ScrubLagMax { get; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>Members wait so long for one that is hashing a range.</summary>
+    public static TimeSpan ScrubHashTimeMax { get; } = TimeSpan.FromMinutes(2);
+
+    /// <summary>A pass without a step for so long has ended.</summary>
+    public static TimeSpan ScrubSilenceMax { get; } = TimeSpan.FromMinutes(4);
+
+    /// <summary>The least time between two log lines about the same kind of finding.</summary>
+    public static TimeSpan FindingLogInterval { get; } = TimeSpan.FromSeconds(10);
 
     /// <summary><c>--disk-reserve</c>.</summary>
     public static Bounds DiskReservePercent { get; } = new(0, 10, 50);
@@ -459,7 +486,7 @@ internal static class Limits
         [
             CommandLimits.ValueBytes, QueryBufferBytes, OutputBufferBytes, Clients, CommandLimits.IdleSeconds, CommandLimits.KeepAliveSeconds, SnapshotsKeep,
             WriteBufferBytes, WalSegmentBytes, LogKeepBytes, LeaderWaitMilliseconds, ElectionMilliseconds, BackupSeconds, BackupKeepDays,
-            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes, StoreSlackPercent, DiskReservePercent,
+            CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes, StoreSlackPercent, DiskReservePercent, ScrubSeconds, ScrubSharePercent,
         ];
         foreach (var bounds in all)
         {

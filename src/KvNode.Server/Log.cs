@@ -311,8 +311,26 @@ internal static partial class Log
         "The users of this node's flags are not stored yet, and it tries again. A leader with the same flags stores them too. The cause: {Problem}")]
     public static partial void FirstUsersNotStored(ILogger logger, string problem);
 
-    [LoggerMessage(2800, LogLevel.Error, "{Finding}")]
-    public static partial void StoreDamaged(ILogger logger, string finding);
+    [LoggerMessage(2800, LogLevel.Error, "A read has found that {Finding} ({Suppressed} more before)")]
+    public static partial void StoreDamaged(ILogger logger, string finding, long suppressed);
+
+    [LoggerMessage(2801, LogLevel.Information, "This node's store is sound: the scrub has verified {Records} keys and items in {Seconds} s. Members that took part: {Members}")]
+    public static partial void ScrubClean(ILogger logger, long records, long seconds, int members);
+
+    [LoggerMessage(2802, LogLevel.Error, "The scrub has found that {Finding}. No majority agrees, so nothing is replaced. The manual says what to do, under 'Data corruption'")]
+    public static partial void ScrubDisputed(ILogger logger, string finding);
+
+    [LoggerMessage(2803, LogLevel.Error, "The scrub has found that {Finding}. The old store and the list of keys will be in '{Folder}'")]
+    public static partial void ScrubOutvoted(ILogger logger, string finding, string folder);
+
+    [LoggerMessage(2804, LogLevel.Warning, "This node serves no client until it has repaired its store from another member, because {Finding}. It goes on voting and storing entries")]
+    public static partial void Repairing(ILogger logger, string finding);
+
+    [LoggerMessage(2805, LogLevel.Warning, "The repair of the store must wait: {Reason}")]
+    public static partial void RepairMustWait(ILogger logger, string reason);
+
+    [LoggerMessage(2806, LogLevel.Information, "The store is repaired: a sound member's snapshot has taken its place")]
+    public static partial void Repaired(ILogger logger);
 
     [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);

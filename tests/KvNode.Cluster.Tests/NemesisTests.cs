@@ -16,6 +16,9 @@ public sealed class NemesisTests
     /// <summary>A history is checked and begun anew so often: the checker wants it whole, in memory.</summary>
     private static readonly TimeSpan Chapter = TimeSpan.FromSeconds(45);
 
+    /// <summary>The scrub runs through all faults, and must find no difference.</summary>
+    private static readonly string[] Scrubbing = ["--scrub-interval", "1"];
+
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
@@ -25,7 +28,7 @@ public sealed class NemesisTests
         {
             var clock = Stopwatch.StartNew();
             var time = Soak.Time(TimeSpan.FromSeconds(nodes == 3 ? 6 : 1));
-            using var cluster = Harness.Cluster.Start(nodes, new ClusterOptions { WithFaults = true, WithNextProgram = true });
+            using var cluster = Harness.Cluster.Start(nodes, new ClusterOptions { WithFaults = true, WithNextProgram = true, Arguments = [.. ClusterOptions.Small, .. Scrubbing] });
             var nemesis = new Nemesis(cluster, random);
             var chapters = 0;
             do
@@ -42,9 +45,12 @@ public sealed class NemesisTests
                 load.StopAndCheck();
                 queues.StopAndCheck();
                 cluster.RequireEqualStates();
+                StoreFaults.RequireNoDifference(cluster);
                 Console.WriteLine($"{nodes} nodes, {clock.Elapsed.TotalSeconds:f0} s, chapter {++chapters}: {nemesis.Summary()}");
             }
             while (clock.Elapsed < time);
+
+            cluster.RequireEqualBackups();
         });
     }
 }

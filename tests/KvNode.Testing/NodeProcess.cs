@@ -102,6 +102,9 @@ public sealed class NodeProcess : IDisposable
         if (!Soak.IsOn)
         {
             _ = environment.TryAdd("KVNODE_WAL_SEGMENT_SIZE", "4mb");
+
+            // The first pass would write entries and read the store in the middle of a test that counts these, but only on a slow machine.
+            _ = environment.TryAdd("KVNODE_SCRUB_INTERVAL", Environment.GetEnvironmentVariable("KVNODE_SCRUB_INTERVAL") ?? "0");
         }
 
         var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment, IsNode = true };

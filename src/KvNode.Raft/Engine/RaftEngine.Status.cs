@@ -1,5 +1,6 @@
 using KvNode.Native;
 using KvNode.Raft.Core;
+using KvNode.Raft.Transport;
 
 namespace KvNode.Raft.Engine;
 
@@ -192,6 +193,9 @@ public sealed partial class RaftEngine
     private bool CanCatchUp => _driver is { View.Leader: not 0 } driver && !driver.CatchUp.IsLoading(Now())
         && _overdueBarrier is not { IsCompleted: false };
 
+    /// <summary>Begins to send the state to a member whose machine <see cref="IReplicatedStateMachine.IsStandIn"/>. A follower can do that too. Any thread.</summary>
+    public void SendRepair(ulong member) => _transfers?.Send(member, SnapshotOffer.RepairTerm);
+
     /// <summary>After the start.</summary>
     public CommittedLog OpenLog() => new(_log!, _apply!, _machine!);
 
@@ -247,7 +251,7 @@ public sealed partial class RaftEngine
                 : !_links!.IsConnected(id) ? null
                 : id == view.Leader ? RaftRole.Leader
                 : RaftRole.Follower;
-            var peer = FindPeer(view, id);
+            var peer = view.FindPeer(id);
             members.Add(new RaftMember(id, address, membership.IsVoter(id), role, isSelf ? ownMatch : peer?.Match, membership.Levels[id])
             {
                 ShouldNotLead = peer is { ShouldNotLead: true },
@@ -255,19 +259,6 @@ public sealed partial class RaftEngine
         }
 
         return members;
-    }
-
-    private static PeerView? FindPeer(DriverView view, ulong node)
-    {
-        foreach (var peer in view.Peers)
-        {
-            if (peer.Id == node)
-            {
-                return peer;
-            }
-        }
-
-        return null;
     }
 
     private async ValueTask<AdminOutcome> RunAdminAsync(Func<IReplicatedStateMachine, string> action)

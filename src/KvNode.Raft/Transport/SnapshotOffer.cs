@@ -2,7 +2,7 @@ namespace KvNode.Raft.Transport;
 
 /// <summary>The snapshot that a peer is about to be sent.</summary>
 /// <param name="Position">The last entry that the snapshot holds.</param>
-/// <param name="Term">The sender's term as leader.</param>
+/// <param name="Term">The sender's term as leader, or <see cref="RepairTerm"/>.</param>
 /// <param name="Id">Names these very bytes: two snapshots at one position made apart have two ids. A receiver resumes
 /// only under the id it began with.</param>
 /// <param name="SizeBytes">Length of the content. In a streamed offer: about how much disk the state takes.</param>
@@ -11,6 +11,10 @@ namespace KvNode.Raft.Transport;
 internal readonly record struct SnapshotOffer(
     EntryId Position, ulong Term, UInt128 Id, long SizeBytes, ReadOnlyMemory<byte> Meta)
 {
+    /// <summary>ON THE WIRE. Any member may send a snapshot for a repair, so that offer must not pass for a leader's. It has a term before that of
+    /// each entry, which only a node that is still repairing accepts.</summary>
+    public const ulong RepairTerm = 0;
+
     /// <summary>The content is sent while it is made, so its length and its hash are not known yet.</summary>
     public bool IsStreamed { get; init; }
 }

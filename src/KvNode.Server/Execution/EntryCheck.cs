@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Execution;
 
@@ -16,6 +17,11 @@ internal sealed class EntryCheck(CommandTable table)
         try
         {
             var header = EntryHeader.Read(payload);
+            if (header.IsScrub && !RangeHasher.IsPosition(ScrubEntry.StartIn(payload)))
+            {
+                return "a step of the scrub has no position";
+            }
+
             if (header.HasLogins)
             {
                 BatchUsers.Check(payload, header);

@@ -8,7 +8,7 @@ namespace KvNode.Server.Execution;
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
 /// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands, 8: with logins,
-/// 16: paced, 32: repeats writes), u16 that is ignored (releases 1.1.0 and 1.2.0 write a hint there), command count u32.</remarks>
+/// 16: paced, 32: repeats writes, 64: a step of the scrub), u16 that is ignored (releases 1.1.0 and 1.2.0 write a hint there), command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
     public const int Bytes = 8;
@@ -20,7 +20,8 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     private const byte LoginsFlag = 8;
     private const byte PacedFlag = 16;
     private const byte RepeatsFlag = 32;
-    private const byte ShortFlags = UsersFlag | LoginsFlag | PacedFlag | RepeatsFlag;
+    private const byte ScrubFlag = 64;
+    private const byte ShortFlags = UsersFlag | LoginsFlag | PacedFlag | RepeatsFlag | ScrubFlag;
     private const byte AllFlags = LongFlag | NoRevisionsFlag | ShortFlags;
 
     /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
@@ -39,11 +40,14 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     /// <summary>An earlier batch has postponed some of the commands. It changes no result.</summary>
     public bool RepeatsWrites { get; init; }
 
+    /// <summary>A position follows in the place of commands: see <see cref="ScrubEntry"/>. Only at cluster level 5 and above.</summary>
+    public bool IsScrub { get; init; }
+
     public void Write(Span<byte> target)
     {
         target[0] = Version;
         target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0) | (HasUsers ? UsersFlag : 0) | (HasLogins ? LoginsFlag : 0));
-        target[1] |= (byte)((IsPaced ? PacedFlag : 0) | (RepeatsWrites ? RepeatsFlag : 0));
+        target[1] |= (byte)((IsPaced ? PacedFlag : 0) | (RepeatsWrites ? RepeatsFlag : 0) | (IsScrub ? ScrubFlag : 0));
         target[2..4].Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
@@ -51,10 +55,13 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
     public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~ShortFlags) != 0;
 
+    /// <summary>As <see cref="IsScrub"/>, for a payload that has its header.</summary>
+    public static bool MarksScrub(ReadOnlySpan<byte> payload) => (payload[1] & ScrubFlag) != 0;
+
     /// <summary>The commands of a payload that nobody has checked; empty if they cannot be found.</summary>
     public static ReadOnlySpan<byte> CommandsOf(ReadOnlySpan<byte> payload)
     {
-        if (payload.Length < Bytes)
+        if (payload.Length < Bytes || MarksScrub(payload))
         {
             return default;
         }
@@ -86,6 +93,7 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
             HasLogins = (payload[1] & LoginsFlag) != 0,
             IsPaced = (payload[1] & PacedFlag) != 0,
             RepeatsWrites = (payload[1] & RepeatsFlag) != 0,
+            IsScrub = MarksScrub(payload),
         };
     }
 }

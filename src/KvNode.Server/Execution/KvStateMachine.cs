@@ -1,11 +1,9 @@
-using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Storage;
-using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Execution;
 
@@ -48,6 +46,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     /// <summary>The questions of other members that this node answers. Set before the engine starts.</summary>
     public QuestionTable Questions { get; set; } = new();
+
+    /// <summary>Gets the position of a <see cref="ScrubEntry"/>, while the store shows exactly the state after it. It must not wait.</summary>
+    public Action<byte[]>? ScrubApplied { get; set; }
+
+    public bool DeclinesLead { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public EntryId Durable
     {
@@ -123,8 +126,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var beganMs = Environment.TickCount64;
         var waiting = executor.AppliedKeys is { IsIdle: false } keys ? keys : null;
         view.WrittenKeys = waiting;
-        var tracking = executor.Channels.Tracking;
-        tracking.BeginBatch();
+        executor.Channels.Tracking.BeginBatch();
         executor.State.Filter?.BeginBatch(view);
         executor.State.Indexes.Watch(view, executor.Channels.Events);
         executor.State.WatchValues(view);
@@ -132,6 +134,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var (load, bufferedBytes) = (executor.Load, view.BufferedBytes);
         view.Meter.HeldBytesPeak = 0;
         var hasWritten = false;
+        byte[]? scrubStart = null;
         foreach (ref readonly var entry in entries)
         {
             if (entry.Kind == EntryKind.Normal)
@@ -142,6 +145,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
                 {
                     hasWritten = true;
                     Apply(entry, batch, view);
+                    scrubStart = EntryHeader.MarksScrub(payload) ? ScrubEntry.StartIn(payload).ToArray() : scrubStart;
                 }
                 else if (batch is not null)
                 {
@@ -176,15 +180,25 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Filter?.EndBatch(last.Id.Index);
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
         executor.Stats.Entries.AddChanges(view.TakeChanges());
+        AfterPublish(hasWritten, hasWaiting: waiting is not null);
+        if (scrubStart is not null)
+        {
+            ScrubApplied?.Invoke(scrubStart);
+        }
+    }
+
+    /// <summary>Tells those who wait for the batch, now that readers see it.</summary>
+    private void AfterPublish(bool hasWritten, bool hasWaiting)
+    {
         executor.Watches.Keys.EndBatch();
         NoteLookups(executor.Stats.Settings);
         HoldClock();
         executor.Channels.Release();
         executor.State.Sink?.Release();
-        tracking.Release(hasWritten);
+        executor.Channels.Tracking.Release(hasWritten);
         WatchExpiry();
         var haveSlotsLeft = executor.Slots.Release(store, executor.Channels);
-        ReleaseKeys(hasHeard: waiting is not null && !haveSlotsLeft);
+        ReleaseKeys(hasHeard: hasWaiting && !haveSlotsLeft);
     }
 
     /// <exception cref="EntryMemoryException">This node needs more memory.</exception>
@@ -243,16 +257,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true);
 
-    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => new StoreRestore(
-        StoreInstall.Begin(store, new InstallManifest
-        {
-            Index = meta.Position.Index,
-            Term = meta.Position.Term,
-            EngineState = meta.EngineState,
-            UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
-            UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
-        }),
-        NoteNewState);
+    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, NoteNewState);
 
     private StoreSnapshot OpenSnapshot(bool isForPeer)
     {

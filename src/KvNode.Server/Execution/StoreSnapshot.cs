@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Storage;
@@ -53,6 +54,19 @@ internal sealed class StoreSnapshot : ISnapshotReader
 /// <param name="installed">Runs when the state is the new one.</param>
 internal sealed class StoreRestore(StoreInstall install, Action installed) : ISnapshotWriter
 {
+    public static StoreRestore Begin(Store store, SnapshotMeta meta, Action installed)
+    {
+        var manifest = new InstallManifest
+        {
+            Index = meta.Position.Index,
+            Term = meta.Position.Term,
+            EngineState = meta.EngineState,
+            UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
+            UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
+        };
+        return new StoreRestore(StoreInstall.Begin(store, manifest), installed);
+    }
+
     public void Write(ReadOnlySpan<byte> chunk) => install.Write(chunk);
 
     public void Complete() => install.Complete();

@@ -93,6 +93,9 @@ internal sealed class Admission
         _featuresServing = ServeFeaturesAsync(machine);
     }
 
+    /// <summary>For a node that repairs its store, in the place of <see cref="BeginAsync"/> and <see cref="OnListening"/>. Its gate is closed for good.</summary>
+    public void OnListeningWithoutState() => _listening.SetResult();
+
     /// <summary>A node that joins would forward its clients' writes. It must not enter a cluster that is about to be deleted either.</summary>
     public async Task WhenOpenToMembersAsync()
     {

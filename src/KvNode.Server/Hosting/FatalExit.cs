@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using KvNode.Commands;
+using KvNode.Native;
 
 namespace KvNode.Server.Hosting;
 
@@ -8,7 +9,8 @@ namespace KvNode.Server.Hosting;
 /// Ends the process at once when the engine or the store cannot go on: a failed sync, a damaged file, a broken
 /// invariant. Nothing is acknowledged after that.
 /// </summary>
-internal sealed partial class FatalExit
+/// <param name="ordersRepair">See <see cref="NewHandler"/>.</param>
+internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = null)
 {
     // Standard error may be a pipe that nobody reads; the node ends all the same.
     private const int MessageMillisecondsMax = 500;
@@ -16,7 +18,9 @@ internal sealed partial class FatalExit
     private int _ended;
 
     /// <summary>The handler of fatal errors for the current node. That of a guest returns.</summary>
-    public static Action<Exception> NewHandler() => NodeScope.Current.IsGuest ? NodeScope.Current.Fail : new FatalExit().End;
+    /// <param name="ordersRepair">True: the next start repairs the cause, so the program starts again in the place of an exit.</param>
+    public static Action<Exception> NewHandler(Func<Exception, bool>? ordersRepair = null) =>
+        NodeScope.Current.IsGuest ? NodeScope.Current.Fail : new FatalExit(ordersRepair).End;
 
     /// <summary>Any thread; does not return.</summary>
     [DoesNotReturn]
@@ -29,7 +33,20 @@ internal sealed partial class FatalExit
         }
 
         var exitCode = CodeOf(cause);
-        var text = Journal.WithPriority(LogLevel.Critical, Text(cause, exitCode));
+        if (ordersRepair?.Invoke(cause) == true)
+        {
+            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {cause.Message}. The node's next start repairs the store from another member"));
+            OwnProgram.TryRestart();
+        }
+
+        Say(Journal.WithPriority(LogLevel.Critical, Text(cause, exitCode)));
+
+        // Not Environment.Exit: that runs the handlers of a clean stop, and this is none.
+        ExitNow(exitCode);
+    }
+
+    private static void Say(string text)
+    {
         var message = new Thread(() => Console.Error.WriteLine(text))
         {
             IsBackground = true,
@@ -45,9 +62,6 @@ internal sealed partial class FatalExit
             // There is no memory for a thread's stack.
             Console.Error.WriteLine(text);
         }
-
-        // Not Environment.Exit: that runs the handlers of a clean stop, and this is none.
-        ExitNow(exitCode);
     }
 
     /// <summary>A running node meets an I/O error only where data is written or synced: all that it covered is in doubt. Damaged

@@ -14,12 +14,12 @@ namespace KvNode.Server.Hosting;
 /// acknowledged after its batch, so the backup has all that were.</para>
 /// <para>The program does that in its handler of fatal errors, and exits there. A guest's handler returns, so a guest does it in its stop.</para>
 /// </remarks>
-internal sealed class FileWatch(string dataDirectory, ILogger log)
+/// <param name="fatal">See <see cref="FatalExit.NewHandler"/>.</param>
+internal sealed class FileWatch(string dataDirectory, Action<Exception> fatal, ILogger log)
 {
     // The working directory may be deleted too, and a link may lead nowhere then.
     private readonly string _directory = BackupPlaces.RealPath(dataDirectory);
     private readonly NodeScope _scope = NodeScope.Current;
-    private readonly Action<Exception> _fatal = FatalExit.NewHandler();
 
     // The program's thread that handles a fatal error never releases it.
     private readonly Lock _ending = new();
@@ -46,14 +46,14 @@ internal sealed class FileWatch(string dataDirectory, ILogger log)
     {
         if (_scope.IsGuest)
         {
-            _fatal(cause);
+            fatal(cause);
             return;
         }
 
         lock (_ending)
         {
             HandleLoss();
-            _fatal(cause);
+            fatal(cause);
         }
     }
 
@@ -169,7 +169,7 @@ internal sealed class FileWatch(string dataDirectory, ILogger log)
             Log.FilesLost(log, message);
         }
 
-        _fatal(new FilesLostException(message));
+        fatal(new FilesLostException(message));
     }
 
     private string MarkMember(string loss)

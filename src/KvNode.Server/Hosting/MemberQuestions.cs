@@ -28,23 +28,38 @@ internal static class MemberQuestions
     /// <param name="control">Gives null until the node has recovered.</param>
     public static QuestionTable TableOf(
         IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, AutoCompaction compaction,
-        Func<INodeControl?> control)
+        Scrub scrub, StoreRepair repair, Func<INodeControl?> control)
     {
+        // A node that repairs its store has no state, so it answers only these.
+        QuestionRow[] withoutState =
+        [
+            new(MemberDisk.Question, _ => probes.OwnDisk?.Encode() ?? []),
+            new(MemberAddresses.Question, _ => addresses.Answer()),
+            new(MemberCopies.Question, argument => MemberCopies.Answer(engine, argument)),
+            new(LeaderLinks.Question, argument => LeaderLinks.Answer(engine, argument)),
+            new(MemberHealth.Question, _ => repair.AnswerHealth()),
+        ];
+        if (repair.IsRepairing)
+        {
+            return new QuestionTable(withoutState);
+        }
+
         var state = executor.State;
         var archiver = state.Feature<ArchiveFeature>().Archiver;
         return new QuestionTable(
         [
+            .. withoutState,
             new(ScanCursors.Question, executor.Cursors.Answer),
             new(ScanCursors.ProgressQuestion, executor.Cursors.AnswerWithProgress),
             new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
-            new(MemberDisk.Question, _ => probes.OwnDisk?.Encode() ?? []),
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
-            new(MemberAddresses.Question, _ => addresses.Answer()),
             new(StartupWatch.Question, _ => startup.Answer()),
-            new(MemberCopies.Question, argument => MemberCopies.Answer(engine, argument)),
             new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
-            new(LeaderLinks.Question, argument => LeaderLinks.Answer(engine, argument)),
+            new(StepAnswer.Question, scrub.Ranges.AnswerStep),
+            new(HashedRanges.KeysQuestion, scrub.Ranges.AnswerKeys),
+            new(Scrubber.Question, scrub.Scrubber.Answer),
+            new(MemberHealth.SnapshotQuestion, repair.AnswerSnapshot),
             new(ReportSender.Question, state.Feature<SubscribersFeature>().AnswerReport),
             new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
             new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),

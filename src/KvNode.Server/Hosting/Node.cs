@@ -35,6 +35,10 @@ internal sealed class Node : IAsyncDisposable
     private readonly ClientList _clients;
     private readonly FileWatch _files;
     private readonly DirectoryLock? _logLock;
+    private readonly StoreRepair _repair;
+
+    // The store holds this lock, unless it is the new store of a repair.
+    private readonly DirectoryLock? _dataLock;
     private readonly Store _store;
     private readonly ChunkedReplies _answers;
     private readonly Executor _executor;
@@ -48,6 +52,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly Admission _admission;
     private readonly Listeners _listeners;
     private readonly AutoCompaction _compaction;
+    private readonly Scrub _scrub;
     private readonly Periodic _periodic;
     private readonly MemoryWatch _memory;
     private readonly CancellationTokenRegistration _failing;
@@ -57,15 +62,18 @@ internal sealed class Node : IAsyncDisposable
     private ExpiryAlarm? _alarm;
 
     /// <param name="opened">Gets the parts that the caller must close if this throws.</param>
-    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, ILogger log, Stack<IDisposable?> opened)
+    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, Action<Exception> fatal, ILogger log, Stack<IDisposable?> opened)
     {
         _options = options;
         _log = log;
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, options, log) : null;
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
-        _files = new FileWatch(options.DataDirectory, log);
+        _files = new FileWatch(options.DataDirectory, fatal, log);
         _logLock = LockLogDirectory(options, opened);
+        _repair = new StoreRepair(options, log);
+        _dataLock = _repair.IsRepairing ? DirectoryLock.Acquire(options.DataDirectory) : null;
+        opened.Push(_dataLock);
         _store = OpenStore(opened);
         _answers = NewChunkedReplies();
         _executor = NewExecutor();
@@ -81,15 +89,19 @@ internal sealed class Node : IAsyncDisposable
         _admission = new Admission(options, _engine, _store, _features, users, settings, mayHaveRemotePeers: !security.LoopbackOnly, log);
         _listeners = new Listeners(options, _clients, log);
         _compaction = new AutoCompaction(_engine, _store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
-        _periodic = new Periodic(options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, log);
+        _repair.Attach(_engine, _store, _machine, _admission.Gate, _engine.Fail);
+        _scrub = new Scrub(_engine, _store, _repair, options.ScrubSharePercent, _engine.Fail, log);
+        _periodic = new Periodic(
+            options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair, log);
         ConnectChannels();
         ConnectEngine();
         _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
         _failing = _scope.Failing.Register(() => _engine.Fail(_scope.Cause!));
     }
 
-    /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
-    public Task Stranded => _admission.Stranded;
+    /// <summary>Completes, with a reason for the log, when the node can be of use only as a new one, or a repair takes its next step. Its owner disposes it,
+    /// calls <see cref="ForgetIfUnused"/> and starts another.</summary>
+    public Task<string> Restart => field ??= Task.WhenAny(_repair.Restart, WhenStrandedAsync()).Unwrap();
 
     /// <summary>Completes when a guest has met a fatal error. Its owner then disposes it.</summary>
     public Task<Exception> Failed => _scope.Failed;
@@ -106,7 +118,8 @@ internal sealed class Node : IAsyncDisposable
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     /// <param name="stop">Its completion ends a load of Redis's files.</param>
-    public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop = null)
+    /// <param name="fatal">The handler of fatal errors; null: the usual one.</param>
+    public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop = null, Action<Exception>? fatal = null)
     {
         var scope = NodeScope.Current;
         Invariant.Check(options.IsGuest == scope.IsGuest, "a guest runs in a scope of its own");
@@ -115,7 +128,7 @@ internal sealed class Node : IAsyncDisposable
         scope.TextSpill = (options.DataDirectory, options.Memory.SpillFromBytes);
         try
         {
-            return await PrepareAndStartAsync(options, log, requestStop, stop);
+            return await PrepareAndStartAsync(options, log, requestStop, stop, fatal ?? FatalExit.NewHandler());
         }
         catch when (scope.Cause is { } cause)
         {
@@ -125,7 +138,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop)
+    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop, Action<Exception> fatal)
     {
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
@@ -144,7 +157,7 @@ internal sealed class Node : IAsyncDisposable
 
         try
         {
-            return await StartAsync(options, security, users, log, requestStop);
+            return await StartAsync(options, security, users, fatal, log, requestStop);
         }
         catch (UnusedClusterException unused)
         {
@@ -158,13 +171,13 @@ internal sealed class Node : IAsyncDisposable
 
         NodeScope.Current.ThrowIfFailed();
         options.DeleteState();
-        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, log, requestStop);
+        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, fatal, log, requestStop);
     }
 
-    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Action requestStop)
+    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, Action<Exception> fatal, ILogger log, Action requestStop)
     {
         Node node = null!;
-        await NodeWork.BlockAsync(() => node = Open(options, security, users, log));
+        await NodeWork.BlockAsync(() => node = Open(options, security, users, fatal, log));
         try
         {
             await node.RecoverAsync();
@@ -179,12 +192,12 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log)
+    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, Action<Exception> fatal, ILogger log)
     {
         var opened = new Stack<IDisposable?>([security.Tls]);
         try
         {
-            return new Node(options, security, users, log, opened);
+            return new Node(options, security, users, fatal, log, opened);
         }
         catch when (options.IsGuest)
         {
@@ -209,10 +222,9 @@ internal sealed class Node : IAsyncDisposable
         var options = PartOptions.OfStore(_options, Fail) with
         {
             AvailableMemory = () => _options.Memory.Limit.ReadAvailable(ownBytes: _options.IsGuest ? GuestBytes : null),
-            Damaged = e => Log.StoreDamaged(_log, e.Message),
             EnsureLogDurable = index => _engine.EnsureLogDurable(index),
         };
-        var store = Store.Open(_options.DataDirectory, options);
+        var store = Store.Open(_repair.StoreDirectory, _repair.Watch(options));
         opened.Push(store);
 
         // The features would fail at the records of a newer level, before the engine could name the cause.
@@ -245,7 +257,7 @@ internal sealed class Node : IAsyncDisposable
         var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(_log, client.User, client.RemoteAddress, what, machine.PresentIndex);
         machine.LoadState();
-        _features.Open(_options.DataDirectory);
+        WithState(() => _features.Open(_options.DataDirectory));
         return machine;
     }
 
@@ -279,7 +291,7 @@ internal sealed class Node : IAsyncDisposable
         _engine.Noted += (isWarning, text) => Log.Membership(_log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _engine.LeaderChanged += _news.OnLeaderChanged;
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
-        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, _compaction, () => _control);
+        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, _compaction, _scrub, _repair, () => _control);
     }
 
     /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
@@ -293,7 +305,7 @@ internal sealed class Node : IAsyncDisposable
     /// <summary>After the node has stopped, because a leader may have sent it a write until then. The next start deletes a removed member.</summary>
     public void ForgetIfUnused()
     {
-        if (!_scope.HasFailed && _engine.IsUnused)
+        if (_admission.Stranded.IsCompleted && !_scope.HasFailed && _engine.IsUnused)
         {
             _options.DeleteState();
         }
@@ -348,6 +360,7 @@ internal sealed class Node : IAsyncDisposable
         var log = clock.ElapsedMilliseconds;
         await steps.RunBlockingAsync(() => UnlessFailed(_admission.OrderRejoinIfUnused), _machine.Dispose, _store.Dispose);
         await steps.RunBlockingAsync(LogEnd, () => UnlessFailed(() => _features.Close(_options.DataDirectory)));
+        _dataLock?.Dispose();
         _logLock?.Dispose();
         _security.Tls?.Dispose();
 
@@ -366,7 +379,9 @@ internal sealed class Node : IAsyncDisposable
     {
         await _admission.StopDiskCheckAsync(steps);
         await _periodic.DisposeAsync();
-        await steps.RunAsync(_compaction.StopAsync);
+        await steps.RunAsync(_compaction.Rounds.StopAsync);
+        await steps.RunAsync(_scrub.StopAsync);
+        await steps.RunAsync(_repair.Rounds.StopAsync);
         _memory.Dispose();
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();
@@ -377,22 +392,37 @@ internal sealed class Node : IAsyncDisposable
     {
         if (!_scope.HasFailed)
         {
-            write();
+            WithState(write);
         }
+    }
+
+    /// <summary>A node that repairs its store has an empty state. It must not draw conclusions from that, or write them into its files.</summary>
+    private void WithState(Action step)
+    {
+        if (!_repair.IsRepairing)
+        {
+            step();
+        }
+    }
+
+    private async Task<string> WhenStrandedAsync()
+    {
+        await _admission.Stranded;
+        return "to start again as a new node";
     }
 
     private async Task RecoverAsync()
     {
         var report = new RecoveryReport(_store, _log);
-        SkippedEntryNote.Check(_options, report.DurableIndex, _log);
-        _admission.Prepare();
+        WithState(() => SkippedEntryNote.Check(_options, report.DurableIndex, _log));
+        WithState(_admission.Prepare);
         _store.BeginReplay();
-        await _engine.StartAsync(_machine, CancellationToken.None);
+        await _repair.StartEngineAsync();
         _store.EndReplay();
 
         // A node that can be a shard keeps its last space for a move of slots.
         _store.Reserve.Begin(_options.IsClusterMode ? 0 : _options.DiskReservePercent);
-        DirectoryLock[] locks = _logLock is null ? [_store.DirectoryLock] : [_store.DirectoryLock, _logLock];
+        DirectoryLock[] locks = [.. new[] { _store.DirectoryLock, _dataLock, _logLock }.OfType<DirectoryLock>()];
         _files.Begin(new FileWatch.Parts(_store, _engine, _machine, locks, () => NodeWork.Queue(static ports => _ = ports.StopAsync(), _listeners)));
         LogPlace.Note(_options.DataDirectory, _options.LogDirectory);
         if (!_options.HasTcp && _engine.Status.Members.Count > 1)
@@ -403,7 +433,8 @@ internal sealed class Node : IAsyncDisposable
         _machine.LastBeforeStart = _engine.Status.LastLog;
         _executor.Cursors.Node = _engine.Status.NodeId;
         Periodic.ApplySettings(_store, _executor);
-        report.Write(_options, _engine, _stats, _machine.HasData);
+        _machine.ScrubApplied = start => _scrub.Steps.Begin(start, isCompared: true);
+        WithState(() => report.Write(_options, _engine, _stats, _machine.HasData));
     }
 
     private async Task ListenAsync(Action requestStop)
@@ -417,12 +448,21 @@ internal sealed class Node : IAsyncDisposable
         _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, MemoryBoundBytes);
         var proposer = NewProposer();
         var sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
-        _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
         _control = NewControl(proposer, sizeLimit, requestStop);
         var services = NewServices(proposer, _control, clientsMax);
-        await _admission.BeginAsync(proposer, _control);
-        await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
-        _admission.OnListening(_machine);
+        if (_repair.IsRepairing)
+        {
+            await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+            _admission.OnListeningWithoutState();
+        }
+        else
+        {
+            _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
+            await _admission.BeginAsync(proposer, _control);
+            await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+            _admission.OnListening(_machine);
+        }
+
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _periodic.Start(_control);
     }
@@ -453,7 +493,7 @@ internal sealed class Node : IAsyncDisposable
             Parts =
             [
                 _log, _probes, _news.Addresses, _condition, _admission.Rejoin, _admission.Gate, _engine, _engine.Acceptor, (Action<Exception>)_files.Fail, _security.Tls,
-                .. _features.Parts,
+                _repair.Health, _repair.Passes, .. _features.Parts,
             ],
         };
 

@@ -1,12 +1,16 @@
 using System.Runtime.ExceptionServices;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Runs a node from its start to its stop, for the program and for the library. It replaces a stranded node by a new one.</summary>
+/// <summary>Runs a node from its start to its stop, for the program and for the library. It replaces a stranded node by a new one, and
+/// does the restarts of a <see cref="StoreRepair"/>.</summary>
 internal sealed class NodeRunner(NodeOptions options, ILogger log)
 {
     private readonly TaskCompletionSource<string> _stop = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly RepairFiles _repair = new(options.DataDirectory);
     private volatile Node? _node;
+    private volatile bool _isRepairing;
 
     /// <summary>Null while a node starts, and after the last one has stopped. Any thread.</summary>
     public Node? Node => _node;
@@ -19,7 +23,30 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
     /// <summary>Throws the cause of a failed start, or of a guest's fatal error. The node has released its ports and files by then.</summary>
     /// <param name="listening">Runs whenever a node has read its files and listens.</param>
     /// <returns>As <see cref="Node.IsDrained"/>.</returns>
-    public Task<bool> RunAsync(Action listening) => options.IsGuest ? NodeScope.RunGuestAsync(() => RunAllAsync(listening)) : RunAllAsync(listening);
+    public async Task<bool> RunAsync(Action listening)
+    {
+        while (true)
+        {
+            try
+            {
+                return await (options.IsGuest ? NodeScope.RunGuestAsync(() => RunAllAsync(listening)) : RunAllAsync(listening));
+            }
+            catch (Exception e)
+            {
+                if (!TryOrderRepair(e))
+                {
+                    Stop("a fatal error");
+                    throw;
+                }
+
+                // A guest goes on in a new scope. The program cannot tell what the damage has left of its state, so it starts again.
+                if (!options.IsGuest)
+                {
+                    FatalExit.NewHandler(static _ => true)(e);
+                }
+            }
+        }
+    }
 
     private async Task<bool> RunAllAsync(Action listening)
     {
@@ -37,18 +64,16 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
 
     private async Task<Node> RunOneAsync(Node? earlier, Action listening)
     {
-        var node = await Node.StartAsync(options, log, () => Stop("SHUTDOWN"), _stop.Task);
+        _isRepairing = _repair.ReadMark() is { Stage: RepairStage.Due };
+        var node = await Node.StartAsync(options, log, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair));
         await using (node)
         {
             _node = node;
             node.Succeed(earlier);
             listening();
-            if (await Task.WhenAny(node.Failed, _stop.Task, node.Stranded) == node.Failed)
-            {
-                Stop("a fatal error");
-            }
-
-            Log.Stopping(log, IsStopping ? await _stop.Task : "to start again as a new node");
+            var end = await Task.WhenAny(node.Failed, _stop.Task, node.Restart);
+            _node = end == node.Failed ? null : node;
+            Log.Stopping(log, end is Task<string> reason ? await reason : "a fatal error");
         }
 
         _node = null;
@@ -58,6 +83,27 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
         }
 
         return node;
+    }
+
+    /// <summary>Damage that has ended a member, or has kept it from starting, is repaired by the next start.</summary>
+    /// <returns>True: that start shall follow at once.</returns>
+    private bool TryOrderRepair(Exception cause)
+    {
+        try
+        {
+            if (_isRepairing || !StoreDamage.Explains(cause) || !new StateNote(options.DataDirectory).AllowsRepair)
+            {
+                return false;
+            }
+
+            _ = _repair.Order(RepairCause.Damage, cause.Message);
+            return !IsStopping;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            // The node ends with the first error.
+            return false;
+        }
     }
 
     private void WarnOfSettings()

@@ -29,15 +29,26 @@ internal sealed class Periodic : IAsyncDisposable
 
     public Periodic(
         NodeOptions options, RaftEngine engine, Store store, Executor executor, ClientList clients, ChunkedReplies replies, FileWatch files,
-        CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, AutoCompaction compaction, ILogger log)
+        CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, AutoCompaction compaction,
+        Scrub scrub, StoreRepair repair, ILogger log)
     {
         var stats = executor.Stats;
         var staleRoles = new StaleRoleWatch(clients);
         engine.LeaderChanged += _ => staleRoles.OnLeaderChanged();
-        _jobs =
+
+        // A node that repairs its store has no state, so it runs only these.
+        Action<NodeStatus>[] withoutState =
         [
             // The raft thread looks for a stuck socket loop too, but it sleeps on a single node to which nobody writes.
             _ => SocketLoop.ReplaceIfStuck(),
+            _ => clients.Sweep(),
+            status => certificates?.Poll(DateTimeOffset.UtcNow, status),
+            status => news.Addresses.Poll(status, engine),
+            status => probes.Poll(status, store.Status.FileBytes),
+            repair.Rounds.Poll,
+        ];
+        Action<NodeStatus>[] withState =
+        [
             _ => Measure(stats, _control.DatasetBytes, options.Memory.BoundBytes(store.WriteBufferBytes)),
 
             // CONFIG SET applies the settings at once. A snapshot may bring others.
@@ -46,25 +57,23 @@ internal sealed class Periodic : IAsyncDisposable
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
             _ => ReadReports.Send(engine, stats.KeyUses),
             _ => features.Poll(_control),
-            _ => clients.Sweep(),
             _ => ConfirmLogins(clients, engine, admission.Startup),
             _ => replies.Sweep(),
-            status => certificates?.Poll(DateTimeOffset.UtcNow, status),
             admission.CompareUsers,
             status => news.Sentinel.Poll(news.Addresses.ForClients(status)),
-            status => news.Addresses.Poll(status, engine),
             new ZoneWatch(news.Addresses, log).Poll,
             new DurabilityWatch(news.Addresses, log).Poll,
             _ => executor.Channels.Others?.Notify(),
             new TroubleWatch(engine, store, stats, clients, log).Poll,
             _ => admission.Rejoin.EndIfJoined(),
-            status => probes.Poll(status, store.Status.FileBytes),
             _ => store.Reserve.Poll(),
-            compaction.Poll,
+            compaction.Rounds.Poll,
+            scrub.Poll,
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
             new RemovedGuestWatch(options, admission.Stranded).Poll,
         ];
+        _jobs = repair.IsRepairing ? withoutState : [.. withoutState, .. withState];
         _engine = engine;
         _files = files;
         _timer = new Timer(NodeWork.Guard(_ => RunJobs()), state: null, Timeout.Infinite, Timeout.Infinite);

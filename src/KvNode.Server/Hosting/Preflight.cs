@@ -48,6 +48,11 @@ internal static class Preflight
         new RedisVolume(options, log).DropUnfinished();
         ConvertEarlierFiles(options, log);
         options = Rejoin.Apply(options, log);
+        if (new RepairFiles(options.DataDirectory).FinishRepair())
+        {
+            Log.Repaired(log);
+        }
+
         if (options.Archive.Location == "")
         {
             Archiver.WarnIfGivenUp(options.DataDirectory, log);

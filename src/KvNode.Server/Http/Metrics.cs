@@ -52,6 +52,7 @@ internal static class Metrics
 
         WriteLog(text, node);
         WriteStore(text, node);
+        ScrubInfo.WriteMetrics(text, node);
         WriteBackups(text, node);
         foreach (var feature in node.State.Features)
         {

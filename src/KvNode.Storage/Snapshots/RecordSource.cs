@@ -57,6 +57,9 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     private ItemCursor? _items;
     private long _itemsLeft;
 
+    // Null: the walk has all keys.
+    private (int Database, byte[] Key)? _start;
+
     public (long Records, long Bytes) Extent { get; } = view.Extent;
 
     public int Database => view.Database;
@@ -78,6 +81,20 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     public ReadOnlySpan<byte> ItemName => _items!.Name;
 
     public ReadOnlySpan<byte> ItemValue => _items!.Value;
+
+    /// <summary>Leaves out the keys before this one. Call it before the first <see cref="MoveNext"/>.</summary>
+    public void SkipTo(int database, byte[] key)
+    {
+        _start = (database, key);
+        view.Database = Array.Find(_databases, known => known >= database);
+    }
+
+    /// <summary>Leaves out the items before this one. Call it before the key's first <see cref="MoveNextItem"/>, and not for inline items.</summary>
+    public void SkipToItem(ReadOnlySpan<byte> name)
+    {
+        _items = Collection.ScanAll(view, ValueHead.CollectionId(_keys!.Records.Stored), Layout, name);
+        _itemsLeft = 0;
+    }
 
     /// <exception cref="DiskFormatException">A value on disk does not match its checksum.</exception>
     public bool MoveNext()
@@ -132,8 +149,14 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     private KeyCursor ScanDatabase()
     {
-        view.Layers.Disk.VerifyCount(view.Table);
-        return view.Scan(default, view.Database == 0 ? Math.Min(view.ClockMs, ImportClock.In(view.Layers)) : view.ClockMs);
+        // The count takes a walk over the whole table.
+        if (_start is null)
+        {
+            view.Layers.Disk.VerifyCount(view.Table);
+        }
+
+        var range = new KeyRange { Start = _start is var (database, key) && database == view.Database ? key : default };
+        return view.Scan(range, view.Database == 0 ? Math.Min(view.ClockMs, ImportClock.In(view.Layers)) : view.ClockMs);
     }
 
     private void EndItems()

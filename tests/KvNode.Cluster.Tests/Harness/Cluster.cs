@@ -304,10 +304,14 @@ internal sealed class Cluster : IDisposable
         }
     }
 
-    /// <summary>Compares the backups, which have all that a node holds. Then it stops each node, and checks its files.</summary>
+    /// <summary>A backup has all that a node holds.</summary>
+    public void RequireEqualBackups() =>
+        WaitUntil(() => WaitUntilLevel() > 0 && Nodes.Select(BackupOf).Distinct(StringComparer.Ordinal).Count() == 1, "the backups differ");
+
+    /// <summary>Compares the backups. Then it stops each node, and checks its files.</summary>
     public void RequireEqualAndSound()
     {
-        WaitUntil(() => WaitUntilLevel() > 0 && Nodes.Select(BackupOf).Distinct(StringComparer.Ordinal).Count() == 1, "the backups differ");
+        RequireEqualBackups();
         foreach (var node in Nodes)
         {
             Assert.Equal(ExitCodes.Success, node.Terminate());

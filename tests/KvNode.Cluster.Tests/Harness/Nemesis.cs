@@ -50,6 +50,7 @@ internal sealed class Nemesis
             ("step one clock", load => Harm(load, () => _clocks.StepOne(Any()))),
             ("step all clocks", StepAllClocks),
             ("lose files", LoseFiles),
+            ("flip a bit", FlipBit),
             ("copy", StartCopy),
             ("copy for later", _ => _copies.KeepForLater(_copies.TakeOld(Any()))),
             ("copy of silent member", StartCopyOfSilentMember),
@@ -195,6 +196,30 @@ internal sealed class Nemesis
         _cluster.Require(code == ExitCodes.NoInput, $"{kind}: node {node.Index} ends with {code}");
         _ = load.WaitForWriteSentAfter(HistoryLoad.Now);
         _cluster.ReplaceInPlace(node);
+    }
+
+    /// <summary>The member must find the damage and repair it by itself, unless the bit is in unused space.</summary>
+    private void FlipBit(HistoryLoad load)
+    {
+        var node = Any();
+        StoreFaults.WaitForCleanPass(_cluster, node);
+        _ = Cluster.Ask(node, "RAFTSHRINKLOG");
+        Harm(load, _random.Next(2) == 0 ? node.Kill9 : () => node.Terminate());
+
+        // A flush may have just found an earlier bit. Damage before the clean pass after a repair would end the node.
+        var mark = Path.Combine(node.Data, "repair");
+        if (!File.Exists(mark) || File.ReadAllText(mark).StartsWith("Verified", StringComparison.Ordinal))
+        {
+            Console.WriteLine($"{node}: a bit at offset {StoreFaults.FlipAny(node, _random)}");
+        }
+
+        var logged = node.AllLog().Length;
+        node.Start();
+        StoreFaults.WaitForCleanPass(_cluster, node);
+        if (node.AllLog()[logged..].Contains("The store is repaired", StringComparison.Ordinal))
+        {
+            _done["repair"] = _done.GetValueOrDefault("repair") + 1;
+        }
     }
 
     /// <summary>Nodes of the program that keeps the cluster's level down: the last one is never upgraded.</summary>

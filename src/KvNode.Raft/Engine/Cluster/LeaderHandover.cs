@@ -94,7 +94,7 @@ internal sealed class LeaderHandover(
     /// <returns>True: it has just done so, and the core has output.</returns>
     public bool WatchDisk()
     {
-        if (_isLeavingForDisk || persist.Refusal is not null || machine.WriteRefusal is not null)
+        if (_isLeavingForDisk || persist.Refusal is not null || machine.WriteRefusal is not null || machine.DeclinesLead)
         {
             // Else the lead would go back and forth between the node with the better disk and the one with the better network.
             core.DeclineLead(_isLeavingForDisk ? SlowLeaderTimeouts : 1);

@@ -140,4 +140,17 @@ internal sealed class DriverView
             Volatile.Write(ref field, value);
         }
     }
+
+    public PeerView? FindPeer(ulong node)
+    {
+        foreach (var peer in Peers)
+        {
+            if (peer.Id == node)
+            {
+                return peer;
+            }
+        }
+
+        return null;
+    }
 }

@@ -54,9 +54,7 @@ internal sealed class IncomingTransfers(
     public ISnapshotReceiver? Offer(ulong from, SnapshotOffer offer, out SnapshotVerdict refusal)
     {
         refusal = SnapshotVerdict.Refused;
-
-        // No leader has entries of a term after its own.
-        if (offer.Position.Term > offer.Term)
+        if (!IsAcceptable(offer))
         {
             return null;
         }
@@ -140,6 +138,18 @@ internal sealed class IncomingTransfers(
         }
     }
 
+    private bool IsAcceptable(in SnapshotOffer offer)
+    {
+        if (machine.IsStandIn)
+        {
+            // The log may lack the entries between an older snapshot and the state that it would repair.
+            return offer.Position.Index >= machine.Durable.Index;
+        }
+
+        // No leader has entries of a term after its own.
+        return offer.Position.Term <= offer.Term;
+    }
+
     private Task<SnapshotVerdict> BeginInstallAsync(IncomingSnapshot incoming)
     {
         lock (_gate)
@@ -156,6 +166,13 @@ internal sealed class IncomingTransfers(
             if (!incoming.IsSound())
             {
                 return SnapshotVerdict.Damaged;
+            }
+
+            if (machine.IsStandIn)
+            {
+                incoming.Commit();
+                notes.Inform($"received a snapshot of entry {incoming.Offer.Position.Index} from node {incoming.From:x16}");
+                return SnapshotVerdict.Installed;
             }
 
             return await OfferToCoreAsync(incoming) ? SnapshotVerdict.Installed : SnapshotVerdict.Refused;

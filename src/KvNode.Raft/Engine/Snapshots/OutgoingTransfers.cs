@@ -202,7 +202,7 @@ internal sealed class OutgoingTransfers(
         catch (IOException e)
         {
             // The core asks again when the peer answers.
-            notes.Warn(peer, default, $"node {peer:x16} is behind the log and gets no snapshot: {e.Message}");
+            notes.Warn(peer, default, $"node {peer:x16} {NeedOf(term)} and gets no snapshot: {e.Message}");
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -210,7 +210,7 @@ internal sealed class OutgoingTransfers(
         }
         catch (OperationCanceledException)
         {
-            notes.Warn(peer, default, $"node {peer:x16} is behind the log and gets no snapshot: it was silent for too long");
+            notes.Warn(peer, default, $"node {peer:x16} {NeedOf(term)} and gets no snapshot: it was silent for too long");
         }
         catch (Exception e)
         {
@@ -249,11 +249,13 @@ internal sealed class OutgoingTransfers(
         // Once for each time that the peer falls behind, not for each attempt.
         if (FruitlessAttempts(peer) == 0)
         {
-            notes.Inform($"node {peer:x16} is behind the log: it is sent a snapshot of entry {index}, about {delivery.TotalBytes} bytes{how}");
+            notes.Inform($"node {peer:x16} {NeedOf(term)}: it is sent a snapshot of entry {index}, about {delivery.TotalBytes} bytes{how}");
         }
 
         return delivery;
     }
+
+    private static string NeedOf(ulong term) => term == SnapshotOffer.RepairTerm ? "repairs its store" : "is behind the log";
 
     private bool IsSendingWithoutCopy()
     {

@@ -60,6 +60,7 @@ internal static class MemberCommands
             Routing = new() { CatchesUp = static args => args.HasWord(from: 2, "NOW"u8) },
         },
         CompactCommand.Row,
+        ScrubCommand.Row,
         CommandHelp.Row("RAFT", "raft", "1.0.0"),
     ];
 

@@ -237,6 +237,7 @@ internal static class NodeInfo
         to.Add("store_flush_error", store.FlushError ?? "");
         to.Add("store_readers", store.Readers);
         Compaction(to, store.Compaction);
+        ScrubInfo.Write(to, node);
     }
 
     private static void Compaction(InfoFields to, CompactionStatus status)

@@ -6,44 +6,26 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>The job that gives disk space back. LMDB never shortens its file, and the log keeps its segments until further writes replace them. So a
 /// node that once held 10 GB would keep them after a FLUSHALL, until an operator sends RAFT COMPACT to each member. This job compacts when the
-/// <see cref="CompactionPolicy"/> says so and the <see cref="CompactionTurn"/> allows it. Once the store is quiet afterwards, it shrinks the log.</summary>
+/// <see cref="CompactionPolicy"/> says so and the <see cref="MemberTurn"/> allows it. Once the store is quiet afterwards, it shrinks the log.</summary>
 /// <remarks>One round runs at a time, and only the rounds use the fields. Any thread may ask for the <see cref="Answer"/>.</remarks>
 internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPercent, ILogger log)
 {
     private readonly CompactionPolicy _policy = new(slackPercent, TimeProvider.System);
-    private readonly CompactionTurn _turn = new(TimeProvider.System);
-    private readonly Lock _polling = new();
-    private Task _round = Task.CompletedTask;
+    private readonly MemberTurn _turn = new(TimeProvider.System);
     private bool _isObstacleLogged;
     private bool _isLogDue;
 
     /// <summary>False: the node begins no compaction. It still answers, and shrinks its log while the store uses its <see cref="DiskReserve"/>.</summary>
     public bool IsOn { get; init; }
 
+    public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
+
     public MemberCompaction Answer()
     {
         // In this order, because the claim ends after the compaction has begun.
         var state = _turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
-        return new MemberCompaction(store.Compactor.Status.IsInProgress ? TurnState.Compacting : state, store.AppliedIndex);
+        return new MemberCompaction(store.Compactor.Status.IsInProgress ? TurnState.Working : state, store.AppliedIndex);
     }
-
-    /// <summary>Once a second. Begins a round, unless the last one still waits for members or for the disk. Throws what that one has thrown.</summary>
-    public void Poll(NodeStatus status)
-    {
-        lock (_polling)
-        {
-            if (!_round.IsCompleted)
-            {
-                return;
-            }
-
-            _round.GetAwaiter().GetResult();
-            _round = RunRoundAsync(status);
-        }
-    }
-
-    /// <summary>After the last <see cref="Poll"/>, and before the engine stops.</summary>
-    public Task StopAsync() => _round;
 
     private async Task RunRoundAsync(NodeStatus status)
     {
@@ -85,7 +67,8 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
 
     private async Task CompactInTurnAsync(NodeStatus status, StoreSpace space, string reason)
     {
-        if (!_turn.TryTake(status.NodeId, await AskOthersAsync(status)))
+        var answers = await AskOthersAsync(status);
+        if (!_turn.TryTake(status.NodeId, [.. answers.Select(static other => (other.Member, other.Answer?.State))]))
         {
             return;
         }

@@ -2,14 +2,6 @@ using System.Buffers.Binary;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>ON THE WIRE: a member's part in the <see cref="CompactionTurn"/>.</summary>
-internal enum TurnState : byte
-{
-    Idle = 0,
-    Claiming = 1,
-    Compacting = 2,
-}
-
 /// <summary>A member's answer to another one that wants to give disk space back. A compaction is in no log, because it concerns the files of one node.
 /// So without this question all members would compact at once after a FLUSHALL, and a member could drop log that a slower one still needs.</summary>
 /// <param name="AppliedIndex">The member needs no entry up to this one from the others.</param>

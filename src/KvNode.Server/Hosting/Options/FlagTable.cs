@@ -289,6 +289,10 @@ internal sealed class FlagTable
         _ = Add("--disk-reserve", "PERCENT", $"{Limits.DiskReservePercent.Default}",
             $"The last part of the store's disk, which only deletions may use: 0 to {Limits.DiskReservePercent.Max} percent of the disk, or of 10 GiB if it is larger.",
             ValueParsers.Percent(Limits.DiskReservePercent), static (options, value) => options with { DiskReservePercent = value });
+        _ = AddNumber("--scrub-interval", Limits.ScrubSeconds, "Seconds from one pass of the scrub to the next. The first pass follows the start; 0 is none.",
+            static (options, value) => options with { ScrubSeconds = value });
+        _ = Add("--scrub-share", "PERCENT", $"{Limits.ScrubSharePercent.Default}", "The part of its time in which a pass of the scrub uses a CPU or the disk: 1 to 100 percent.",
+            ValueParsers.Percent(Limits.ScrubSharePercent), static (options, value) => options with { ScrubSharePercent = value });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
             "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });

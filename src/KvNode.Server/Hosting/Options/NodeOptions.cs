@@ -204,6 +204,12 @@ internal sealed record NodeOptions
     /// <summary><c>--compression</c>.</summary>
     public bool Compresses { get; init; } = true;
 
+    /// <summary><c>--scrub-interval</c>.</summary>
+    public int ScrubSeconds { get; init; } = (int)Limits.ScrubSeconds.Default;
+
+    /// <summary><c>--scrub-share</c>.</summary>
+    public int ScrubSharePercent { get; init; } = (int)Limits.ScrubSharePercent.Default;
+
     /// <summary><c>--auto-compact</c>.</summary>
     public bool CompactsByItself { get; init; } = true;
 
@@ -270,6 +276,7 @@ internal sealed record NodeOptions
     {
         using var dataLock = DirectoryLock.Acquire(DataDirectory);
         using var logLock = IsSameDirectory(LogDirectory, DataDirectory) ? null : DirectoryLock.Acquire(LogDirectory);
+        new RepairFiles(DataDirectory).Delete();
         Store.Delete(DataDirectory);
         ClusterRecovery.Forget(DataDirectory, LogDirectory);
     }

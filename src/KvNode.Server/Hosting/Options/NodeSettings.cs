@@ -60,6 +60,8 @@ internal static class NodeSettings
         Setting("store-slack", options.Pages.SlackPercent),
         Setting("auto-compact", options.CompactsByItself ? "yes" : "no"),
         Setting("disk-reserve", options.DiskReservePercent),
+        Setting("scrub-interval", options.ScrubSeconds),
+        Setting("scrub-share", options.ScrubSharePercent),
         Setting("compression", options.Compresses ? "yes" : "no"),
         Setting("peer-compression", options.PeerCompression.ToString().ToLowerInvariant()),
 

@@ -47,9 +47,8 @@ internal readonly struct DiskDatabases
         using var transaction = environment.BeginRead();
         if (!transaction.TryOpenDatabase(Layout.SystemRecords, create: false, out var system))
         {
-            return transaction.Statistics(transaction.MainDatabase).Entries == 0
-                ? false
-                : throw Foreign($"'{directory}' holds an LMDB database that is not KvNode's; choose another directory");
+            return transaction.Statistics(transaction.MainDatabase).Entries == 0 ? false : throw new DiskFormatException(
+                $"'{directory}' holds an LMDB database that is not KvNode's; choose another directory");
         }
 
         CheckFormat(transaction, system, directory);
@@ -86,8 +85,6 @@ internal readonly struct DiskDatabases
         return isSound;
     }
 
-    private static DiskFormatException Foreign(string message) => new(message) { IsDamage = false };
-
     private static void CheckFormat(LmdbTransaction transaction, LightningDatabase system, string directory)
     {
         if (!transaction.TryGet(system, Layout.FormatKey, out var record) ||
@@ -98,14 +95,14 @@ internal readonly struct DiskDatabases
 
         if (version != Layout.FormatVersion)
         {
-            throw Foreign($"'{directory}' is in data format {version}, and this program has format " +
+            throw new DiskFormatException($"'{directory}' is in data format {version}, and this program has format " +
                 $"{Layout.FormatVersion}. Use the program that wrote it, or a newer one");
         }
 
         if (!transaction.TryGet(system, Layout.LevelKey, out var level) || level.Length != sizeof(uint) ||
             BinaryPrimitives.ReadUInt32BigEndian(level) > Layout.Level)
         {
-            throw Foreign($"'{directory}' holds data of a newer cluster level than {Layout.Level}, the highest " +
+            throw new DiskFormatException($"'{directory}' holds data of a newer cluster level than {Layout.Level}, the highest " +
                 "that this program knows: use a newer program");
         }
     }

@@ -617,6 +617,11 @@ internal sealed class Flusher
         }
 
         _replaced.CountOnDisk(_published.Layers.Disk.LastReplacedBytes);
+        if (buffer is not null)
+        {
+            _options.MadeDurable?.Invoke(_sealedState);
+        }
+
         lock (_gate)
         {
             _error = null;

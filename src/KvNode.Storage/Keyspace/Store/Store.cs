@@ -522,6 +522,7 @@ public sealed class Store : IDisposable
 
             begun = true;
             Files.Swap(disk, Files.InstallFolder);
+            _options.MadeDurable?.Invoke(installed);
             _notes.HoldsItemTimes |= found.HoldsItemTimes;
             SwapLayers(installed, disk);
             _notes.HoldsLongValues = found.HoldsLongValues;

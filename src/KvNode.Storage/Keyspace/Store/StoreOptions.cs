@@ -62,6 +62,9 @@ public sealed record StoreOptions
     /// </summary>
     public Action<ulong>? EnsureLogDurable { get; set; }
 
+    /// <summary>Told of a state that a flush or an install has made durable, before <see cref="Store.DurablePosition"/> shows it. May block.</summary>
+    public Action<DurableState>? MadeDurable { get; init; }
+
     /// <summary>Told when a reader finds damage, before the reader throws. It may return, and the store then goes on. Any thread, and perhaps
     /// many times. Without it, damage is <see cref="Fatal"/>.</summary>
     public Action<Exception> Damaged { get => field ?? Fatal; init; }

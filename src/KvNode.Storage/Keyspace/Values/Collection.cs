@@ -129,6 +129,16 @@ public ref struct Collection
     internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout) =>
         new ItemCursor(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter).Of(view, layout.Tag);
 
+    /// <summary>The same from such a name on.</summary>
+    internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout, ReadOnlySpan<byte> first)
+    {
+        Span<byte> end = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(end, id + 1);
+        var start = layout.HasOneItemKind ? view.NameItem(id, (byte)layout.ItemKinds[0], first) : view.NameItem(id, first[0], first[1..]);
+        var records = view.Layers.ScanItems(id, new KeyRange { Start = start, End = end, HasEnd = true });
+        return new ItemCursor(records, layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter).Of(view, layout.Tag);
+    }
+
     /// <summary>Walks the items of a kind in a collection of either form, or in none.</summary>
     internal static ItemCursor Scan(KeyspaceView view, ulong id, in InlineItems inline, byte kind, scoped in KeyRange members)
     {

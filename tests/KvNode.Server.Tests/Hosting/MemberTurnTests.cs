@@ -4,7 +4,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-public sealed class CompactionTurnTests
+public sealed class MemberTurnTests
 {
     private readonly ManualTime _time = new();
 
@@ -15,7 +15,7 @@ public sealed class CompactionTurnTests
         for (var seed = 0; seed < 500; seed++)
         {
             var random = new Random(seed);
-            var members = Enumerable.Range(1, 2 + (seed % 4)).Select(id => new Member((ulong)id, new CompactionTurn(_time))).ToList();
+            var members = Enumerable.Range(1, 2 + (seed % 4)).Select(id => new Member((ulong)id, new MemberTurn(_time))).ToList();
             for (var steps = 0; !members.TrueForAll(static member => member.IsDone); steps++)
             {
                 members[random.Next(members.Count)].Step(members, random);
@@ -28,7 +28,7 @@ public sealed class CompactionTurnTests
     [Fact]
     public void MembersInLockstepTakeTurnsByTheirIds()
     {
-        var (low, high) = (new CompactionTurn(_time), new CompactionTurn(_time));
+        var (low, high) = (new MemberTurn(_time), new MemberTurn(_time));
         var rounds = new List<(bool, bool)>();
         for (var round = 0; round < 3; round++)
         {
@@ -42,19 +42,19 @@ public sealed class CompactionTurnTests
     [Fact]
     public void ASingleNodeAndOneAmongEarlierReleasesWaitForNobody()
     {
-        Assert.True(new CompactionTurn(_time).TryTake(1, []));
-        var turn = new CompactionTurn(_time);
-        Assert.False(turn.TryTake(2, [(1, MemberCompaction.Decode([]))]));
-        Assert.True(turn.TryTake(2, [(1, MemberCompaction.Decode([]))]));
+        Assert.True(new MemberTurn(_time).TryTake(1, []));
+        var turn = new MemberTurn(_time);
+        Assert.False(turn.TryTake(2, [(1, MemberCompaction.Decode([]).State)]));
+        Assert.True(turn.TryTake(2, [(1, MemberCompaction.Decode([]).State)]));
     }
 
     [Fact]
     public void ASilentMemberCountsAsDownAfterTenSecondsWithoutAnAnswer()
     {
-        var turn = new CompactionTurn(_time);
+        var turn = new MemberTurn(_time);
         Assert.False(turn.TryTake(2, [(1, null)]));
         _time.Advance(TimeSpan.FromSeconds(9));
-        Assert.False(turn.TryTake(2, [(1, new MemberCompaction(TurnState.Compacting, 0))]));
+        Assert.False(turn.TryTake(2, [(1, TurnState.Working)]));
         for (var second = 0; second <= 10; second++)
         {
             Assert.Equal(second == 10, turn.TryTake(2, [(1, null)]));
@@ -67,21 +67,21 @@ public sealed class CompactionTurnTests
     [InlineData(30, false)]
     public void AClaimEndsUnlessItIsRenewed(int seconds, bool holds)
     {
-        var turn = new CompactionTurn(_time);
-        Assert.False(turn.TryTake(1, [(2, default(MemberCompaction))]));
+        var turn = new MemberTurn(_time);
+        Assert.False(turn.TryTake(1, [(2, TurnState.Idle)]));
         _time.Advance(TimeSpan.FromSeconds(seconds));
         Assert.Equal(holds, turn.IsClaiming);
-        Assert.Equal(holds, turn.TryTake(1, [(2, default(MemberCompaction))]));
+        Assert.Equal(holds, turn.TryTake(1, [(2, TurnState.Idle)]));
     }
 
     [Fact]
-    public void TheAnswerKeepsItsBytes() => Assert.Equal([2, 7, 1, 0, 0, 0, 0, 0, 0], new MemberCompaction(TurnState.Compacting, 263).Encode());
+    public void TheAnswerKeepsItsBytes() => Assert.Equal([2, 7, 1, 0, 0, 0, 0, 0, 0], new MemberCompaction(TurnState.Working, 263).Encode());
 
-    private static MemberCompaction AnswerOf(CompactionTurn turn) => new(turn.IsClaiming ? TurnState.Claiming : TurnState.Idle, 0);
+    private static TurnState AnswerOf(MemberTurn turn) => turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
 
-    private sealed class Member(ulong id, CompactionTurn turn)
+    private sealed class Member(ulong id, MemberTurn turn)
     {
-        private readonly List<(ulong Member, MemberCompaction? Answer)> _answers = [];
+        private readonly List<(ulong Member, TurnState? Answer)> _answers = [];
 
         public bool IsCompacting { get; private set; }
 
@@ -89,7 +89,7 @@ public sealed class CompactionTurnTests
 
         private ulong Id => id;
 
-        private MemberCompaction Answer => IsCompacting ? new MemberCompaction(TurnState.Compacting, 0) : AnswerOf(turn);
+        private MemberCompaction Answer => new(IsCompacting ? TurnState.Working : AnswerOf(turn), 0);
 
         public void Step(List<Member> all, Random random)
         {
@@ -100,7 +100,7 @@ public sealed class CompactionTurnTests
             }
             else if (all.Where(other => other != this).ElementAtOrDefault(_answers.Count) is { } next)
             {
-                _answers.Add((next.Id, MemberCompaction.Decode(next.Answer.Encode())));
+                _answers.Add((next.Id, MemberCompaction.Decode(next.Answer.Encode()).State));
             }
             else
             {
