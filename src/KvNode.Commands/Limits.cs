@@ -273,6 +273,9 @@ internal static class CommandLimits
     /// <summary>The leader looks so often for followed keys that are due.</summary>
     public const int FollowPollMilliseconds = 20;
 
+    /// <summary>A background job waits so long after its step has met damage. Each attempt is a log entry, and fails until a user replaces the key.</summary>
+    public const int DamagedStepPauseMilliseconds = 1000;
+
     /// <summary>Feeds in all databases. This and the next seven are a part of the log's meaning.</summary>
     public const int FeedsMax = 64;
 

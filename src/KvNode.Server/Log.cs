@@ -332,6 +332,9 @@ internal static partial class Log
     [LoggerMessage(2806, LogLevel.Information, "The store is repaired: a sound member's snapshot has taken its place")]
     public static partial void Repaired(ILogger logger);
 
+    [LoggerMessage(2850, LogLevel.Error, "the replay leaves out {Command} of entry {Index}, with all its writes, although a client may have got its reply: {Finding}")]
+    public static partial void ReplayedWriteLost(ILogger logger, string command, ulong index, string finding);
+
     [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);
 

@@ -13,33 +13,6 @@ public sealed class DamagedStoreTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
-    /// <summary>A read, a write that reads first, and a backup.</summary>
-    [Theory]
-    [InlineData("GET", "lock")]
-    [InlineData("DELEX", "lock", "IFEQ", "worker 77")]
-    [InlineData("HGET", "job", "owner")]
-    [InlineData("RAFTSNAPSHOT")]
-    public void ADamagedValueEndsTheNodeInsteadOfAnAnswer(params string[] command)
-    {
-        Fill();
-        var data = File.ReadAllBytes(DataFile);
-        var from = "worker 77"u8;
-        for (var at = data.AsSpan().IndexOf(from); at >= 0; at = data.AsSpan().IndexOf(from))
-        {
-            data[at + from.Length - 1] = (byte)'8';
-        }
-
-        File.WriteAllBytes(DataFile, data);
-        using var node = NodeProcess.Start(Data);
-        using (var client = node.Connect())
-        {
-            Assert.NotNull(Record.Exception(() => client.Text([.. command.Select(static word => (RespArgument)word)])));
-        }
-
-        Assert.Equal(ExitCodes.BadData, node.WaitForExit());
-        Assert.Matches("the store is damaged: .*key \"(lock|job)\" does not match its checksum", node.ErrorText);
-    }
-
     [Fact]
     public void AStoreThatLostItsEndIsNotStartedOn()
     {

@@ -19,20 +19,27 @@ internal static class AverageTimeToLive
         }
 
         var (left, keys) = (0.0, 0);
-        if (counts.Keys <= KeysCounted)
+        try
         {
-            using var all = db.Scan();
-            while (all.MoveNext())
+            if (counts.Keys <= KeysCounted)
             {
-                Add(all.Info);
+                using var all = db.Scan();
+                while (all.MoveNext())
+                {
+                    Add(all.Info);
+                }
+            }
+            else
+            {
+                for (var i = 0; i < Samples && db.TryDrawKey(Random.Shared, out var key); i++)
+                {
+                    Add(db.TryGetInfo(key, out var info) ? info : default);
+                }
             }
         }
-        else
+        catch (IOException e) when (db.Survives(e))
         {
-            for (var i = 0; i < Samples && db.TryDrawKey(Random.Shared, out var key); i++)
-            {
-                Add(db.TryGetInfo(key, out var info) ? info : default);
-            }
+            // The keys before the damaged one are the sample.
         }
 
         return keys == 0 ? 0 : (long)(left / keys);

@@ -79,10 +79,12 @@ internal abstract class ChangeCapture : IProjection
             return;
         }
 
+        // The lookup comes first: if it meets damage, the writer names the key again.
+        using var selected = new SelectedDatabase(view, Database);
+        var revision = InfoOf(view, key).Revision;
         if (_keys.TryAdd(Database, key, out var index))
         {
-            using var selected = new SelectedDatabase(view, Database);
-            _keys.NoteAt(index).Before = InfoOf(view, key).Revision;
+            _keys.NoteAt(index).Before = revision;
             Wake();
             if (_keys.Count > CommandLimits.FollowedKeysMax || !All.TryReserve(key.Length + CommandLimits.FollowedKeyBytes))
             {

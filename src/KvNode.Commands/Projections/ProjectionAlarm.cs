@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
@@ -60,6 +61,10 @@ internal sealed class ProjectionAlarm
             {
                 var replies = await Task.WhenAll(due.Select(projection => host.ProposeAsync(CommandArgs.Encode(Encoding.ASCII.GetBytes(Step), projection.Name), isLong: true)));
                 isTaken = Array.TrueForAll(replies, static reply => reply is [(byte)'+', ..]);
+                if (Array.Exists(replies, static reply => DamageReply.Is(reply)))
+                {
+                    await Task.Delay(CommandLimits.DamagedStepPauseMilliseconds);
+                }
             }
         }
         finally

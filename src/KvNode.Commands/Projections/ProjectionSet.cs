@@ -87,6 +87,13 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
 
     public void Load(KeyspaceView view) => _slots = SlotTable.In(view);
 
+    /// <summary>Damage may have ended <see cref="EndStep"/> half way. The next call then finishes the projections that are left.</summary>
+    public void Undo(WriteView view)
+    {
+        _hasPending |= _isEnding;
+        _isEnding = false;
+    }
+
     /// <summary>Whether a projection hears of a client's key. Any thread; the answer may be outdated at once.</summary>
     public bool Watches(int database, ReadOnlySpan<byte> key) => database < _byDatabase.Length && _byDatabase[database]?.HasPrefixOf(key) == true;
 

@@ -70,6 +70,9 @@ internal sealed class SearchFeature : IFeature
         {
             indexer.ForgetCommand();
         }
+
+        // The first step of a backfill may have met damage, and taken the index's definition with it.
+        Load(view);
     }
 
     public void Open(string dataDirectory) => Cursors.Disk.Directory = dataDirectory;

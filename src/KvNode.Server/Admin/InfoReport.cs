@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
@@ -48,7 +49,7 @@ internal static class InfoReport
         {
             if (IsWanted(section.Name, section.IsDefault, wanted))
             {
-                section.Write(Begin(text, section.Name), node);
+                WriteSection(section, Begin(text, section.Name), node);
             }
         }
 
@@ -93,6 +94,19 @@ internal static class InfoReport
         return false;
 
         static bool Is(string name, string other) => string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
+    }
+
+    /// <summary>A section that meets damage ends there. The operator needs the other sections most at such a time.</summary>
+    private static void WriteSection(InfoSection section, InfoFields to, IFeatureHost node)
+    {
+        try
+        {
+            section.Write(to, node);
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            to.Add($"{section.Name.ToLowerInvariant()}_incomplete", "the store is damaged");
+        }
     }
 
     private static InfoSection Section(string name, Action<InfoFields, INodeControl> write) => new(name, (to, node) => write(to, (INodeControl)node));

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -60,6 +61,27 @@ internal sealed class CommandsAhead(CommandTable table)
         }
 
         return spec;
+    }
+
+    /// <summary>Passes the commands of a transaction that does not run. Other commands have none.</summary>
+    public void SkipInner(CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, KeyspaceView view)
+    {
+        if (spec is TransactionCommand)
+        {
+            Skip(TransactionHeader.ReadCount(args), ref rest, view);
+        }
+    }
+
+    /// <summary>Passes so many commands of a transaction.</summary>
+    public void Skip(uint count, ref ReadOnlySpan<byte> rest, KeyspaceView view)
+    {
+        var database = Database;
+        for (; count > 0; count--)
+        {
+            EntryCheck.CheckInner(Next(ref rest, view, out var args), args);
+        }
+
+        Database = database;
     }
 
     /// <summary>Parses one command, whatever its length, and the SELECT before it. Any thread, each with its own ranges.</summary>

@@ -52,6 +52,11 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         {
             // The node stops.
         }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            // The store has reported it. The next search begins at another place.
+            _chosen = null;
+        }
         finally
         {
             Volatile.Write(ref _restsUntilMs, rests ? Environment.TickCount64 + RestMs : 0);

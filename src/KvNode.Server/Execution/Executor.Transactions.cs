@@ -39,7 +39,7 @@ internal sealed partial class Executor
         if (!TransactionHeader.IsUnchanged(header, view) || (view is WriteView entry && !Watches.IsUnchanged(header, entry, level)))
         {
             replies.Writer.NullArray();
-            SkipCommands(commands, count, ref rest, view);
+            commands.Skip(count, ref rest, view);
             return;
         }
 
@@ -47,7 +47,7 @@ internal sealed partial class Executor
         int? slot = null;
         if (SlotTable.In(view) is { } slots && !commands.Slots.AdmitsTransaction(slots, rest, count, database, level, replies.Writer, out slot))
         {
-            SkipCommands(commands, count, ref rest, view);
+            commands.Skip(count, ref rest, view);
             return;
         }
 
@@ -77,7 +77,7 @@ internal sealed partial class Executor
         }
 
         Undo(before, view);
-        SkipCommands(commands, count, ref rest, view);
+        commands.Skip(count, ref rest, view);
         replies.Batch?.TakeBack(replies.Run, replyAt);
         replies.Writer.Error(refusal);
         return true;
@@ -157,7 +157,7 @@ internal sealed partial class Executor
         }
         catch (OverBudgetException) when (State.IsReplaying)
         {
-            (State.ReplayLacksMemory, view.IsWriting) = (true, false);
+            (State.ReplayLacksWrite, view.IsWriting) = (true, false);
             view.Meter.Stop();
             view.Meter.EndCommand();
             State.Indexes.EndCommand();
@@ -203,16 +203,5 @@ internal sealed partial class Executor
         {
             view.Meter = ofWrites;
         }
-    }
-
-    private static void SkipCommands(CommandsAhead commands, uint count, ref ReadOnlySpan<byte> rest, KeyspaceView view)
-    {
-        var database = commands.Database;
-        for (; count > 0; count--)
-        {
-            EntryCheck.CheckInner(commands.Next(ref rest, view, out var args), args);
-        }
-
-        commands.Database = database;
     }
 }

@@ -64,6 +64,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Hears of what entries write; null until the node has clients.</summary>
     public IAppliedKeys? AppliedKeys { get; set; }
 
+    /// <summary>Hears of each write that damage has undone. Apply thread.</summary>
+    public RefusedWrite? WriteRefused { get; set; }
+
+    /// <summary>Damage has undone a write since the start. Any thread may read it.</summary>
+    public bool HasRefusedWrites { get; set; }
+
     /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
     public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null, long? waitedMs = null)
     {
@@ -76,7 +82,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var errors = reply.Errors;
         var replyAt = reply.Length;
         var cx = new ReadContext(args, view, reply, Cursors, State, clusterMs, scriptBudget, waitedMs);
-        command.Run(ref cx);
+        ReadStep.Run(command, ref cx);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.
         Note(command, cx);
@@ -349,11 +355,31 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     private void ApplyNext(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
-        var load = Load;
+        var start = new StepStart(rest, _writes.Database);
         var spec = _writes.Next(ref rest, view, out var args);
+        if (!WriteStep.IsNeeded(view, spec, args))
+        {
+            ApplyStep(spec, args, ref rest, view, replies, level);
+            return;
+        }
+
+        using var step = new WriteStep(this, view, replies);
+        try
+        {
+            ApplyStep(spec, args, ref rest, view, replies, level);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            step.Refuse(e, _writes, start, ref rest);
+        }
+    }
+
+    private void ApplyStep(CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
+    {
+        var load = Load;
         if (!_staleUsers.IsEmpty && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
         {
-            SkipInner(_writes, spec, args, ref rest, view);
+            _writes.SkipInner(spec, args, ref rest, view);
         }
         else if (spec is TransactionCommand)
         {
@@ -500,7 +526,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var spec = _reads.Next(ref reads, view, out var args);
         if (rechecked is not null && !Rights.Admits(rechecked, spec!, args, replies.Writer, reads))
         {
-            SkipInner(_reads, spec, args, ref reads, view);
+            _reads.SkipInner(spec, args, ref reads, view);
             return;
         }
 
@@ -528,7 +554,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             else
             {
                 _ = spec.Stats.Calls.Add();
-                ((ChunkedCommand)spec).RunWithinStep(args, view, replies.Writer);
+                ReadStep.Run((ChunkedCommand)spec, args, view, replies.Writer);
             }
 
             return true;
@@ -548,19 +574,6 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void SkipRead(ref ReadOnlySpan<byte> reads, KeyspaceView view)
     {
         var spec = _reads.Next(ref reads, view, out var args);
-        SkipInner(_reads, spec, args, ref reads, view);
+        _reads.SkipInner(spec, args, ref reads, view);
     }
-
-    /// <summary>Passes the commands of a transaction that does not run. Other commands have none.</summary>
-    private static void SkipInner(CommandsAhead commands, CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, KeyspaceView view)
-    {
-        if (spec is TransactionCommand)
-        {
-            SkipCommands(commands, TransactionHeader.ReadCount(args), ref rest, view);
-        }
-    }
-
-    /// <summary>The destination of replies.</summary>
-    /// <param name="Batch">The batch whose run they answer; null when there is none.</param>
-    private readonly record struct Replies(RespWriter Writer, CommandBatch? Batch = null, int Run = 0);
 }

@@ -32,6 +32,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary>Null: damage that a write meets always ends the apply.</summary>
+    public OnlyMember? OnlyMember { get; init; }
+
     /// <summary>The end of the log when the node started. The messages up to there are older than any subscription, and an earlier process may
     /// have delivered them. Set before the node has clients.</summary>
     public EntryId LastBeforeStart { get; set; }
@@ -126,6 +129,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var beganMs = Environment.TickCount64;
         var waiting = executor.AppliedKeys is { IsIdle: false } keys ? keys : null;
         view.WrittenKeys = waiting;
+        view.IsOnlyCopy = OnlyMember?.At(entries[^1], engineState);
         executor.Channels.Tracking.BeginBatch();
         executor.State.Filter?.BeginBatch(view);
         executor.State.Indexes.Watch(view, executor.Channels.Events);

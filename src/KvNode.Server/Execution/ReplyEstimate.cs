@@ -40,6 +40,11 @@ internal static class ReplyEstimate
         {
             return Limits.ReservedReplyBytesMin;
         }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // The reply will most likely be an error.
+            return 0;
+        }
     }
 
     /// <summary>A string counts as one item.</summary>

@@ -254,11 +254,21 @@ internal sealed class Node : IAsyncDisposable
     private KvStateMachine LoadMachine()
     {
         _features.Configure(_options, _store, _log);
-        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry };
+        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry, OnlyMember = new OnlyMember(() => _engine.Status.Members.Count > 1) };
+        _executor.WriteRefused = (command, _, damage) => NoteRefused(machine.PresentIndex, command, damage);
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(_log, client.User, client.RemoteAddress, what, machine.PresentIndex);
         machine.LoadState();
         WithState(() => _features.Open(_options.DataDirectory));
         return machine;
+    }
+
+    /// <summary>A client gets the error of a new write. A write of the replay may have been acknowledged, so the operator must hear of its loss.</summary>
+    private void NoteRefused(ulong index, CommandSpec command, Exception damage)
+    {
+        if (_control is null)
+        {
+            Log.ReplayedWriteLost(_log, command.DisplayName, index, damage.Message);
+        }
     }
 
     private RaftEngine NewEngine(FirstUsers users)

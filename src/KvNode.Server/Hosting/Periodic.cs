@@ -14,7 +14,7 @@ namespace KvNode.Server.Hosting;
 /// for too long, that a certificate is about to expire, or that it has had no leader for ten seconds, so it has to look. With a timer for each
 /// job, an idle node would wake twenty times a second, and its stop would have to end each timer before the store closes.</summary>
 /// <remarks>The jobs run in the order of the list, on a thread of the pool. A job must not wait, because the next round does not wait for this one.
-/// Its exception is a fatal error of the node. No job runs once <see cref="FileWatch"/> has found a file of the node deleted.</remarks>
+/// Its exception is a fatal error of the node, unless it is damage in the store. No job runs once <see cref="FileWatch"/> has found a file of the node deleted.</remarks>
 internal sealed class Periodic : IAsyncDisposable
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
@@ -122,7 +122,14 @@ internal sealed class Periodic : IAsyncDisposable
         // Each job gets the present status, because the one before it may have been slow.
         foreach (var job in _jobs)
         {
-            job(_engine.Status);
+            try
+            {
+                job(_engine.Status);
+            }
+            catch (IOException e) when (StoreDamage.Explains(e))
+            {
+                // The store has reported it, and the other jobs do not depend on this one.
+            }
         }
     }
 }

@@ -38,7 +38,14 @@ internal sealed class RecoveryReport(Store store, ILogger log)
     {
         if (replayedKeys <= Limits.StartColdLookupsMax || (replayedKeys <= Limits.StartLookupsMax && !store.HasColdPages))
         {
-            return store.CountKeys();
+            try
+            {
+                return store.CountKeys();
+            }
+            catch (IOException e) when (StoreDamage.Explains(e))
+            {
+                // A line of the log is no reason to refuse the start.
+            }
         }
 
         Log.ReplayedKeysUncounted(log, replayedKeys);

@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -150,7 +151,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private bool FindsMuch(PendingCommand command)
     {
         using var view = reader.OpenView();
-        return command.Spec.Cost.Work?.Invoke(command.Args, view) > CommandLimits.PromptCostMax;
+        return CommandCost.EstimateWork(command.Spec, command.Args, view) > CommandLimits.PromptCostMax;
     }
 
     /// <summary>Runs a read before it waits. The same view gives its meaning to <c>$</c>.</summary>

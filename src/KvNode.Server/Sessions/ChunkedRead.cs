@@ -22,6 +22,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     private long _sentBytes;
     private long _began;
     private bool _hasTurn;
+    private bool _hasSent;
 
     // The view of a walk that can still begin anew, and so does not wait for the disk.
     private StoreReadView? _restartable;
@@ -44,7 +45,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             var hasRun = await connection.WithPatienceAsync(gone =>
             {
                 _gone = gone;
-                return command.Spec is ChunkedCommand walk ? TryWalkAsync(walk, chunked, showsTime) : TryWriteLongReplyAsync(chunked);
+                return TryAnswerAsync(chunked, showsTime);
             });
             if (!hasRun)
             {
@@ -67,6 +68,28 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     /// <summary>A reply in pieces cannot be made again, so the clock moves before it if it may hold an expired key. To look up thousands of keys
     /// would keep others waiting.</summary>
     private bool NeedsClock() => services.Store.IsDue(services.Engine.TimeMs) && (CallSize.AreLong(command.Args) || reader.MayBeOld(command));
+
+    /// <inheritdoc cref="TryWalkAsync"/>
+    private async ValueTask<bool> TryAnswerAsync(ChunkedReply chunked, bool showsTime)
+    {
+        var replyAt = reply.Length;
+        try
+        {
+            return await (command.Spec is ChunkedCommand walk ? TryWalkAsync(walk, chunked, showsTime) : TryWriteLongReplyAsync(chunked));
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            if (_hasSent)
+            {
+                // The client would take an error for an element of the reply.
+                connection.CutOff("its reply has met damage in the store");
+                throw new OperationCanceledException(e.Message, e);
+            }
+
+            DamageReply.Write(reply, replyAt, e, command.Spec, command.Args);
+            return true;
+        }
+    }
 
     /// <returns>False after the reply says that another shard has the keys.</returns>
     private async ValueTask<bool> TryWalkAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime)
@@ -218,6 +241,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     {
         chunked.Sent(reply.Length);
         _sentBytes += reply.Length;
+        _hasSent = true;
         connection.Replies.Stream(reply.Written);
         reply.Reset();
         EndTurn();

@@ -135,7 +135,14 @@ internal sealed class DeferredRunner(
         if (command.IsSlow && command.Spec is ReadCommand { ReplyBytes: { } replyBytes })
         {
             using var view = reader.OpenView();
-            command.IsStreamed = replyBytes(command.Args, view) > CommandLimits.WholeReplyBytesMax;
+            try
+            {
+                command.IsStreamed = replyBytes(command.Args, view) > CommandLimits.WholeReplyBytesMax;
+            }
+            catch (IOException e) when (view.Survives(e))
+            {
+                // The read meets the damage itself. A reply that is made as a whole can then give way to the error.
+            }
         }
     }
 

@@ -11,17 +11,25 @@ internal static class DueReads
 {
     public static bool MayFind(CommandSpec spec, CommandArgs args, StoreReadView view, long timeMs)
     {
-        if (ReadsUnnamedKeys(spec, args))
+        try
         {
-            return view.ExpiresUntil(timeMs);
-        }
+            if (ReadsUnnamedKeys(spec, args))
+            {
+                return view.ExpiresUntil(timeMs);
+            }
 
-        foreach (var at in new KeyPositions(spec, args))
+            foreach (var at in new KeyPositions(spec, args))
+            {
+                _ = view.Exists(args[at]);
+            }
+
+            return view.EarliestExpiryMs <= timeMs;
+        }
+        catch (IOException e) when (view.Survives(e))
         {
-            _ = view.Exists(args[at]);
+            // Moving the clock is always correct, and the read meets the damage itself.
+            return true;
         }
-
-        return view.EarliestExpiryMs <= timeMs;
     }
 
     /// <summary>The same for the commands of a transaction. Leaves another database selected.</summary>

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
@@ -27,7 +28,15 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         var errors = reply.Errors;
         var cx = new LocalContext(args, reply, services.Node, client);
         var replyAt = reply.Length;
-        command.Run(ref cx);
+        try
+        {
+            command.Run(ref cx);
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            DamageReply.Write(reply, replyAt, e, command, args);
+        }
+
         services.Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (began != 0 || errors != reply.Errors)
         {
@@ -117,12 +126,20 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
             var run = (command.Spec as LocalCommand)?.RunAtBalancerPort ?? ((AsyncCommand)command.Spec).Run;
-            await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
+            try
             {
-                Client = client.Info,
-                Connection = client,
-                IsWithinTransaction = isWithinTransaction,
-            });
+                await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
+                {
+                    Client = client.Info,
+                    Connection = client,
+                    IsWithinTransaction = isWithinTransaction,
+                });
+            }
+            catch (IOException e) when (StoreDamage.Explains(e))
+            {
+                DamageReply.Write(reply, replyAt, e, command.Spec, command.Args);
+            }
+
             return true;
         });
         ConfirmLogin();

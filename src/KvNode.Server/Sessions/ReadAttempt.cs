@@ -21,6 +21,9 @@ internal enum ReadOutcome
 
     /// <summary>The read needs a later state, such as an index that is still being built.</summary>
     NotReady,
+
+    /// <summary>The read has met damage outside of a command's handler, as in an estimate or in the lookup of a watched key.</summary>
+    Damaged,
 }
 
 /// <param name="Cause">The exception that has ended the read; null for <see cref="ReadOutcome.Done"/> and <see cref="ReadOutcome.Expired"/>.</param>
@@ -63,6 +66,10 @@ internal static class ReadAttempt
         catch (ReadNotReadyException e)
         {
             failure = new AttemptResult(ReadOutcome.NotReady, e);
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            failure = new AttemptResult(ReadOutcome.Damaged, e);
         }
         catch (Exception e) when (e is ReplyTooLargeException or LongWalkException || (e is ReadInterruptedException && ReadQuota.Current is not SlowRead))
         {

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -235,6 +236,12 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
         {
             using var uninterrupted = ReadQuota.Enter(null);
             accept?.Invoke(view);
+            return result;
+        }
+
+        if (result.Outcome == ReadOutcome.Damaged)
+        {
+            reply.Error(DamageReply.Unnamed);
             return result;
         }
 

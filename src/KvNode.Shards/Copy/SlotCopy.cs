@@ -124,6 +124,10 @@ internal sealed class SlotCopy : IDisposable
         {
             // The copy was disposed, or its queue has failed.
         }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            _changes.Fail(e.Message);
+        }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             _changes.Fail($"the changes that wait for the copy cannot be kept: {e.Message}");

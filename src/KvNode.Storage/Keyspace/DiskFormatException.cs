@@ -1,4 +1,8 @@
 namespace KvNode.Storage;
 
-/// <summary>The directory holds something this program must not touch: another program's data or an unknown format.</summary>
-public sealed class DiskFormatException(string message) : IOException(message);
+/// <summary>The directory holds something this program must not touch: a damaged store, another program's data or an unknown format.</summary>
+public sealed class DiskFormatException(string message) : IOException(message)
+{
+    /// <summary>The key whose value or item is damaged; null: the damage is of another kind, or its key is not known.</summary>
+    public byte[]? Key { get; init; }
+}

@@ -1,5 +1,6 @@
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
 
@@ -79,6 +80,10 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
         catch (ReplyTooLargeException)
         {
             Stop("a value is too long to move");
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            Stop("the store is damaged");
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException)
         {

@@ -128,7 +128,7 @@ internal sealed class SourceState
     {
         // The source has done the write that was refused. So the cluster lacks something that stands before its offset, and needs a full sync.
         // The same entry says so: the leader may be gone after it.
-        if (((hasRefused && !skips) || _cluster.ReplayLacksMemory) && _current is { Phase: SourcePhase.Follow } source)
+        if (((hasRefused && !skips) || _cluster.ReplayLacksWrite) && _current is { Phase: SourcePhase.Follow } source)
         {
             Change(view, (source with { Phase = SourcePhase.Connect }).Text);
         }

@@ -9,6 +9,9 @@ namespace KvNode.Commands.Table.Costs;
 /// flight may still change it, by no more bytes than are in flight.</remarks>
 internal static class CommandCost
 {
+    /// <summary>The estimate that has met damage. Only the command itself can tell whether it needs that record, so it runs, but not on a socket loop.</summary>
+    public const long OfDamaged = CommandLimits.PromptCostMax + 1;
+
     // The cost of finding one key, in bytes.
     private const int ArgumentBytes = 256;
 
@@ -86,7 +89,20 @@ internal static class CommandCost
         return cost;
     }
 
-    /// <summary>The same for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
+    /// <summary>The row's <see cref="CostRules.Work"/> alone.</summary>
+    public static long EstimateWork(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        try
+        {
+            return spec.Cost.Work?.Invoke(args, view) ?? 0;
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return OfDamaged;
+        }
+    }
+
+    /// <summary>The same as <see cref="Estimate"/> for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
     /// more than any write may.</summary>
     public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
     {
@@ -104,6 +120,10 @@ internal static class CommandCost
         catch (LongWalkException)
         {
             return TransactionCost.EstimateMax;
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return OfDamaged;
         }
     }
 

@@ -11,6 +11,40 @@ internal static class KeyWarmer
     /// <returns>True when a key is a collection with items on disk. The command may then need further pages.</returns>
     public static bool Warm(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
+        try
+        {
+            return WarmKeys(spec, args, view);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // The command will meet the damage itself, or replace it.
+            return false;
+        }
+    }
+
+    /// <summary>The same for a command among others, of which nobody has checked anything. A SELECT changes the view's database.</summary>
+    public static bool WarmNext(CommandTable table, CommandArgs args, KeyspaceView view)
+    {
+        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || !LooksUpKeys(spec, args, view.ReadsReplacedKeys))
+        {
+            return false;
+        }
+
+        if (spec is LocalCommand { Name: "SELECT" } && DatabaseNumber.TryParse(args[1], out var database))
+        {
+            view.Database = database;
+        }
+
+        return NamesKeys(spec) && Warm(spec, args, view);
+    }
+
+    /// <param name="readsReplacedKeys">See <see cref="KeyspaceView.ReadsReplacedKeys"/>.</param>
+    public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, bool readsReplacedKeys) => readsReplacedKeys || spec.Cost.IsBlind?.Invoke(args) != true;
+
+    public static bool NamesKeys(CommandSpec spec) => spec.HasKeys && !spec.KeyAccess.HasFlag(KeyAccess.NotKey);
+
+    private static bool WarmKeys(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
         var isCollection = false;
         foreach (var at in new KeyPositions(spec, args))
         {
@@ -36,25 +70,4 @@ internal static class KeyWarmer
 
         return isCollection;
     }
-
-    /// <summary>The same for a command among others, of which nobody has checked anything. A SELECT changes the view's database.</summary>
-    public static bool WarmNext(CommandTable table, CommandArgs args, KeyspaceView view)
-    {
-        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || !LooksUpKeys(spec, args, view.ReadsReplacedKeys))
-        {
-            return false;
-        }
-
-        if (spec is LocalCommand { Name: "SELECT" } && DatabaseNumber.TryParse(args[1], out var database))
-        {
-            view.Database = database;
-        }
-
-        return NamesKeys(spec) && Warm(spec, args, view);
-    }
-
-    /// <param name="readsReplacedKeys">See <see cref="KeyspaceView.ReadsReplacedKeys"/>.</param>
-    public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, bool readsReplacedKeys) => readsReplacedKeys || spec.Cost.IsBlind?.Invoke(args) != true;
-
-    public static bool NamesKeys(CommandSpec spec) => spec.HasKeys && !spec.KeyAccess.HasFlag(KeyAccess.NotKey);
 }

@@ -52,6 +52,10 @@ internal struct TransactionCost
         {
             return Sum(table, commands, view, most, level);
         }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return CommandCost.OfDamaged + commands.Length;
+        }
         finally
         {
             view.IsEstimatingStep = false;

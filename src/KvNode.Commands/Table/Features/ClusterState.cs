@@ -60,8 +60,8 @@ internal sealed class ClusterState
     /// <summary>The commands that run are the primary's own. The apply thread's.</summary>
     public bool IsReplaying => _endReplay is not null;
 
-    /// <summary>The smallest member had no memory for one of these commands. The cluster must not go on without its effect.</summary>
-    public bool ReplayLacksMemory { get; set; }
+    /// <summary>The smallest member had no memory for one of these commands, or it has met damage. The cluster must not go on without its effect.</summary>
+    public bool ReplayLacksWrite { get; set; }
 
     /// <summary>At cluster level 1, a primary that trims so many entries of a stream at once makes the cluster copy all again. Only
     /// tests change it.</summary>
@@ -170,7 +170,7 @@ internal sealed class ClusterState
     public void EndTransaction(WriteView view, bool hasRefused)
     {
         _endReplay?.Invoke(view, hasRefused);
-        (_endReplay, ReplayLacksMemory) = (null, false);
+        (_endReplay, ReplayLacksWrite) = (null, false);
     }
 
     /// <summary>Only the lines of the program's list call it, while the state is being created.</summary>

@@ -32,8 +32,8 @@ internal interface IFeature
     {
     }
 
-    /// <summary>A write or a transaction was beyond its budget, and the view is as it was before. A feature whose memory a client's write can change
-    /// takes that back.</summary>
+    /// <summary>A write or a transaction was beyond its budget or has met damage, and the view is as it was before. A feature whose memory
+    /// such a write can change takes that back.</summary>
     void Undo(WriteView view)
     {
     }

@@ -2,6 +2,7 @@ using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -93,10 +94,17 @@ internal sealed class FieldExpiry : IFeature
                     continue;
                 }
 
-                if (reply is [not (byte)':', ..] || (from = due.Next) is null)
+                if (reply is [not (byte)':', ..])
+                {
+                    await Task.Delay(DamageReply.Is(reply) ? CommandLimits.DamagedStepPauseMilliseconds : 0);
+                    break;
+                }
+
+                from = due.Next;
+                if (from is null)
                 {
                     // A step may have given its keys a first time that is earlier than the one that the search has seen.
-                    nextMs = reply is [(byte)':', ..] ? 0 : due.NextMs;
+                    nextMs = reply is null ? due.NextMs : 0;
                     break;
                 }
             }

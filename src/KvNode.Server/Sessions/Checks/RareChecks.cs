@@ -18,6 +18,7 @@ internal static class RareChecks
         new PauseCheck(),
         new NodeStateCheck(),
         new MovesCheck(),
+        new DamageCheck(),
 
         // These two take the command as begun, so none behind them may hold it: CLIENT REPLY SKIP would drop another reply.
         new ReplyModeCheck(),

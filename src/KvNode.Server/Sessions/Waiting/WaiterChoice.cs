@@ -1,4 +1,5 @@
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -36,15 +37,8 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
                 return;
             }
 
-            var exists = view.TryGetInfo(queue.Key.Key, out var info);
-            if (!waiter.IsBlocked && (waiter.Rule.TriesFirst || (exists && info.Kind != waiter.Rule.Kind)))
-            {
-                Run(waiter, queue, view);
-                return;
-            }
-
-            Choose(queue, exists ? info : null, view);
-            if (waiter.RunsFor is not null)
+            Look(queue, waiter.IsBlocked ? null : waiter, view);
+            if (waiter.RunsFor is not null || waiter.IsOver)
             {
                 return;
             }
@@ -65,14 +59,14 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
         if (view.Hides(queue.Key.Key))
         {
             // A command that runs has its place in the log, which decides.
-            foreach (var waiter in new List<Waiter>(queue.Waiters).FindAll(static waiter => waiter.RunsFor is null))
+            foreach (var waiter in IdleWaiters(queue))
             {
                 SendAway(waiter, view);
             }
         }
         else if (queue.Waiters.Count > queue.Running)
         {
-            Choose(queue, view.TryGetInfo(queue.Key.Key, out var info) ? info : null, view);
+            Look(queue, newcomer: null, view);
         }
     }
 
@@ -97,6 +91,8 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
         }
     }
 
+    private static List<Waiter> IdleWaiters(WaitQueue queue) => new List<Waiter>(queue.Waiters).FindAll(static waiter => waiter.RunsFor is null);
+
     private static Waiter? FirstIdle(WaitQueue queue)
     {
         var place = queue.Waiters.First;
@@ -119,6 +115,33 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
         }
 
         return rule.EndsWithKey ? long.MaxValue : 0;
+    }
+
+    /// <param name="newcomer">A client whose command may have to run once before it blocks.</param>
+    private void Look(WaitQueue queue, Waiter? newcomer, StoreReadView view)
+    {
+        try
+        {
+            var exists = view.TryGetInfo(queue.Key.Key, out var info);
+            if (newcomer is not null && (newcomer.Rule.TriesFirst || (exists && info.Kind != newcomer.Rule.Kind)))
+            {
+                Run(newcomer, queue, view);
+            }
+            else
+            {
+                Choose(queue, exists ? info : null, view);
+            }
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // Nobody can tell whether these clients have an answer.
+            foreach (var waiter in IdleWaiters(queue))
+            {
+                using var reply = new RespWriter();
+                DamageReply.Write(reply, replyAt: 0, e, waiter.Spec, CommandReader.Parse(CommandArgs.Encode(waiter.Args)));
+                finish(waiter, reply.Written.ToArray());
+            }
+        }
     }
 
     private void Choose(WaitQueue queue, KeyInfo? info, StoreReadView view)

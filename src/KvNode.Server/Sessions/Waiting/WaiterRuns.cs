@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -12,7 +13,7 @@ internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, 
     {
         var raw = CommandArgs.Encode(args);
         var command = CommandReader.Parse(raw);
-        var cost = waiter.Spec.Cost.Work?.Invoke(command, view) ?? 0;
+        var cost = CommandCost.EstimateWork(waiter.Spec, command, view);
         if (waiter.Spec is ReadCommand)
         {
             return new WaiterRun(waiter, raw, cost, ReplyBytes: cost);

@@ -2,6 +2,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Shards.Copy;
 using KvNode.Shards.Records;
+using KvNode.Storage;
 
 namespace KvNode.Shards.Moves.Room;
 
@@ -20,7 +21,16 @@ internal static class RoomCheck
             return null;
         }
 
-        var bytes = await Task.Factory.StartNew(() => Measure(host, slots, stop), stop, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        long bytes;
+        try
+        {
+            bytes = await Task.Factory.StartNew(() => Measure(host, slots, stop), stop, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            return e.Message;
+        }
+
         return bytes > 0 && await AskAsync(host, time, target, bytes, stop) is { } refusal ? $"the target has no room for the {bytes} bytes of these slots: {refusal}" : null;
     }
 

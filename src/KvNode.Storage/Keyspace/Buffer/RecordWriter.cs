@@ -10,9 +10,15 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
 
     // The sequence number of the newest mark; 0 without one.
     private ulong _markedAt;
+    // The sequence number at which the open step began; null: there is none.
+    private ulong? _stepAt;
+
     private BufferVersion* _last;
 
     public LargeValues Large { get; } = new(arena);
+
+    /// <summary>The bytes that the open step has written over.</summary>
+    public Overwrites Overwrites { get; } = new();
 
     /// <summary>The value that the last <see cref="Put"/> has stored.</summary>
     public ReadOnlySpan<byte> LastValue => BufferVersion.Value(_last);
@@ -59,7 +65,7 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
             return false;
         }
 
-        value.CopyTo(own);
+        Overwrite(own, value);
         Large.NoteHead(found);
         return true;
     }
@@ -77,14 +83,45 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         return isOwn;
     }
 
+    /// <summary>Changes a part of a value that <c>TryGetOwn</c> has given.</summary>
+    public void Overwrite(Span<byte> own, ReadOnlySpan<byte> bytes)
+    {
+        // After a mark, only the step's own versions change in place, and an undo drops these.
+        if (_stepAt is not null && _markedAt == 0)
+        {
+            Overwrites.Keep(own[..bytes.Length]);
+        }
+
+        bytes.CopyTo(own);
+    }
+
+    /// <summary>Until <see cref="EndStep"/>, all writes can be taken back, whatever marks come and go. Unlike a mark, a step lets values change in
+    /// place, so a busy collection still costs one head for each batch.</summary>
+    public void BeginStep(ulong sequence)
+    {
+        Unmark();
+        _stepAt = sequence;
+        _isMarked = true;
+    }
+
+    public void EndStep()
+    {
+        _stepAt = null;
+        Overwrites.Clear();
+    }
+
     /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>.</summary>
     public void Mark(ulong sequence) => (_isMarked, _markedAt) = (true, sequence);
 
     /// <summary>The writes so far stay, and the values that they have replaced may go. Between two commands.</summary>
     public void Unmark()
     {
-        Large.Reclaim(UndoScope.None, markedAt: 0);
-        if (_isMarked)
+        Large.Reclaim(UndoScope.None, markedAt: _stepAt ?? 0);
+        if (_stepAt is not null)
+        {
+            _markedAt = 0;
+        }
+        else if (_isMarked)
         {
             _marked.Clear();
             (_isMarked, _markedAt) = (false, 0);

@@ -227,6 +227,8 @@ internal sealed class DiskReader(
     /// <summary>Null: this reader trusts its gaps.</summary>
     internal LinkVerifier? Links => _trees.Gaps is null ? null : field ??= new LinkVerifier(this);
 
+    internal ItemOwners Owners => _verifier.Owners;
+
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));
@@ -238,11 +240,16 @@ internal sealed class DiskReader(
         return _verifier.Report(DamagedRecord.Of(finding));
     }
 
-    /// <summary>Names a damaged record. The search for an item's key verifies no gap, because it could meet the same record there.</summary>
+    /// <summary>Names a damaged record. The search for an item's key verifies no gap, because it could meet the same record there.
+    /// It waits for cold pages, because a caller that only warms pages expects no <see cref="ColdPageException"/>.</summary>
     internal DiskFormatException Describe(int table, scoped ReadOnlySpan<byte> key)
     {
         var gaps = _trees.Gaps;
+        var cold = Cold;
+        var isPrompt = IsPrompt;
         _trees.Gaps = null;
+        Cold = null;
+        IsPrompt = false;
         _trees.WasInterrupted = true;
         try
         {
@@ -251,6 +258,8 @@ internal sealed class DiskReader(
         finally
         {
             _trees.Gaps = gaps;
+            Cold = cold;
+            IsPrompt = isPrompt;
         }
     }
 

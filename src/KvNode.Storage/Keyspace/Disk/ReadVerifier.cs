@@ -20,6 +20,8 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     // Hashes of long records that were verified; 0 = none. A later record takes the place of an earlier one.
     private readonly ulong[] _verified = new ulong[SlotsMax];
 
+    public ItemOwners Owners { get; } = new();
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {

@@ -174,14 +174,22 @@ internal sealed class KeyCounter(bool isOfTimed)
         {
             var key = WriteBuffer.KeyAt(record);
             var found = WriteBuffer.TryGetAt(record, sequence, out var stored);
-            if (hasRanges || (found == BufferLookup.Missing && buffer != (layers.Flushing ?? layers.Top)))
+            try
             {
-                return CountOne(layers, table, key, sequence, clockMs);
-            }
+                if (hasRanges || (found == BufferLookup.Missing && buffer != (layers.Flushing ?? layers.Top)))
+                {
+                    return CountOne(layers, table, key, sequence, clockMs);
+                }
 
-            layers.Steps++;
-            var isStored = found == BufferLookup.Missing ? disk.TryGet(key, out stored) : found == BufferLookup.Value;
-            return isStored && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
+                layers.Steps++;
+                var isStored = found == BufferLookup.Missing ? disk.TryGet(key, out stored) : found == BufferLookup.Value;
+                return isStored && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
+            }
+            catch (DiskFormatException) when (!isOfTimed && !hasRanges && layers.IsPublished)
+            {
+                // A write has replaced a damaged record, or stands beside one.
+                return UnverifiedKeys.Count(layers.Disk, table, key, clockMs);
+            }
         }
     }
 

@@ -137,9 +137,19 @@ internal sealed class DueKeys
     }
 
     /// <summary>The key still expires at the time that the index gives.</summary>
-    private static bool IsTimeOf(WriteView view, ReadOnlySpan<byte> place) =>
-        view.Layers.TryGetKey(ExpiryKey.Table(place), ExpiryKey.UserKey(place), out var stored)
-        && ValueHead.ExpireAt(stored) == ExpiryKey.ExpireAt(place);
+    private static bool IsTimeOf(WriteView view, ReadOnlySpan<byte> place)
+    {
+        try
+        {
+            return view.Layers.TryGetKey(ExpiryKey.Table(place), ExpiryKey.UserKey(place), out var stored)
+                && ValueHead.ExpireAt(stored) == ExpiryKey.ExpireAt(place);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // Nobody hears that a damaged key expires: the index alone has no checksum.
+            return false;
+        }
+    }
 
     private static byte[]? Earlier(byte[]? first, byte[]? second) =>
         first is null || (second is not null && KeyComparer.Instance.Compare(second, first) < 0) ? second : first;

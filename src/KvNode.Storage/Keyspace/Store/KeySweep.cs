@@ -240,7 +240,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         return list;
     }
 
-    /// <returns>False when the record is no key of the sweep, or a buffer decides about it.</returns>
+    /// <returns>False when the record is no key of the sweep, is damaged, or a buffer decides about it.</returns>
     private bool TryRead(StoreReadView view, int stage, DiskCursor records, out int database, out ReadOnlySpan<byte> key, out KeyInfo info)
     {
         var table = _usesIndex ? ExpiryKey.Table(records.Key) : records.Table;
@@ -248,13 +248,21 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         database = _usesIndex ? view.DatabaseOf(table) ?? -1 : stage;
         info = default;
         scoped var stored = ReadOnlySpan<byte>.Empty;
-        if (database < 0 || view.Layers.NewestBuffer(table, key) is not null
-            || ((_usesIndex || view.Layers.HasRanges) && !view.Layers.TryGetKey(table, key, out stored)))
+        try
+        {
+            if (database < 0 || view.Layers.NewestBuffer(table, key) is not null
+                || ((_usesIndex || view.Layers.HasRanges) && !view.Layers.TryGetKey(table, key, out stored)))
+            {
+                return false;
+            }
+
+            stored = stored.IsEmpty ? records.StoredHead : stored;
+        }
+        catch (DiskFormatException e) when (e.IsDamage)
         {
             return false;
         }
 
-        stored = stored.IsEmpty ? records.StoredHead : stored;
         info = ValueHead.Info(stored);
         return !ValueHead.IsDue(stored, view.ClockMs) && (!onlyExpiring || info.ExpireAtMs != 0);
     }

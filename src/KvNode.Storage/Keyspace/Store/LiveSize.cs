@@ -293,11 +293,24 @@ public sealed class LiveSize
             lastMs = expireAtMs;
             var table = ExpiryKey.Table(index.Key);
             var key = ExpiryKey.UserKey(index.Key);
-            var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
-            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id, head.Kind)), expireAtMs);
+            due[SizeSlots.SlotOf(table)] += ByteCounts.Of(BytesOf(disk, table, key), expireAtMs);
         }
 
         return timeMs;
+    }
+
+    /// <returns>0 for a damaged key, which stays in the size until the flush removes it.</returns>
+    private static long BytesOf(DiskReader disk, int table, ReadOnlySpan<byte> key)
+    {
+        try
+        {
+            var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
+            return head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id, head.Kind));
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            return 0;
+        }
     }
 
     /// <param name="IsMissing">The buffer has writes, and no sizes.</param>

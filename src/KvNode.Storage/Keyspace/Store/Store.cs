@@ -387,17 +387,7 @@ public sealed class Store : IDisposable
     public bool HasKeys()
     {
         using var view = OpenView();
-        foreach (var database in view.ListDatabases())
-        {
-            view.Database = database;
-            using var keys = view.Scan();
-            if (keys.MoveNext())
-            {
-                return true;
-            }
-        }
-
-        return false;
+        return view.ListDatabases().Exists(view.HasKeys);
     }
 
     public StoreStatus Status

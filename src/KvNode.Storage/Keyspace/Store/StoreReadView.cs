@@ -40,12 +40,19 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         }
     }
 
-    /// <summary>The part of a key in <see cref="LiveSize.Bytes"/>. For a large collection it is an estimate by the first items.</summary>
+    /// <summary>The part of a key in <see cref="LiveSize.Bytes"/>. For a large collection it is an estimate by the first items. A damaged key has 0.</summary>
     public long EstimateBytes(ReadOnlySpan<byte> key)
     {
-        var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
-        var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Kind, DiskSizes.WalkedItemsMax);
-        return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
+        try
+        {
+            var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
+            var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, head.Kind, DiskSizes.WalkedItemsMax);
+            return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
+        }
+        catch (IOException e) when (Survives(e))
+        {
+            return 0;
+        }
     }
 
     /// <summary>Finds keys of all databases that have members which are due by this time.</summary>

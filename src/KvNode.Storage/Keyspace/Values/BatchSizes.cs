@@ -3,7 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvNode.Storage;
 
 /// <summary>Finds out how the writes of a batch change the size. For that it looks up each key and item that a write replaces.</summary>
-/// <remarks>The writer has it only while its buffer has <see cref="BufferSizes"/>. Nothing here is metered, and no result depends on it.</remarks>
+/// <remarks>The writer has it only while its buffer has <see cref="BufferSizes"/>. Nothing here is metered, and no result depends on it.
+/// So a damaged record counts as empty, and does not keep a write from replacing it.</remarks>
 internal sealed class BatchSizes(WriteView view)
 {
     // A buffer is on disk long before a later time of expiry.
@@ -33,8 +34,17 @@ internal sealed class BatchSizes(WriteView view)
     }
 
     /// <summary>Before a key is written. One that has expired leaves the count by its time.</summary>
-    public HeadSize Find(int table, ReadOnlySpan<byte> key) =>
-        Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored) : default;
+    public HeadSize Find(int table, ReadOnlySpan<byte> key)
+    {
+        try
+        {
+            return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored) : default;
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return default;
+        }
+    }
 
     public void Replace(int table, in HeadSize before, in HeadSize after)
     {
@@ -122,8 +132,15 @@ internal sealed class BatchSizes(WriteView view)
         }
 
         var flushing = Layers.IsFlushed ? null : Layers.Flushing;
-        return flushing is { Sizes: null }
-            ? Collection.MeasureItems(view, id, kind).Bytes - _pending.GetValueOrDefault(id)
-            : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id, kind);
+        try
+        {
+            return flushing is { Sizes: null }
+                ? Collection.MeasureItems(view, id, kind).Bytes - _pending.GetValueOrDefault(id)
+                : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id, kind);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return bytes;
+        }
     }
 }

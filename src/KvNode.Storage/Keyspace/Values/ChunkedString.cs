@@ -94,7 +94,7 @@ public struct ChunkedString
         var name = StringChunks.Name(stackalloc byte[StringChunks.NameBytes], _id, index);
         if (_view.TryGetOwnItem(name, out var own) && at + part.Length <= own.Length)
         {
-            part.CopyTo(own[at..]);
+            _view.Layers.Top.Writer.Overwrite(own[at..], part);
             return;
         }
 

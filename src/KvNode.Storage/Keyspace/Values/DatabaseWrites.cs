@@ -25,19 +25,16 @@ public static class DatabaseWrites
         using var paused = view.Meter.Pause();
         view.Observers.Clearing(view.Database);
         view.Watcher?.Clear(view.Database);
-        var singlyMax = Tables.IsFurther(view.Table) ? FurtherKeysRemovedSinglyMax : KeysRemovedSinglyMax;
-        using var keys = view.Scan();
-        for (var passed = 0; keys.Records.Step(); passed++)
+        try
         {
-            // Without a free table, after dozens of such calls within a moment, all keys are removed one by one.
-            if (passed == singlyMax && TryReplaceTable(view))
+            RemoveKeys(view);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // An empty table needs nothing of the damaged one.
+            if (!TryReplaceTable(view))
             {
-                return;
-            }
-
-            if (keys.IsLive)
-            {
-                view.DeleteKey(keys.Key);
+                throw;
             }
         }
     }
@@ -95,6 +92,25 @@ public static class DatabaseWrites
     {
         Invariant.Check(TryTakeTable(view, database, Tables.FirstFurther, Tables.End), "there is a table for each database");
         return view.DatabaseTables[database];
+    }
+
+    private static void RemoveKeys(WriteView view)
+    {
+        var singlyMax = Tables.IsFurther(view.Table) ? FurtherKeysRemovedSinglyMax : KeysRemovedSinglyMax;
+        using var keys = view.Scan();
+        for (var passed = 0; keys.Records.Step(); passed++)
+        {
+            // Without a free table, after dozens of such calls within a moment, all keys are removed one by one.
+            if (passed == singlyMax && TryReplaceTable(view))
+            {
+                return;
+            }
+
+            if (keys.IsLive)
+            {
+                view.DeleteKey(keys.Key);
+            }
+        }
     }
 
     /// <summary>The selected database gets an empty table of the same kind.</summary>

@@ -25,14 +25,26 @@ public sealed record DueItems(List<ExpiredKey> Keys, byte[]? Next, long NextMs)
                 return new DueItems(keys, index.Key.ToArray(), timeMs);
             }
 
-            if (view.DatabaseOf(ExpiryKey.Table(entry)) is { } database
-                && view.Layers.TryGetKey(ExpiryKey.Table(entry), ExpiryKey.UserKey(entry), out var stored)
-                && !ValueHead.IsDue(stored, timeMs) && TimedIndex.TimeOf(stored) == ExpiryKey.ExpireAt(entry))
+            if (view.DatabaseOf(ExpiryKey.Table(entry)) is { } database && IsCurrent(view, entry, timeMs))
             {
                 keys.Add(new ExpiredKey(database, ExpiryKey.UserKey(entry).ToArray()));
             }
         }
 
         return new DueItems(keys, null, long.MaxValue);
+    }
+
+    /// <summary>The entry's key exists, and still has this time. A damaged key is passed, so that it does not hold up the keys behind it.</summary>
+    private static bool IsCurrent(KeyspaceView view, ReadOnlySpan<byte> entry, long timeMs)
+    {
+        try
+        {
+            return view.Layers.TryGetKey(ExpiryKey.Table(entry), ExpiryKey.UserKey(entry), out var stored)
+                && !ValueHead.IsDue(stored, timeMs) && TimedIndex.TimeOf(stored) == ExpiryKey.ExpireAt(entry);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            return false;
+        }
     }
 }

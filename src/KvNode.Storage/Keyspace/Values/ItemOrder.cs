@@ -314,7 +314,7 @@ public readonly struct ItemOrder
 
             return items;
         }
-        catch (Exception e) when (e is LongWalkException or OverBudgetException or ReadInterruptedException)
+        catch (Exception e) when (e is LongWalkException or OverBudgetException or ReadInterruptedException or IOException)
         {
             items.Dispose();
             throw;

@@ -213,6 +213,9 @@ public abstract class KeyspaceView
     /// <summary>The last commands have looked up members of a large collection, so <see cref="ExpectMember"/> is worth a call.</summary>
     public bool ExpectsMembers => SearchedCollection != 0;
 
+    /// <summary>The failure is damage in the store, and the view's user may go on after it. A reader always may, because it changes nothing.</summary>
+    public virtual bool Survives(Exception failure) => StoreDamage.Explains(failure);
+
     /// <summary>Begins to fetch a key from memory that a following command will use. Say so of some keys, call
     /// <see cref="FetchExpected"/>, then run the commands: their cache misses overlap. Changes no result.</summary>
     /// <param name="isRead">False: the command will most likely replace the key without a look at the disk.</param>
@@ -426,6 +429,20 @@ public abstract class KeyspaceView
     public List<int> ListDatabases(bool isAside = false) =>
         DatabaseTables.List(isAside).FindAll(database => database < StoreLimits.Databases || HasKeys(isAside ? AsideOf(database) : database));
 
+    /// <summary>A damaged record counts as a key.</summary>
+    internal bool HasKeys(int database)
+    {
+        try
+        {
+            using var keys = Layers.ScanKeys(DatabaseTables[database], default, ClockMs);
+            return keys.MoveNext();
+        }
+        catch (IOException e) when (Survives(e))
+        {
+            return true;
+        }
+    }
+
     private protected int TableOf(int database) => DatabaseTables[database] is not Tables.Empty and var table ? table : TableOfUnused(database);
 
     private protected virtual int TableOfUnused(int database) => Tables.Empty;
@@ -441,12 +458,6 @@ public abstract class KeyspaceView
 
         isCold |= Layers.Disk.Find(Tables.Items, NameItem(id, (byte)sbyte.MaxValue, default), out _) == Lookup.Cold;
         Layers.WarmCollection = isCold ? 0 : id;
-    }
-
-    private bool HasKeys(int database)
-    {
-        using var keys = Layers.ScanKeys(DatabaseTables[database], default, ClockMs);
-        return keys.MoveNext();
     }
 
     /// <summary>No key or member that is still there, in any database, expires earlier. A write buffer knows only its earliest time of expiry: once that is

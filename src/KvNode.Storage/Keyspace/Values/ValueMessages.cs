@@ -47,8 +47,7 @@ internal static class ValueMessages
             return;
         }
 
-        if (value.Length < LongStringBytes || !view.TryGetStored(key, out var stored) || ValueHead.Kind(stored) != ValueKind.String
-            || StringValue.Of(view.Layers, stored) is var old && old.Length > value.Length || !TryFindChange(old.Join(), value, out var first, out var end))
+        if (value.Length < LongStringBytes || !TryGetOld(view, key, value.Length, out var stored, out var old) || !TryFindChange(old, value, out var first, out var end))
         {
             watcher.SetString(view.Database, key, value, expireAtMs);
             return;
@@ -82,6 +81,33 @@ internal static class ValueMessages
         else if (TryFindChange(old.Slice(offset, part.Length), part, out var first, out var end, isWhole: false) && first < end)
         {
             view.Watcher.SetPart(view.Database, key, offset + first, part[first..end]);
+        }
+    }
+
+    /// <returns>False when the key holds no string of up to so many bytes that can be read.</returns>
+    private static bool TryGetOld(WriteView view, ReadOnlySpan<byte> key, int bytesMax, out ReadOnlySpan<byte> stored, out ReadOnlySpan<byte> old)
+    {
+        old = default;
+        try
+        {
+            if (!view.TryGetStored(key, out stored) || ValueHead.Kind(stored) != ValueKind.String)
+            {
+                return false;
+            }
+
+            var value = StringValue.Of(view.Layers, stored);
+            if (value.Length > bytesMax)
+            {
+                return false;
+            }
+
+            old = value.Join();
+            return true;
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            stored = default;
+            return false;
         }
     }
 

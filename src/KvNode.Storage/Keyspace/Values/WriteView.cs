@@ -48,6 +48,10 @@ public sealed class WriteView : KeyspaceView
     private long _revisionBeforeBudget;
     private ulong _sequenceBeforeBudget;
 
+    // The beginning of the last step, and the value watcher's mark of that moment if it has one.
+    private WriteMark _step;
+    private int? _stepWatched;
+
     internal WriteView(StoreNotes notes, ValueLayouts layouts)
         : base(layouts) => (_notes, _sizes, Removal) = (notes, new BatchSizes(this), new ItemRemoval(Layers));
 
@@ -88,6 +92,9 @@ public sealed class WriteView : KeyspaceView
     /// <summary>Hears of all changes in the databases of clients; null: nobody wants to know.</summary>
     public IValueWatcher? ValueWatcher { get; set; }
 
+    /// <summary>Asked when a write meets damage. True: no other node applies this batch, so a result may depend on the damage. Null means false.</summary>
+    public Func<bool>? IsOnlyCopy { get; set; }
+
     /// <summary>The memory of the keys and values in the write buffer. Nodes differ in this.</summary>
     public long BufferedBytes => Layers.Top.RecordBytes;
 
@@ -110,10 +117,15 @@ public sealed class WriteView : KeyspaceView
 
     internal ulong NextCollectionId { get; private set; }
 
+    private bool HasStepWritten => Sequence != _step.Sequence || DatabaseTables != _step.Databases || !Layers.Top.Writer.Overwrites.IsEmpty;
+
     private bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
 
     /// <summary>A bit for each table that may not be taken.</summary>
     internal BigInteger TablesTaken { get; private set; }
+
+    /// <inheritdoc/>
+    public override bool Survives(Exception failure) => StoreDamage.Explains(failure) && IsOnlyCopy?.Invoke() == true;
 
     /// <summary>Moves the state's clock, which never goes back. Later writes of this view happen at that time.</summary>
     public void AdvanceClock(long clockMs)
@@ -281,8 +293,12 @@ public sealed class WriteView : KeyspaceView
             ValueMessages.TellPart(this, key, ValueHead.Payload(stored), offset, part, ValueHead.ExpireAt(stored));
         }
 
-        ValueHead.SetRevision(stored, Revision);
-        part.CopyTo(stored[(stored.Length - ValueHead.Payload(stored).Length + offset)..]);
+        var headBytes = stored.Length - ValueHead.Payload(stored).Length;
+        Span<byte> head = stackalloc byte[headBytes];
+        stored[..headBytes].CopyTo(head);
+        ValueHead.SetRevision(head, Revision);
+        Layers.Top.Writer.Overwrite(stored, head);
+        Layers.Top.Writer.Overwrite(stored[(headBytes + offset)..], part);
         return true;
     }
 
@@ -316,7 +332,7 @@ public sealed class WriteView : KeyspaceView
     /// <summary>The same for a key that <see cref="ValueWatcher"/> knows to be gone.</summary>
     internal bool RemoveSilently(ReadOnlySpan<byte> key)
     {
-        if (!TryGetStored(key, out _))
+        if (!DamagedKeys.ExistsOrIsDamaged(this, key))
         {
             return false;
         }
@@ -417,23 +433,64 @@ public sealed class WriteView : KeyspaceView
     public WriteMark Mark()
     {
         Layers.Top.Writer.Mark(Sequence);
-        return new WriteMark
+        var mark = MarkStore() with { Watched = ValueWatcher?.Mark() ?? 0 };
+        if (_stepWatched is null && !HasStepWritten)
         {
-            Sequence = Sequence,
-            Databases = DatabaseTables,
-            TablesTaken = TablesTaken,
-            Pinned = Pinned,
-            Watched = ValueWatcher?.Mark() ?? 0,
-            Sized = Sizes?.Mark() ?? 0,
-            Journaled = Journal.Count,
-            HasSwapped = Journal.HasSwapped,
-            Changes = _tally.Mark(KeyChanges),
-        };
+            _stepWatched = mark.Watched;
+        }
+
+        return mark;
     }
+
+    /// <summary>Begins a step: a write, script or transaction that <see cref="UndoStep"/> can take back, wherever it has ended. Budgets and marks may come
+    /// and go within it. A step changes no result and no message to a watcher, so a node may have steps where others have none.</summary>
+    public void BeginStep()
+    {
+        Layers.Top.Writer.BeginStep(Sequence);
+        _step = MarkStore();
+        _stepWatched = null;
+    }
+
+    /// <summary>Takes back all writes since <see cref="BeginStep"/>.</summary>
+    public void UndoStep()
+    {
+        if (_stepWatched is { } watched)
+        {
+            ValueWatcher?.UndoTo(watched);
+        }
+        else if (HasStepWritten)
+        {
+            // The step has no mark at the watcher, because a mark changes how its messages are merged.
+            ValueWatcher?.Replace();
+        }
+
+        Layers.Top.Writer.Overwrites.Restore();
+        UndoStore(_step);
+    }
+
+    public void EndStep() => Layers.Top.Writer.EndStep();
 
     /// <summary>Takes back the writes of the present command since the mark. Collections that it opened since then must
     /// not be used again.</summary>
     public void UndoTo(in WriteMark mark)
+    {
+        UndoStore(mark);
+        ValueWatcher?.UndoTo(mark.Watched);
+    }
+
+    private WriteMark MarkStore() => new()
+    {
+        Sequence = Sequence,
+        Databases = DatabaseTables,
+        TablesTaken = TablesTaken,
+        Pinned = Pinned,
+        Sized = Sizes?.Mark() ?? 0,
+        Journaled = Journal.Count,
+        HasSwapped = Journal.HasSwapped,
+        Changes = _tally.Mark(KeyChanges),
+    };
+
+    private void UndoStore(in WriteMark mark)
     {
         Layers.Top.UndoTo(mark.Sequence);
         Layers.Top.Notes.UndoTo(mark.Sequence);
@@ -447,7 +504,6 @@ public sealed class WriteView : KeyspaceView
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
         KeepsOrder = null;
-        ValueWatcher?.UndoTo(mark.Watched);
     }
 
     private protected override int TableOfUnused(int database) => DatabaseWrites.TakeFirstTable(this, database);
@@ -514,7 +570,17 @@ public sealed class WriteView : KeyspaceView
     internal void BeginPut(int database, ReadOnlySpan<byte> key, bool isAmended = false)
     {
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
-        Observers.Changing(database, key, isAmended);
+        var selected = Database;
+        try
+        {
+            Observers.Changing(database, key, isAmended);
+        }
+        catch (DiskFormatException e) when (Survives(e))
+        {
+            Database = selected;
+            DamagedKeys.Cover(this, database, key);
+            Observers.Changing(database, key, isAmended);
+        }
     }
 
     /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>
@@ -576,7 +642,7 @@ public sealed class WriteView : KeyspaceView
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }
 
-    private void PutKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    internal void PutKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
     {
         var before = Sizes?.Find(table, key) ?? default;
         Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail);
