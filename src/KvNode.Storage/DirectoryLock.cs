@@ -53,6 +53,26 @@ public sealed class DirectoryLock : IDisposable
         return new DirectoryLock(directory, Take(directory));
     }
 
+    /// <summary>Keeps nodes out as <see cref="Acquire"/> does, but writes nothing. So it also works on a disk that has become read-only.</summary>
+    /// <returns>Null: there is no lock file, so no node runs there.</returns>
+    /// <exception cref="DirectoryLockedException">Another process holds the directory.</exception>
+    public static IDisposable? HoldReadOnly(string directory)
+    {
+        try
+        {
+            // For this, .NET takes an exclusive flock(2).
+            return File.OpenHandle(Path.Combine(directory, FileName), FileMode.Open, FileAccess.Read, FileShare.None);
+        }
+        catch (FileNotFoundException)
+        {
+            return null;
+        }
+        catch (IOException e) when (e.HResult == EAGAIN)
+        {
+            throw new DirectoryLockedException(directory, processId: null);
+        }
+    }
+
     /// <summary>Locks a new file if somebody has deleted or replaced the old one, which keeps nobody out any more. It must not overlap <see cref="Dispose"/>.</summary>
     /// <returns>The file's path; null: the old one is in its place.</returns>
     /// <inheritdoc cref="Acquire" path="/exception"/>

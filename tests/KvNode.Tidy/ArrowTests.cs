@@ -63,6 +63,7 @@ public sealed partial class ArrowTests
                 "Keyspace/Compaction",
             ],
             ["Snapshots"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Layers", "Keyspace/Values", "Keyspace/Store"],
+            ["Salvage"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Layers", "Keyspace/Values", "Keyspace/Store", "Snapshots"],
         },
         ["src/KvNode.Scripts"] = new(StringComparer.Ordinal)
         {

@@ -12,6 +12,9 @@ internal sealed class OnlyMember(Func<bool> hasOthers)
     private ulong _nextIndex;
     private bool _wasAlone;
 
+    /// <summary>For a tool whose state no other node shares, whichever members the log names.</summary>
+    public bool IsForAllEntries { get; init; }
+
     /// <summary>The <see cref="Storage.WriteView.IsOnlyCopy"/> of an entry.</summary>
     public Func<bool>? At(in CommittedEntry entry, ReadOnlySpan<byte> engineState)
     {
@@ -22,6 +25,6 @@ internal sealed class OnlyMember(Func<bool> hasOthers)
         }
 
         _nextIndex = entry.Id.Index + 1;
-        return _wasAlone ? _isStillAlone : null;
+        return _wasAlone || IsForAllEntries ? _isStillAlone : null;
     }
 }

@@ -39,6 +39,8 @@ internal static class Application
                 return StatusWriter.RunOnConsole(output => Check(check, output));
             case Invocation.Recover recover:
                 return RecoverTool.Run(recover.DataDirectory, recover.LogDirectory, recover.Advertise, Console.Out);
+            case Invocation.Salvage salvage:
+                return StatusWriter.RunOnConsole(output => new SalvageTool(salvage, output).Run());
             case Invocation.Claim claim:
                 return ClaimTool.Run(claim.DataDirectory, Console.Out);
             case Invocation.Restore restore:

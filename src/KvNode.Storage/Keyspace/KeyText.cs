@@ -8,16 +8,17 @@ public static class KeyText
     private const int ShownBytesMax = 32;
 
     /// <summary>A key as a person can read it.</summary>
-    public static string Show(ReadOnlySpan<byte> key) => Show(key, ShownBytesMax);
+    public static string Show(ReadOnlySpan<byte> key) => key.Length > ShownBytesMax ? $"{ShowWhole(key[..ShownBytesMax])}... ({key.Length} bytes)" : ShowWhole(key);
 
-    internal static string Show(ReadOnlySpan<byte> key, int bytesMax)
+    /// <summary>The same at any length, in the quoting of <c>redis-cli</c>.</summary>
+    public static string ShowWhole(ReadOnlySpan<byte> key)
     {
         var text = new StringBuilder("\"");
-        foreach (var b in key[..Math.Min(key.Length, bytesMax)])
+        foreach (var b in key)
         {
             _ = b is >= 0x20 and < 0x7f and not (byte)'"' and not (byte)'\\' ? text.Append((char)b) : text.Append($"\\x{b:x2}");
         }
 
-        return text.Append(key.Length > bytesMax ? $"\"... ({key.Length} bytes)" : "\"").ToString();
+        return text.Append('"').ToString();
     }
 }

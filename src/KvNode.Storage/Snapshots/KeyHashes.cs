@@ -50,7 +50,7 @@ public sealed class KeyHashes
         {
             var database = BinaryPrimitives.ReadInt32LittleEndian(list[sizeof(ulong)..]);
             var name = list.Slice(HeadBytes, list[HeadBytes - 1]);
-            var shown = KeyText.Show(name, NameBytesMax) + (name.Length == NameBytesMax ? "..." : "");
+            var shown = KeyText.ShowWhole(name) + (name.Length == NameBytesMax ? "..." : "");
             keys.Add((database == KeyspaceView.SystemDatabase ? $"record {shown}" : $"key {shown} of database {database}", BinaryPrimitives.ReadUInt64LittleEndian(list)));
             list = list[(HeadBytes + name.Length)..];
         }

@@ -32,6 +32,9 @@ internal abstract record Invocation
     /// <param name="Advertise">The node's address from then on.</param>
     public sealed record Recover(string DataDirectory, string LogDirectory, string Advertise) : Invocation;
 
+    /// <param name="LogDirectory">Equal to the data directory unless set.</param>
+    public sealed record Salvage(string DataDirectory, string LogDirectory, string Target) : Invocation;
+
     public sealed record Claim(string DataDirectory) : Invocation;
 
     public sealed record Restore(RestoreOptions Options) : Invocation;

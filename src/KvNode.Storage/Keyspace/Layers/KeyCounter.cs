@@ -14,6 +14,7 @@ internal sealed class KeyCounter(bool isOfTimed)
 
     public KeyCounts Count(LayerStack layers, int table, long clockMs)
     {
+        layers.Lost?.VerifyWalk(table, keys: default);
         Known known;
         lock (_gate)
         {

@@ -89,6 +89,9 @@ internal sealed class LayerStack
     /// <summary>The last collection whose ends were found cached since <see cref="Open"/>; 0: none.</summary>
     public ulong WarmCollection { get; set; }
 
+    /// <summary>Null but for the writer of a salvage.</summary>
+    public LostKeys? Lost { get; set; }
+
     /// <summary>Takes over pinned layers and a rented reader.</summary>
     public void Open(Layers layers, Pin pin, DiskReader reader, in PublishedState state, bool isWriter)
     {
@@ -122,8 +125,13 @@ internal sealed class LayerStack
     {
         var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, sequence, out stored);
-        return (found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value)
-            && !(_hasRanges && IsInDeletedRange(RangesBetween(0, sequence), table, key, hash, sequence, stored));
+        if (found == BufferLookup.Missing && !Disk.TryGetStored(table, key, hash, out stored))
+        {
+            Lost?.VerifyMiss(table, key);
+            return false;
+        }
+
+        return found != BufferLookup.Tombstone && !(_hasRanges && IsInDeletedRange(RangesBetween(0, sequence), table, key, hash, sequence, stored));
     }
 
     /// <summary>As <see cref="TryGetKey(int, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
@@ -177,6 +185,8 @@ internal sealed class LayerStack
     /// <param name="clockMs">Keys that expire by this time are not live.</param>
     public MergedCursor ScanKeys(int table, in KeyRange range, long clockMs)
     {
+        Lost?.VerifyWalk(table, range);
+
         // The buffer logs the changes of the databases only.
         var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
         return ScanKeys(table, range, Sequence, new DeadRun(Tables.HasUserKeys(table) ? Top.DeadKeys : null, table, moment, range.Descending));

@@ -258,7 +258,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
 
             stored = stored.IsEmpty ? records.StoredHead : stored;
         }
-        catch (DiskFormatException e) when (e.IsDamage)
+        catch (DiskFormatException)
         {
             return false;
         }

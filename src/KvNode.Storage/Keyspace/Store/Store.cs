@@ -93,6 +93,7 @@ public sealed class Store : IDisposable
         _tables.Reset(tablesTaken);
         _published = new PublishedLayers(LayersOf(disk, durable), durable);
         _writer = new WriteView(_notes, Layouts) { Compresses = options.Compresses };
+        _writer.Layers.Lost = options.Lost;
         Compactor = new StoreCompactor(this);
         Reserve = new DiskReserve(this);
         Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced) { SpaceChanged = Reserve.Update };

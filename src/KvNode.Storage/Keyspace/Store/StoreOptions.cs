@@ -45,6 +45,9 @@ public sealed record StoreOptions
     /// <summary>Flushes and installs compress long strings and documents, where the cluster level allows it. Reads do not depend on it.</summary>
     public bool Compresses { get; init; } = true;
 
+    /// <summary>Only for a store that a salvage has made.</summary>
+    public LostKeys? Lost { get; init; }
+
     /// <summary>How long to wait after a flush that found the disk full before it is tried again.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 

@@ -40,5 +40,5 @@ internal static class DamagedKeys
     }
 
     private static bool HasRecord(LayerStack layers, int table, ReadOnlySpan<byte> key) =>
-        layers.NewestBuffer(table, key) is not null || UnverifiedKeys.HasRecord(layers.Disk, table, key);
+        layers.NewestBuffer(table, key) is not null || layers.Lost?.Covers(table, key) == true || UnverifiedKeys.HasRecord(layers.Disk, table, key);
 }

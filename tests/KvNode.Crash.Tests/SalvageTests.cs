@@ -1,0 +1,134 @@
+using System.Security.Cryptography;
+using KvNode.Testing;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary><c>kvnode salvage</c>, and the restore of its backup.</summary>
+public sealed class SalvageTests : IDisposable
+{
+    private readonly RottenData _data = new();
+
+    private string Backup => _data.Sub("backup");
+
+    public void Dispose() => _data.Dispose();
+
+    [Fact]
+    public void ASoundNodeLosesNothing()
+    {
+        _data.Fill("ACL SETUSER ann on >secret +get ~*", "FT.CREATE index PREFIX 1 k:items SCHEMA f010 TAG", "SELECT 20", "SET further 1", "SELECT 0");
+        WriteAndKill("INCR a");
+        Assert.EndsWith("nothing is lost", Salvage(ExitCodes.Success)[0], StringComparison.Ordinal);
+
+        using var node = Restore();
+        using var client = node.Connect();
+        Assert.Equal("\"2\"", client.Ask("GET a"));
+        Assert.Equal(":13", client.Ask("DBSIZE"));
+        Assert.Contains("k:items", client.Ask("FT.SEARCH index @f010:{v} NOCONTENT"), StringComparison.Ordinal);
+        Assert.Equal("+OK", client.Ask("SELECT 20"));
+        Assert.Equal("+OK", client.Ask("AUTH ann secret"));
+        Assert.Equal("\"1\"", client.Ask("GET further"));
+    }
+
+    [Fact]
+    public void DamagedKeysAndTheWritesThatNeedThemAreListed()
+    {
+        _data.Fill();
+        WriteAndKill("INCR a", "SET k:head new", "DEL k:list", "APPEND k:string x", "EVAL redis.call('SET',KEYS[1],redis.call('HLEN','k:items')) 1 z", "SET new 1");
+        _data.Rot();
+        var lost = Salvage(ExitCodes.BadData).Where(static line => line.StartsWith("lost: ", StringComparison.Ordinal));
+        Assert.Collection(
+            lost,
+            static line => Assert.Equal("lost: key \"k:string\" in database 0", line),
+            static line => Assert.Equal("lost: key \"k:items\" in database 0, because some of its items are damaged", line),
+            static line => Assert.StartsWith("lost: key \"k:long\"", line, StringComparison.Ordinal),
+            static line => Assert.Matches("^lost: append of entry .*: \"k:string\"$", line),
+            static line => Assert.Matches("^lost: eval of entry .*\"k:items\".*: \"z\"$", line));
+
+        using var node = Restore();
+        using var client = node.Connect();
+        Assert.Equal(":0", client.Ask("EXISTS k:string k:items k:long k:list"));
+        Assert.Equal(client.Ask("EVAL return({'2','new','1','1'}) 0"), client.Ask("MGET a k:head z new"));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void TheLogMakesUpForALostMetaPage(int page)
+    {
+        _data.Fill();
+        using (var file = File.OpenWrite(_data.DataFile))
+        {
+            file.Position = page * Environment.SystemPageSize;
+            file.Write(new byte[Environment.SystemPageSize]);
+        }
+
+        Assert.StartsWith("saved 13 keys", Salvage(ExitCodes.Success)[0], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ACutFileWithoutALogIsALoss()
+    {
+        _data.Fill();
+        using (var file = File.OpenWrite(_data.DataFile))
+        {
+            file.SetLength(file.Length / 2);
+        }
+
+        Directory.Delete(Path.Combine(_data.Data, "wal"), recursive: true);
+        Assert.Contains(Salvage(ExitCodes.BadData), static line => line.StartsWith("lost: all writes after entry", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void TheReplayEndsBeforeAnEntryThatNeedsLostSettings()
+    {
+        _data.Fill("CONFIG SET work-budget 7654321");
+        WriteAndKill("INCR a");
+        _data.Rot("7654321");
+        var lines = Salvage(ExitCodes.BadData);
+        Assert.StartsWith("lost: system record", lines[0], StringComparison.Ordinal);
+        Assert.StartsWith("lost: all writes after entry", lines[1], StringComparison.Ordinal);
+        Assert.StartsWith("saved 13 keys", lines[2], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ARunningNodeAndAUsedTargetAreRefused()
+    {
+        using (_data.Start())
+        {
+            Assert.Contains("in use", Tool.Run(Repository.NodeBinary, ["salvage", _data.Data, Backup]).Errors, StringComparison.Ordinal);
+        }
+
+        Assert.Contains("is not empty", Tool.Run(Repository.NodeBinary, ["salvage", _data.Data, _data.Data]).Errors, StringComparison.Ordinal);
+    }
+
+    /// <summary>Leaves these writes in the log only.</summary>
+    private void WriteAndKill(params string[] commands)
+    {
+        using var node = _data.Start();
+        using var client = node.Connect();
+        Assert.All(commands, command => Assert.DoesNotMatch("^-", client.Ask(command)));
+        node.Kill9();
+    }
+
+    private string[] Salvage(int exitCode)
+    {
+        var before = HashFiles();
+        var result = Tool.Run(Repository.NodeBinary, ["salvage", _data.Data, Backup]);
+        Assert.True(exitCode == result.ExitCode, $"exit code {result.ExitCode}: {result.Text}{result.Errors}");
+        Assert.Equal(before, HashFiles());
+        return result.Text.Split('\n');
+    }
+
+    private string[] HashFiles() =>
+    [
+        .. Directory.GetFiles(_data.Data, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
+            .Select(static path => $"{path} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}"),
+    ];
+
+    private NodeProcess Restore()
+    {
+        Assert.Equal(["meta.json", "state.bin"], Directory.GetFileSystemEntries(Backup).Select(Path.GetFileName).Order(StringComparer.Ordinal), StringComparer.Ordinal);
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", Backup, "--data", _data.Sub("restored")]);
+        return NodeProcess.Start(_data.Sub("restored"), "--databases", "32");
+    }
+}
