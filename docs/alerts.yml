@@ -70,6 +70,25 @@ groups:
         annotations:
           summary: "A copy of a member has called {{ $labels.instance }} with the cluster's secret. The node's log has its address."
 
+      - alert: KvNodeStoreIsBad
+        expr: kvnode_store_health > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The store of {{ $labels.instance }} is damaged, differs from another member's, or is still being repaired. Its log has the finding."
+
+      - alert: KvNodeStoreWasRepaired
+        expr: kvnode_store_last_repair_timestamp_seconds > 0 and time() - kvnode_store_last_repair_timestamp_seconds < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has had to repair its store in the last day. Test its disk and its memory."
+
+      - alert: KvNodeScrubIsLate
+        expr: kvnode_uptime_seconds > 172800 and time() - kvnode_scrub_last_pass_timestamp_seconds > 172800
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has finished no pass of the scrub for two days."
+
       - alert: KvNodeIsSlow
         expr: histogram_quantile(0.99, rate(kvnode_request_duration_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -51,7 +51,7 @@
 #   DistributedLockTests
 #                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
 #   FailoverTests     three nodes: each fault of the leader and its links ten times, within its bound; takes its own time
-#   NemesisTests      three and five nodes of two versions, random faults, also of clocks, lost files and copies of members:
+#   NemesisTests      three and five nodes of two versions, random faults, also of clocks, lost files, flipped bits and copies of members:
 #                     linearizable histories, equal states; says failover times.
 #                     KVNODE_FAULTS='lose files,step all clocks' draws only these
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off

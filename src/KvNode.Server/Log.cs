@@ -323,7 +323,8 @@ internal static partial class Log
     [LoggerMessage(2803, LogLevel.Error, "The scrub has found that {Finding}. The old store and the list of keys will be in '{Folder}'")]
     public static partial void ScrubOutvoted(ILogger logger, string finding, string folder);
 
-    [LoggerMessage(2804, LogLevel.Warning, "This node serves no client until it has repaired its store from another member, because {Finding}. It goes on voting and storing entries")]
+    [LoggerMessage(2804, LogLevel.Warning,
+        "This node serves no client until it has repaired its store from another member, because {Finding}. It goes on voting and storing entries")]
     public static partial void Repairing(ILogger logger, string finding);
 
     [LoggerMessage(2805, LogLevel.Warning, "The repair of the store must wait: {Reason}")]
@@ -332,7 +333,7 @@ internal static partial class Log
     [LoggerMessage(2806, LogLevel.Information, "The store is repaired: a sound member's snapshot has taken its place")]
     public static partial void Repaired(ILogger logger);
 
-    [LoggerMessage(2850, LogLevel.Error, "the replay leaves out {Command} of entry {Index}, with all its writes, although a client may have got its reply: {Finding}")]
+    [LoggerMessage(2850, LogLevel.Error, "The replay leaves out {Command} of entry {Index}, because {Finding}. Commands for that key fail until you overwrite or delete it")]
     public static partial void ReplayedWriteLost(ILogger logger, string command, ulong index, string finding);
 
     [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]

@@ -6,4 +6,8 @@ namespace KvNode.Storage;
 public static class StoreDamage
 {
     public static bool Explains(Exception failure) => failure is DiskFormatException or LmdbException { IsDamage: true };
+
+    /// <summary>The message without its advice, which is for a node that nobody else can repair.</summary>
+    public static string FindingOf(Exception damage) =>
+        damage.Message.Replace($". {DamagedRecord.Remedy}", "", StringComparison.Ordinal).Replace($". {DamagedRecord.RemedyOfKey}", "", StringComparison.Ordinal);
 }

@@ -11,6 +11,15 @@ tests:
       - { series: 'kvnode_raft_has_leader{instance="ill"}', values: 0x30 }
       - { series: 'kvnode_raft_copies_seen_total{instance="well"}', values: 0x5 1x24 }
       - { series: 'kvnode_raft_copies_seen_total{instance="ill"}', values: 0x25 1x4 }
+      - { series: 'kvnode_store_health{instance="well"}', values: 0x29 3 }
+      - { series: 'kvnode_store_health{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_store_last_repair_timestamp_seconds{instance="well"}', values: 0x30 }
+      - { series: 'kvnode_store_last_repair_timestamp_seconds{instance="ill"}', values: 60x30 }
+      # The test's clock begins in 1970, so a pass of two days ago has a negative time.
+      - { series: 'kvnode_uptime_seconds{instance="well"}', values: 200000x30 }
+      - { series: 'kvnode_uptime_seconds{instance="ill"}', values: 200000x30 }
+      - { series: 'kvnode_scrub_last_pass_timestamp_seconds{instance="well"}', values: -171000x30 }
+      - { series: 'kvnode_scrub_last_pass_timestamp_seconds{instance="ill"}', values: -171001x30 }
       - { series: 'kvnode_writes_refused{instance="well"}', values: 0x30 }
       - { series: 'kvnode_writes_refused{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_raft_member_answers{instance="well", member="a:1"}', values: 1x29 0 }
@@ -74,6 +83,9 @@ tests:
           - { labels: '{alertname="KvNodeMemberIsBehind", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeElectsOften", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeMemberWasCopied", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeStoreIsBad", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeStoreWasRepaired", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeScrubIsLate", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeIsSlow", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeLogSyncIsSlow", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeDiskLimitsWrites", instance="ill"}', value: 1 }

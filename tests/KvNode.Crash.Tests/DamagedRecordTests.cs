@@ -180,6 +180,64 @@ public sealed class DamagedRecordTests : IDisposable
         Waiting.Until(() => !client.Ask("INFO stats").Contains("evicted_keys:0", StringComparison.Ordinal), "no key is evicted");
     }
 
+    [Fact]
+    public void TheScrubRaisesTheAlertUntilTheKeysAreHealed()
+    {
+        using var node = StartDamaged();
+        using var client = node.Connect();
+        Assert.Equal("ok", CompactionTests.Info(client, "store_health"));
+        Assert.Equal("+OK", client.Ask("RAFT SCRUB"));
+        Waiting.Until(() => CompactionTests.Info(client, "store_health") == "damaged", "the scrub finds nothing");
+        Assert.Contains("\"k:head\"", CompactionTests.Info(client, "store_finding"), StringComparison.Ordinal);
+        Assert.Equal("\"1\"", client.Ask("GET a"));
+
+        Assert.Equal($":{Damaged.Length}", client.Ask($"DEL {string.Join(' ', Damaged)}"));
+        Assert.Equal("+OK", client.Ask("RAFTSHRINKLOG"));
+        Assert.Equal("+OK", client.Ask("RAFT SCRUB 100"));
+        Waiting.Until(() => CompactionTests.Info(client, "scrub_last_pass_status") == "ok", "no clean pass");
+        Assert.Equal(("ok", "1"), (CompactionTests.Info(client, "store_health"), CompactionTests.Info(client, "scrub_last_pass_members")));
+    }
+
+    [Fact]
+    public void AWriteThatWasRefusedIsLeftOutOfTheReplay()
+    {
+        using var node = StartDamaged();
+        using var client = node.Connect();
+        Assert.Equal(Corrupt, Beginning(client.Ask("RENAME k:string other")));
+        node.Kill9();
+        using var again = node.Restart();
+        using var reader = again.Connect();
+        Assert.Equal(":0", reader.Ask("EXISTS other"));
+    }
+
+    /// <summary>The value rots after the write's reply. A key that fails each command hides the loss of that write, and any other key would not.</summary>
+    [Theory]
+    [InlineData("APPEND k:string more", true)]
+    [InlineData("COPY k:string other", false)]
+    [InlineData("HSET k:items f150 new f000 new", false)]
+    [InlineData("EVAL redis.call('SET','a',redis.call('GET','k:string')) 0", false)]
+    public void TheReplayLosesNoAcknowledgedWriteThatAClientCouldMiss(string write, bool starts)
+    {
+        _data.Fill();
+        using (var sound = _data.Start())
+        using (var client = sound.Connect())
+        {
+            Assert.DoesNotMatch("^-", client.Ask(write));
+            sound.Kill9();
+        }
+
+        _data.Rot();
+        if (starts)
+        {
+            using var node = _data.Start();
+            using var client = node.Connect();
+            Assert.Equal(Corrupt, Beginning(client.Ask("GET k:string")));
+            return;
+        }
+
+        Assert.Contains("kvnode salvage", Assert.Throws<NodeStartException>(() => _data.Start()).Message, StringComparison.Ordinal);
+    }
+
     private static string Beginning(string reply) => reply[..Math.Min(reply.Length, Corrupt.Length)];
 
     private static string[] Pipeline(RespClient client, params string[] lines)

@@ -288,7 +288,8 @@ public sealed class EqualWorkTests : IDisposable
             }
         }
 
-        public StoreDigest Digest => Machine.Store.ComputeDigest(TestContext.Current.CancellationToken);
+        /// <summary>With the digests of the scrub, whose difference would replace a node's store.</summary>
+        public (StoreDigest, string) Digest => (Machine.Store.ComputeDigest(TestContext.Current.CancellationToken), string.Join(' ', RangeHasherTests.DigestsOf(Machine.Store)));
 
         public int Protocol => 3;
 

@@ -24,6 +24,7 @@ public sealed partial class NativeConstantTests
     [
         "EventsMax", "HugePageBytes", "NanosecondsPerMillisecond", "ProcessIdBytesMax", "UnacknowledgedMilliseconds", "KeepAliveSeconds",
         "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey", "AttributeWords",
+        "FirstOwnDescriptor",
     ];
 
     [Theory]

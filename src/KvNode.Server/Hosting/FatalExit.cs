@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using KvNode.Commands;
 using KvNode.Native;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
@@ -35,7 +36,7 @@ internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = nu
         var exitCode = CodeOf(cause);
         if (ordersRepair?.Invoke(cause) == true)
         {
-            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {cause.Message}. The node's next start repairs the store from another member"));
+            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {StoreDamage.FindingOf(cause)}. The node's next start repairs the store from another member"));
             OwnProgram.TryRestart();
         }
 

@@ -90,7 +90,7 @@ internal sealed class Node : IAsyncDisposable
         _listeners = new Listeners(options, _clients, log);
         _compaction = new AutoCompaction(_engine, _store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repair.Attach(_engine, _store, _machine, _admission.Gate, _engine.Fail);
-        _scrub = new Scrub(_engine, _store, _repair, options.ScrubSharePercent, _engine.Fail, log);
+        _scrub = new Scrub(_engine, _store, _repair.Passes, _repair.Health, _repair, options.ScrubSharePercent, _engine.Fail, log);
         _periodic = new Periodic(
             options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair, log);
         ConnectChannels();
@@ -170,7 +170,7 @@ internal sealed class Node : IAsyncDisposable
         }
 
         NodeScope.Current.ThrowIfFailed();
-        options.DeleteState();
+        StateFiles.Delete(options);
         return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, fatal, log, requestStop);
     }
 
@@ -254,21 +254,23 @@ internal sealed class Node : IAsyncDisposable
     private KvStateMachine LoadMachine()
     {
         _features.Configure(_options, _store, _log);
-        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry, OnlyMember = new OnlyMember(() => _engine.Status.Members.Count > 1) };
-        _executor.WriteRefused = (command, _, damage) => NoteRefused(machine.PresentIndex, command, damage);
+        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry, OnlyMember = new OnlyMember(() => _repair.HasOthers) };
+        var refused = new RefusedWrites(_options.DataDirectory, _store, _log);
+        _executor.WriteRefused = (command, logged, damage) =>
+        {
+            if (_control is null)
+            {
+                refused.CheckReplayed(machine.PresentIndex, command, logged, damage);
+            }
+            else
+            {
+                refused.Note(machine.PresentIndex);
+            }
+        };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(_log, client.User, client.RemoteAddress, what, machine.PresentIndex);
         machine.LoadState();
         WithState(() => _features.Open(_options.DataDirectory));
         return machine;
-    }
-
-    /// <summary>A client gets the error of a new write. A write of the replay may have been acknowledged, so the operator must hear of its loss.</summary>
-    private void NoteRefused(ulong index, CommandSpec command, Exception damage)
-    {
-        if (_control is null)
-        {
-            Log.ReplayedWriteLost(_log, command.DisplayName, index, damage.Message);
-        }
     }
 
     private RaftEngine NewEngine(FirstUsers users)
@@ -317,7 +319,7 @@ internal sealed class Node : IAsyncDisposable
     {
         if (_admission.Stranded.IsCompleted && !_scope.HasFailed && _engine.IsUnused)
         {
-            _options.DeleteState();
+            StateFiles.Delete(_options);
         }
     }
 

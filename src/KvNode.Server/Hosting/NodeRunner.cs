@@ -96,7 +96,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
                 return false;
             }
 
-            _ = _repair.Order(RepairCause.Damage, cause.Message);
+            _ = _repair.Order(RepairCause.Damage, StoreDamage.FindingOf(cause));
             return !IsStopping;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)

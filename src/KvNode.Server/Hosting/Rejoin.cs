@@ -36,7 +36,7 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
         Log.JoiningByOrder(log, member, path);
         if (ClusterRecovery.ClusterOf(options.DataDirectory) == left)
         {
-            options.DeleteState();
+            StateFiles.Delete(options);
         }
 
         // The id serves once: a node that loses its files again has forgotten its votes.

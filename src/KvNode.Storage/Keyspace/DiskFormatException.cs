@@ -5,4 +5,7 @@ public sealed class DiskFormatException(string message) : IOException(message)
 {
     /// <summary>The key whose value or item is damaged; null: the damage is of another kind, or its key is not known.</summary>
     public byte[]? Key { get; init; }
+
+    /// <summary>The <see cref="Key"/>'s own record is sound, so commands for its other items succeed.</summary>
+    public bool IsOfItem { get; init; }
 }

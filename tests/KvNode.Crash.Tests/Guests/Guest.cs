@@ -25,7 +25,7 @@ internal sealed class Guest : ILogger, IAsyncDisposable
         var options = NodeFlags.Parse(["--data", OwnProcess.PathOf(name), "--addr", $"127.0.0.1:{guest.Port}", "--wal-segment-size", "1mb", .. flags]) with { IsGuest = true };
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         guest._runner = new NodeRunner(options, guest);
-        guest._life = guest._runner.RunAsync(started.SetResult);
+        guest._life = guest._runner.RunAsync(() => started.TrySetResult());
         await await Task.WhenAny(started.Task, guest._life);
         return guest;
     }

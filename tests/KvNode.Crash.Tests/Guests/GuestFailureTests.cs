@@ -94,27 +94,27 @@ public sealed class GuestFailureTests
         _ = Assert.IsType<NodeRemovedException>(await again.EndAsync());
     });
 
-    /// <summary>A read, a backup, and a write that leaves half a batch. The last start meets that write again.</summary>
+    /// <summary>The write leaves half a batch in the member's first scope.</summary>
     [Fact]
-    public Task ADamagedValueStopsTheGuestInsteadOfAnAnswer() => BesideSoundNodeAsync(static async () =>
+    public Task ADamagedMemberRepairsItselfWithinItsHost() => BesideSoundNodeAsync(static async () =>
     {
-        await using (var sound = await Guest.StartAsync("data"))
-        {
-            Assert.Equal("+OK", sound.Ask("SET", "lock", "worker 77"));
-        }
+        await using var leader = await Guest.StartAsync("leader");
+        await using var second = await Guest.StartAsync("second", 0, "--join", $"127.0.0.1:{leader.Port}");
+        var third = await Guest.StartAsync("third", 0, "--join", $"127.0.0.1:{leader.Port}");
+        Until(() => new[] { second, third }.All(member => leader.Ask("RAFT", "SERVER", "PROMOTE", $"127.0.0.1:{member.Port}")[0] != '-'));
+        Assert.Equal("+OK", leader.Ask("SET", "lock", "worker 77"));
+        Until(() => third.Ask("EXISTS", "lock") == ":1" && File.Exists(OwnProcess.PathOf("third/position")));
+        await third.DisposeAsync();
 
-        var file = OwnProcess.PathOf("data/lmdb/data.mdb");
+        var file = OwnProcess.PathOf("third/lmdb/data.mdb");
         var data = await File.ReadAllBytesAsync(file, TestContext.Current.CancellationToken);
         data[data.AsSpan().IndexOf("worker 77"u8)]++;
         await File.WriteAllBytesAsync(file, data, TestContext.Current.CancellationToken);
-        foreach (var command in (Testing.RespArgument[][])[["GET", "lock"], ["RAFTSNAPSHOT"], ["DELEX", "lock", "IFEQ", "worker 77"]])
-        {
-            var guest = await Guest.StartAsync("data");
-            ExpectNoReply(() => guest.Ask(command));
-            Assert.Contains("checksum", (await guest.EndAsync())?.Message, StringComparison.Ordinal);
-        }
-
-        Assert.Contains("checksum", (await Assert.ThrowsAnyAsync<IOException>(() => Guest.StartAsync("data"))).Message, StringComparison.Ordinal);
+        await using var again = await Guest.StartAsync("third", third.Port);
+        Assert.Equal(":10", leader.Ask("APPEND", "lock", "7"));
+        var reply = "";
+        Until(() => Record.Exception(() => reply = again.Ask("GET", "lock")) is null && reply[0] != '-');
+        Assert.Equal("\"worker 777\"", reply);
     });
 
     [Fact]

@@ -271,16 +271,6 @@ internal sealed record NodeOptions
         }
     }
 
-    /// <summary>Deletes the state, the log and the identity of the stopped node, and no backups.</summary>
-    public void DeleteState()
-    {
-        using var dataLock = DirectoryLock.Acquire(DataDirectory);
-        using var logLock = IsSameDirectory(LogDirectory, DataDirectory) ? null : DirectoryLock.Acquire(LogDirectory);
-        new RepairFiles(DataDirectory).Delete();
-        Store.Delete(DataDirectory);
-        ClusterRecovery.Forget(DataDirectory, LogDirectory);
-    }
-
     public bool IsOwnAddress(string address) => IsSameAddress(address, Advertise) || IsSameAddress(address, Listen.Reachable());
 
     /// <summary>The contradiction between settings, in words for the person who chose them; null when all is well.</summary>

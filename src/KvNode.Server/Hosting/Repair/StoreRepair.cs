@@ -72,6 +72,9 @@ internal sealed class StoreRepair : IScrubOutcomes
 
     public ScrubPasses Passes { get; }
 
+    /// <summary>The node has other members. During the replay only its note knows that.</summary>
+    public bool HasOthers => _engine.Status.Members is [_, ..] members ? members.Count > 1 : _note.Read() is not null;
+
     public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
 
     public string StoreDirectory => IsRepairing ? _files.NewStoreDirectory : _options.DataDirectory;
@@ -182,10 +185,10 @@ internal sealed class StoreRepair : IScrubOutcomes
 
     private void OnDamage(Exception damage)
     {
-        Health.Note(HealthState.Damaged, damage.Message);
+        Health.Note(HealthState.Damaged, StoreDamage.FindingOf(damage));
         if (_damageLines.TryLog(out var suppressed))
         {
-            Log.StoreDamaged(_log, damage.Message, suppressed);
+            Log.StoreDamaged(_log, StoreDamage.FindingOf(damage), suppressed);
         }
     }
 

@@ -1,4 +1,5 @@
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -14,11 +15,11 @@ internal sealed class Scrub
 
     /// <param name="share"><c>--scrub-share</c>.</param>
     /// <param name="fail">Ends the node.</param>
-    public Scrub(IConsensusEngine engine, Store store, StoreRepair repair, int share, Action<Exception> fail, ILogger log)
+    public Scrub(IConsensusEngine engine, Store store, ScrubPasses passes, StoreHealth health, IScrubOutcomes outcomes, int share, Action<Exception> fail, ILogger log)
     {
         Ranges = new HashedRanges(store);
-        Steps = new ScrubSteps(engine, store, Ranges, repair.Passes, repair.Health, repair, fail, log);
-        Scrubber = new Scrubber(engine, Steps, repair.Passes, share, _stopping.Token);
+        Steps = new ScrubSteps(engine, store, Ranges, passes, health, outcomes, fail, log);
+        Scrubber = new Scrubber(engine, Steps, passes, share, _stopping.Token);
         _rounds = new Rounds(Scrubber.RunRoundAsync);
     }
 

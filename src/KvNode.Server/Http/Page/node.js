@@ -18,6 +18,15 @@ function backupFacts(info, snapshots) {
         ["Archive", info.archive_error ? `${state}; ${info.archive_error}` : state, info.archive_error ? "bad" : isLate ? "warn" : ""]];
 }
 
+function scrubFacts(info) {
+    const others = info.scrub_last_pass_members > 1 ? `, compared among ${info.scrub_last_pass_members} members` : "";
+    const last = info.scrub_last_pass_time > 0 ? ago(info, info.scrub_last_pass_time * 1000) + others : "none yet";
+    const facts = [["Last scrub", info.scrub_in_progress === "1" ? `${last}; a pass is running` : last]];
+    if (info.store_health !== "ok") facts.push(["Store", `${info.store_health}: ${info.store_finding}`, "bad"]);
+    if (info.store_last_repair_time > 0) facts.push(["Last repair", ago(info, info.store_last_repair_time * 1000), "warn"]);
+    return facts;
+}
+
 function certificateFacts({ tls_certificate_days_left: days }) {
     return days === undefined ? []
         : [["Certificate", days < 0 ? "has expired" : `expires in ${span(days * 86_400_000)}`, days < 0 ? "bad" : days < 14 ? "warn" : ""]];
@@ -33,6 +42,7 @@ function showFacts(info, snapshots) {
         ["Memory", bytes(info.used_memory_rss)],
         ["On disk", `${bytes(info.store_file_bytes)} of data, ${bytes(info.raft_log_bytes)} of log`],
         ...backupFacts(info, snapshots),
+        ...scrubFacts(info),
         ...certificateFacts(info),
         ["A sync takes", `${duration(info.raft_log_sync_usec_avg)} on average, ${duration(info.raft_log_sync_usec_max)} at most`],
         ["Log", `term ${info.raft_term}, entry ${Number(info.raft_applied_index).toLocaleString("en")}`],

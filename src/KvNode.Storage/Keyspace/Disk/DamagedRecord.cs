@@ -5,8 +5,8 @@ internal static class DamagedRecord
 {
     /// <summary>Advice for the person who reads the message.</summary>
     public const string Remedy = "Keep these files. Let this node join its cluster again on new directories, restore a backup, or save the sound keys with kvnode salvage";
+    public const string RemedyOfKey = "Overwrite or delete the key";
 
-    private const string RemedyOfKey = "Overwrite or delete the key";
     private const string Mismatch = "does not match its checksum";
 
     /// <summary>For damage that is not of one record.</summary>
@@ -28,7 +28,7 @@ internal static class DamagedRecord
 
         var owner = OwnerOf(reader, key);
         var finding = $"{NameItem(key, owner)} {Mismatch}";
-        return owner is null ? Of(finding) : OfKey(owner, finding);
+        return owner is null ? Of(finding) : OfKey(owner, finding, isOfItem: true);
     }
 
     /// <summary>For a user key's value, or a replicated record.</summary>
@@ -46,7 +46,8 @@ internal static class DamagedRecord
     /// <summary>An item and the key of its collection, as far as they are known.</summary>
     public static string NameItem(DiskReader reader, ReadOnlySpan<byte> item) => NameItem(item, OwnerOf(reader, item));
 
-    private static DiskFormatException OfKey(byte[] key, string finding) => new($"the store is damaged: {finding}. {RemedyOfKey}") { Key = key };
+    private static DiskFormatException OfKey(byte[] key, string finding, bool isOfItem = false) =>
+        new($"the store is damaged: {finding}. {RemedyOfKey}") { Key = key, IsOfItem = isOfItem };
 
     private static byte[]? OwnerOf(DiskReader reader, ReadOnlySpan<byte> item) =>
         item.Length < Layout.ItemPrefixBytes ? null : reader.Owners.Find(reader, Layout.ReadId(item));

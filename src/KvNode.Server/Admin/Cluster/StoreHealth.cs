@@ -15,7 +15,7 @@ internal enum HealthState
     Repairing = 3,
 }
 
-/// <summary>What readers and the scrub have found in this node's store. A finding stays until a whole pass has met none. Any thread.</summary>
+/// <summary>Keeps the findings of readers and of the scrub in this node's store. A finding stays until a whole pass has met none. Any thread.</summary>
 internal sealed class StoreHealth
 {
     private readonly Lock _lock = new();

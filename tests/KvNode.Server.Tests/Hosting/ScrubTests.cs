@@ -1,0 +1,96 @@
+using KvNode.Raft.Tests.Transport;
+using KvNode.Server.Admin;
+using KvNode.Server.Hosting;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>The rules of the scrub. <c>RepairTests</c> of the cluster's tests runs them on real nodes.</summary>
+public sealed class ScrubTests
+{
+    private static readonly byte[] Middle = [1];
+    private static readonly TimeSpan Day = TimeSpan.FromDays(1);
+
+    private readonly ManualTime _time = new();
+    private readonly StoreHealth _health = new();
+
+    /// <param name="digests">A letter for each member from 1 on; a dash: it has not answered. Member 1 judges itself.</param>
+    /// <param name="voters">The digits of each set of voters.</param>
+    [Theory]
+    [InlineData("aaa", "123", "Agreed")]
+    [InlineData("aab", "123", "Agreed")]
+    [InlineData("aa-", "123", "Agreed")]
+    [InlineData("abb", "123", "Outvoted")]
+    [InlineData("ab-", "123", "Disputed")]
+    [InlineData("abc", "123", "Disputed")]
+    [InlineData("a--", "123", "Uncompared")]
+    [InlineData("ab", "12", "Disputed")]
+    [InlineData("abb--", "12345", "Disputed")]
+    [InlineData("aabbb", "12345", "Outvoted")]
+    [InlineData("abb", "12", "Disputed")]
+    [InlineData("abb", "1", "Agreed")]
+    [InlineData("ab", "2", "Outvoted")]
+    [InlineData("abba-", "123 145", "Disputed")]
+    public void OnlyAMajorityOfAllVotersOverrulesAMember(string digests, string voters, string verdict)
+    {
+        var byMember = digests.Index().Where(static pair => pair.Item != '-').ToDictionary(static pair => (ulong)pair.Index + 1, static pair => (ulong)pair.Item);
+        var vote = RangeVote.Of(1, byMember, [.. voters.Split(' ').Select(static set => set.Select(static digit => (ulong)(digit - '0')).ToList())]);
+        Assert.Equal(verdict, vote.Verdict.ToString());
+    }
+
+    [Fact]
+    public void APassFollowsTheStartAndThenEachInterval()
+    {
+        var passes = new ScrubPasses(_health, Day, _time);
+        Assert.False(passes.IsDue);
+        _time.Advance(Limits.ScrubFirstDelay);
+        Assert.True(passes.IsDue);
+        Assert.Null(passes.NoteStep([], Middle, records: 5, findings: 0, members: 3));
+        Assert.False(passes.IsDue);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.Equal((12, 2, true), passes.NoteStep(Middle, [], records: 7, findings: 0, members: 2) is { } pass ? (pass.Records, pass.Members, pass.IsClean) : default);
+        _time.Advance(Day - TimeSpan.FromSeconds(61));
+        Assert.False(passes.IsDue);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(passes.IsDue);
+    }
+
+    [Fact]
+    public void APassWithAMissedOrUncomparedStepIsNotWhole()
+    {
+        var passes = new ScrubPasses(_health, Day, _time);
+        _time.Advance(Limits.ScrubFirstDelay);
+        Assert.Null(passes.NoteStep(Middle, [], records: 1, findings: 0, members: 3));
+        Assert.Null(passes.NoteStep([], Middle, records: 1, findings: 0, members: 3));
+        Assert.Null(passes.NoteStep([2], [], records: 1, findings: 0, members: 3));
+        Assert.Null(passes.NoteStep([], Middle, records: 1, findings: 0, members: 0));
+        Assert.Equal(Middle, passes.Next);
+        Assert.Null(passes.NoteStep(Middle, [], records: 1, findings: 0, members: 3));
+        _time.Advance(Limits.ScrubFirstDelay);
+        Assert.Equal((0, true), (passes.Count, passes.IsDue));
+    }
+
+    [Fact]
+    public void AFindingStaysUntilAWholePassHasMetNone()
+    {
+        var passes = new ScrubPasses(_health, Day, _time);
+        _ = passes.NoteStep([], Middle, records: 1, _health.Findings, members: 1);
+        _health.Note(HealthState.Damaged, "a read");
+        Assert.False(passes.NoteStep(Middle, [], records: 1, _health.Findings, members: 1)!.IsClean);
+        Assert.Equal((HealthState.Damaged, false), (_health.State, passes.IsDue));
+        _time.Advance(Limits.ScrubPauseAfterFinding);
+        Assert.True(passes.IsDue);
+        Assert.True(passes.NoteStep([], [], records: 1, _health.Findings, members: 1)!.IsClean);
+        Assert.Equal((HealthState.Ok, ""), (_health.State, _health.Finding));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void WithoutAnIntervalOnlyARepairMakesAPassDue(bool isRepaired)
+    {
+        var passes = new ScrubPasses(_health, TimeSpan.Zero, _time) { IsOnProbation = isRepaired };
+        _time.Advance(Day);
+        Assert.Equal(isRepaired, passes.IsDue);
+    }
+}
