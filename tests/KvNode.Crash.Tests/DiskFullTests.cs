@@ -166,6 +166,31 @@ public sealed class DiskFullTests : IDisposable
     }
 
     [Fact]
+    public void ANodeThatCanBeAShardLetsItsUserDeleteTheirWayOut()
+    {
+        Mount("128m");
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--cluster-mode", "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        Waiting.Until(() => File.Exists(Path.Combine(_mount, "data", "store.reserve")), "the node keeps no space");
+        var stored = 0;
+        Waiting.Until(
+            () =>
+            {
+                stored = FillUntilRefused(client, stored);
+                return client.Text("SET", "a", "b").Contains("kept for a move of slots", StringComparison.Ordinal);
+            },
+            "the node does not release its space");
+
+        // The node refuses deletions while it repeats a failed flush.
+        for (var i = 0; i < stored * 9 / 10; i++)
+        {
+            Waiting.Until(() => client.Text("DEL", Key(i)) == ":1", "a deletion is refused");
+        }
+
+        SetWhenAccepted(client, "resumed", [1]);
+    }
+
+    [Fact]
     public void DeletionsPassBesideRefusedWritesAndAfterAKill()
     {
         Mount("64m");

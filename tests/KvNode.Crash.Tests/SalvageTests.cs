@@ -81,9 +81,9 @@ public sealed class SalvageTests : IDisposable
     [Fact]
     public void TheReplayEndsBeforeAnEntryThatNeedsLostSettings()
     {
-        _data.Fill("CONFIG SET work-budget 7654321");
+        _data.Fill("CONFIG SET work-budget 7654");
         WriteAndKill("INCR a");
-        _data.Rot("7654321");
+        _data.Rot("7654");
         var lines = Salvage(ExitCodes.BadData);
         Assert.StartsWith("lost: system record", lines[0], StringComparison.Ordinal);
         Assert.StartsWith("lost: all writes after entry", lines[1], StringComparison.Ordinal);

@@ -86,7 +86,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? WriteRefusal => store.WriteRefusal;
 
-    public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.WriteRefusal == DiskReserve.Refusal && _reserveWrites.AreAllOf(payload);
+    public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.Reserve.AdmitsDeletions && _reserveWrites.AreAllOf(payload);
 
     public bool IsMakingRoom => store.IsMakingRoom;
 

@@ -432,7 +432,7 @@ internal sealed class Node : IAsyncDisposable
         await _repair.StartEngineAsync();
         _store.EndReplay();
 
-        // A node that can be a shard keeps its last space for a move of slots.
+        // A node that can be a shard keeps its last space in a file, for a move of slots or for deletions (Shards/Moves/Room).
         _store.Reserve.Begin(_options.IsClusterMode ? 0 : _options.DiskReservePercent);
         DirectoryLock[] locks = [.. new[] { _store.DirectoryLock, _dataLock, _logLock }.OfType<DirectoryLock>()];
         _files.Begin(new FileWatch.Parts(_store, _engine, _machine, locks, () => NodeWork.Queue(static ports => _ = ports.StopAsync(), _listeners)));

@@ -26,8 +26,25 @@ internal sealed record HomeNote(ulong Cluster, string Place, string[] Members)
     /// <inheritdoc cref="Commands.Table.Features.ICopyCheck.IsClaimed"/>
     public bool IsClaimed { get; init; }
 
-    public string Text => Lines("cluster", $"{Cluster:x16}") + Lines("place", Place) + Lines("member", Members)
-        + Lines("copy", Evidence is null ? [] : [Evidence]) + Lines("own", OwnTies) + Lines("claimed", IsClaimed ? ["yes"] : []);
+    public string Text
+    {
+        get
+        {
+            var text = Lines("cluster", $"{Cluster:x16}") + Lines("place", Place) + Lines("member", Members);
+            if (Evidence is not null)
+            {
+                text += Lines("copy", Evidence);
+            }
+
+            text += Lines("own", OwnTies);
+            if (IsClaimed)
+            {
+                text += Lines("claimed", "yes");
+            }
+
+            return text;
+        }
+    }
 
     public static string Lines(string word, params string[] values) => string.Concat(values.Select(value => $"{word} {value.ReplaceLineEndings(" ")}\n"));
 

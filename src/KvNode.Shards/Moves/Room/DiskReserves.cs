@@ -3,10 +3,11 @@ using KvNode.Shards.Moves.Core;
 
 namespace KvNode.Shards.Moves.Room;
 
-/// <summary>Each member's job that keeps the <see cref="LogReserve"/> and the <see cref="StoreReserve"/>. Only urgent proposals get released space.</summary>
+/// <summary>Each member's job that keeps the <see cref="LogReserve"/> and the <see cref="StoreReserve"/>. Only urgent proposals get released space,
+/// and deletions while no move needs it.</summary>
 internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
 {
-    public const string Refusal = "the disk is full, and its last space is kept for a move of slots";
+    public const string Refusal = "the disk is full, and its last space is kept for a move of slots, or for commands that delete";
 
     private readonly LogReserve _log = new(host, time);
     private readonly StoreReserve _store = new(host, time);
@@ -24,6 +25,7 @@ internal sealed class DiskReserves(IFeatureHost host, TimeProvider time)
             Try(_log.Adjust, isMoving);
             Try(_store.Adjust, isMoving);
             host.Store.OutsideRefusal = _log.IsReleased || _store.IsReleased ? Refusal : null;
+            host.Store.Reserve.OwnerSparesDeletions = _store.IsReleased && !isMoving && state.Leftovers.Slots.IsEmpty;
 
             // A leader that becomes full hands over. A full successor stays, because each new leader begins the copy anew.
             _firstFullTerm = host.Store.WriteRefusal is null ? null : _firstFullTerm ?? host.RaftStatus.Term;

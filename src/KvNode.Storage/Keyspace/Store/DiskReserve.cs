@@ -20,6 +20,17 @@ public sealed class DiskReserve
     /// <summary>The store refuses writes to keep the reserve.</summary>
     public bool IsInUse => _isInUse;
 
+    /// <summary>For an owner that keeps space in another way, and has no <see cref="Begin"/> with a percent: its <see cref="Store.OutsideRefusal"/>
+    /// spares deletions, as the reserve's own does.</summary>
+    public bool OwnerSparesDeletions
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>The store refuses writes, but not those that only delete.</summary>
+    public bool AdmitsDeletions => _store.WriteRefusal == Refusal || (OwnerSparesDeletions && _store.FlushError is null);
+
     /// <summary>The disk is short of space, so each flush takes only a part of what is left.</summary>
     public bool LimitsFlushes => _limitsFlushes;
 
@@ -38,7 +49,7 @@ public sealed class DiskReserve
     public void Poll()
     {
         Update();
-        if (_isInUse && _store.AppliedIndex > _store.DurableIndex)
+        if ((_isInUse || OwnerSparesDeletions) && _store.AppliedIndex > _store.DurableIndex)
         {
             _store.RequestFlush();
         }
