@@ -1,4 +1,3 @@
-using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;
 
 namespace KvNode.Storage.Salvage;
