@@ -1,6 +1,5 @@
 using KvNode.Commands;
 using KvNode.Commands.Types;
-using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;

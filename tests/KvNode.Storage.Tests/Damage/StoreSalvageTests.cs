@@ -8,7 +8,7 @@ using static KvNode.Storage.Tests.SampleStore;
 namespace KvNode.Storage.Tests;
 
 /// <summary>A salvage saves only true values, and lists each key that it does not save.</summary>
-public sealed class SalvageTests : IDisposable
+public sealed class StoreSalvageTests : IDisposable
 {
     private readonly DiskTestDirectory _directory = new();
     private readonly byte[] _sound;
@@ -16,7 +16,7 @@ public sealed class SalvageTests : IDisposable
     // The keys of the last commit and of the one before it, by applied index.
     private readonly Dictionary<ulong, Dictionary<(int Database, string Key), string>> _truths = [];
 
-    public SalvageTests()
+    public StoreSalvageTests()
     {
         var sample = new SampleStore(Source, PageScope.Leaves);
         sample.Fill();
