@@ -28,7 +28,8 @@ internal sealed class TableCopy(int table, InstallWriter writer, DiskCursor item
         var key = record.Name is { } name && name.Length >= prefixBytes ? name[prefixBytes..] : null;
         if (record.Record is null || ValueHead.Verify(record.Name, record.Record, layouts) is not null)
         {
-            _damaged.Add(key);
+            // A wrong length gives a name that the record cannot have had.
+            _damaged.Add(key is { Length: > 0 and <= StoreLimits.KeyBytesMax } ? key : null);
             return;
         }
 

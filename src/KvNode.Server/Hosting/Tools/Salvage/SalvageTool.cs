@@ -1,6 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Types;
-using KvNode.Raft;
+using KvNode.Native;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
 using KvNode.Storage.Salvage;
