@@ -73,7 +73,7 @@ public sealed class DiskReserve
     {
         try
         {
-            var drive = new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!);
+            var drive = _store.Files.Drive;
             var store = _store.Status;
             var space = new VolumeSpace(drive.TotalSize, drive.AvailableFreeSpace, store.FreeBytes, store.LiveBytes, store.BufferSizeBytes);
             return hasFlushFailed ? space with { FreeBytes = 0, FreePageBytes = 0 } : space;

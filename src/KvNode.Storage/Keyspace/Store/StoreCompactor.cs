@@ -26,7 +26,7 @@ public sealed class StoreCompactor
     /// <summary>For tests: another source of the disk's free bytes.</summary>
     internal Func<long>? FreeBytesOverride { get; set; }
 
-    internal long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.Files.CompactionFolder)!).AvailableFreeSpace;
+    internal long FreeBytes => FreeBytesOverride?.Invoke() ?? _store.Files.Drive.AvailableFreeSpace;
 
     /// <summary>Deletions are on their way into the file, as right after a FLUSHALL on a full disk. The run looks for its room when they have arrived.</summary>
     private bool IsShrinking => _store.Flusher.HasRemovals || (_store.AppliedIndex > _store.DurableIndex && _store.Reserve.Bytes > FreeBytes / 2);

@@ -51,6 +51,9 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
     /// <summary>Inside LMDB's folder, so that it is on the same file system whatever is mounted or linked there.</summary>
     public string CompactionFolder => Path.Combine(directory, DiskFolder, CompactFolder);
 
+    /// <summary>The file system of the data file.</summary>
+    public DriveInfo Drive => new(Path.Combine(directory, DiskFolder));
+
     /// <summary>The copy of a compaction is still in its folder, so it has not become the store's file.</summary>
     public bool HasCompactionFile => File.Exists(Path.Combine(CompactionFolder, DataFile));
 
