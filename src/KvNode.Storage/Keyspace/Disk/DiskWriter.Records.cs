@@ -7,6 +7,11 @@ namespace KvNode.Storage;
 // Each put and delete of a physical record goes through here: straight to LMDB, or by way of the SplitGuard.
 internal sealed partial class DiskWriter
 {
+    // A longer value costs more to copy twice than its key to search twice.
+    private const int JoinedBytesMax = 1024;
+
+    private readonly byte[] _joined = new byte[JoinedBytesMax];
+
     // The guard's answer for this transaction.
     private bool _isGuarded;
 
@@ -14,6 +19,15 @@ internal sealed partial class DiskWriter
     private void PutPhysical(int table, ReadOnlySpan<byte> physical, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail = default)
     {
         var cursor = Cursor(table);
+
+        // The flush reads a record before it replaces it. That search has verified the place, and LMDB's cursor is still there.
+        if (!_isGuarded && value.Length + tail.Length <= JoinedBytesMax && cursor.Records.HasFound(physical))
+        {
+            value.CopyTo(_joined);
+            tail.CopyTo(_joined.AsSpan(value.Length));
+            Check(cursor.Records.Replace(physical, _joined.AsSpan(0, value.Length + tail.Length)), "put");
+            return;
+        }
 
         // Appending skips the search from the root and leaves full pages behind instead of half-full ones.
         if (table != Tables.Buckets && cursor.TryRaiseGreatest(physical))
