@@ -75,12 +75,9 @@ public sealed class StoreInstall : IDisposable
         _store = store;
         _manifest = manifest;
         _directory = directory;
-        _diskOptions = new DiskOptions
+        _diskOptions = store.Options.OfDisk() with
         {
-            MapBytes = store.Options.MapBytes,
-            VerifiesGaps = true,
             MapBytesFloor = Math.Min(store.Options.MapBytes, MapBytesFloor),
-            Damaged = store.Options.Damaged,
             Pages = store.Disk.Options.Pages,
         };
         _loader = NodeWork.NewThread("kv-install", RunLoader);

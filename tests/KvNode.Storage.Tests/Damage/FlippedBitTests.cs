@@ -69,7 +69,17 @@ public sealed class FlippedBitTests : IDisposable
         _ = ExpiryKey.Write(late, StartMs + 1900, ExpiryKey.Table(entry.Key), ExpiryKey.UserKey(entry.Key));
         var data = _sound.ToArray();
         late.CopyTo(data, entry.At);
-        ExpectReport(data, static store => Flush(store, StartMs + 2000, static view => view.SetString("new"u8, "1"u8)));
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+        var sample = new SampleStore(_directory.Path, PageScope.Branches);
+        using (var store = sample.Open())
+        {
+            _ = Flush(store, StartMs + 2000, static view => view.SetString("new"u8, "1"u8));
+            Assert.Equal("True", Read(store, view => $"{view.Exists(ExpiryKey.UserKey(entry.Key))}"));
+        }
+
+        // The key has its true record in the index again.
+        Assert.Contains("is not due", Assert.Single(sample.Damage).Message, StringComparison.Ordinal);
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
     }
 
     [Fact]

@@ -31,6 +31,9 @@ internal sealed class SampleStore(string directory, PageScope scope)
     /// <summary>By question.</summary>
     public Dictionary<string, string> Answers { get; } = [];
 
+    /// <summary>All that the store has reported.</summary>
+    public ConcurrentQueue<Exception> Damage { get; } = [];
+
     public static byte[] Bytes(string text) => Encoding.Latin1.GetBytes(text);
 
     /// <summary>Each flush leaves old copies of pages and values in the file.</summary>
@@ -80,7 +83,21 @@ internal sealed class SampleStore(string directory, PageScope scope)
         }
     }
 
-    public Store Open() => Store.Open(directory, new StoreOptions { Layouts = Layouts, MapBytes = 64 << 20, Fatal = _fatal.Enqueue, StartScope = scope });
+    public Store Open() => Store.Open(directory, new StoreOptions { Layouts = Layouts, MapBytes = 64 << 20, Fatal = _fatal.Enqueue, Damaged = Damage.Enqueue, StartScope = scope });
+
+    /// <summary>The stored keys whose value or items cannot be read.</summary>
+    public List<(int Database, byte[] Key)> FindUnreadable(Store store)
+    {
+        ReadAll(store, "unreadable");
+        string[] questions = ["key", "items"];
+        return
+        [
+            .. from database in Databases
+               from i in Numbers(database)
+               where i % 2 == 0 && questions.Any(question => Answers.GetValueOrDefault($"unreadable database {database} {question} {i}") == Reported)
+               select (database, KeyOf(i)),
+        ];
+    }
 
     /// <summary>Notes an answer, or that the store has reported damage in the way that ends a node with exit code 65.</summary>
     public string Ask(string question, Func<string> answer)
@@ -252,7 +269,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
         WriteMap(view, KeyOf(12), seed: 9, items: 30, hasTimes: false);
     });
 
-    private void ReadAll(Store store, string phase)
+    public void ReadAll(Store store, string phase)
     {
         _ = Ask($"{phase} snapshot", () => store.ComputeDigest().ToString());
         foreach (var database in Databases)

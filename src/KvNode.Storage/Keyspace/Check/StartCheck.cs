@@ -19,7 +19,7 @@ internal sealed class StartCheck(string path, PageScope? scope)
         // The keyspace creates a missing file, and refuses one that has lost its end.
         if (File.Exists(path) && CutFile.Find(path) is null)
         {
-            Verify(_scope);
+            Verify(path, _scope);
         }
     }
 
@@ -27,7 +27,7 @@ internal sealed class StartCheck(string path, PageScope? scope)
     /// <inheritdoc cref="VerifyPages" path="/exception"/>
     public void VerifyOpened(DiskKeyspace disk)
     {
-        disk.BeforeFirstWrite = _scope < PageScope.Branches ? () => Verify(PageScope.Branches) : null;
+        disk.BeforeFirstWrite = _scope < PageScope.Branches ? () => Verify(path, PageScope.Branches) : null;
         var reader = disk.RentReader();
         try
         {
@@ -42,14 +42,11 @@ internal sealed class StartCheck(string path, PageScope? scope)
         }
     }
 
-    private static PageScope ScopeOf(FileInfo file) => (file.Exists ? file.Length : 0) switch
-    {
-        <= StoreLimits.LeavesCheckedFileBytesMax => PageScope.Leaves,
-        <= StoreLimits.BranchesCheckedFileBytesMax => PageScope.Branches,
-        _ => PageScope.Roots,
-    };
+    /// <summary>Checks an open file at any later time. A write transaction may be under way, because it changes no page of the committed state.</summary>
+    /// <inheritdoc cref="VerifyPages" path="/exception"/>
+    public static void VerifyLeaves(string path) => Verify(path, PageScope.Leaves);
 
-    private void Verify(PageScope pages)
+    private static void Verify(string path, PageScope pages)
     {
         var findings = new Findings();
         _ = PageCheck.Run(path, findings, out _, CancellationToken.None, scope: pages);
@@ -58,4 +55,11 @@ internal sealed class StartCheck(string path, PageScope? scope)
             throw DamagedRecord.Of(findings.Lines[0]);
         }
     }
+
+    private static PageScope ScopeOf(FileInfo file) => (file.Exists ? file.Length : 0) switch
+    {
+        <= StoreLimits.LeavesCheckedFileBytesMax => PageScope.Leaves,
+        <= StoreLimits.BranchesCheckedFileBytesMax => PageScope.Branches,
+        _ => PageScope.Roots,
+    };
 }

@@ -125,6 +125,17 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
     }
 
+    /// <summary>As <see cref="StoredHead"/>, for a flush. Empty: the value is rotten, and the flush may go on.</summary>
+    public ReadOnlySpan<byte> HeadUnlessRotten
+    {
+        get
+        {
+            var record = Value;
+            var isTrusted = record.Length > ReadVerifier.ShortBytesMax || _reader.VerifyOrPass(FurtherKeys.TreeOf(Table), Name, record);
+            return isTrusted ? record[..^RecordChecksum.Bytes] : default;
+        }
+    }
+
     /// <summary>Verifies the record at the position if it is not long.</summary>
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -161,7 +172,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         // A link has no checksum of its own.
         if (_place == Place.Record && _depth > 0 && Table != Tables.Expiry && Value.Length < StoreLimits.LongValueBytes)
         {
-            _ = Stored;
+            _ = _reader.VerifyOrPass(FurtherKeys.TreeOf(Table), Name, Value);
         }
     }
 

@@ -52,6 +52,7 @@ internal sealed class DiskKeyspace : IDisposable
         _directory = directory;
         _options = options;
         _verifier = new ReadVerifier(options.Damaged);
+        Rotten = new RottenRecords(this);
         _environment = environment;
         _databases = databases;
         _map = environment.Map;
@@ -79,6 +80,8 @@ internal sealed class DiskKeyspace : IDisposable
 
     public FileId? DataFileId { get; }
 
+    public RottenRecords Rotten { get; }
+
     /// <summary>Not all of the data is in memory: a look at some pages says so, or a read of the last seconds. Cheap; any thread.</summary>
     public bool HasColdPages
     {
@@ -99,7 +102,7 @@ internal sealed class DiskKeyspace : IDisposable
     /// <summary>The data file is a symbolic link.</summary>
     public bool IsLinked => new FileInfo(DataPath).LinkTarget is not null;
 
-    private string DataPath => Path.Combine(_directory, DataFile);
+    public string DataPath => Path.Combine(_directory, DataFile);
 
     /// <summary>Opens or creates the keyspace in a directory that no other process uses (see
     /// <see cref="DirectoryLock"/>).</summary>
@@ -150,6 +153,14 @@ internal sealed class DiskKeyspace : IDisposable
         BeforeFirstWrite = null;
         _writer.Begin(_environment.BeginWrite(), _databases);
         return _writer;
+    }
+
+    /// <summary>Begins a write transaction that lives with <see cref="Rotten"/> records. Any other one fails at the first of them.</summary>
+    public DiskWriter BeginFlush()
+    {
+        var writer = BeginWrite();
+        writer.Before.Rotten = Rotten;
+        return writer;
     }
 
     /// <summary>Lets the next transaction use the pages that the last one has replaced. LMDB keeps them for its older meta page until one more

@@ -34,6 +34,9 @@ internal sealed record DiskOptions
 
     /// <summary>Told when a reader finds a damaged record, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
+
+    /// <summary>Reads all leaves of the data file with this path, and throws if a page has two owners. See <see cref="RottenRecords"/>.</summary>
+    public Action<string>? VerifyLeaves { get; init; }
 }
 
 /// <summary>Size and use of the disk half, for INFO. Numbers are of one moment, not of one instant.</summary>

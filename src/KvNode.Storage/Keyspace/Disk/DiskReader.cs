@@ -49,6 +49,9 @@ internal sealed class DiskReader(
     /// <summary>Others wait for the thread that reads, so a walk over many long names ends early. Each new picture is without it.</summary>
     public bool IsPrompt { get; set; }
 
+    /// <summary>Set: the reader serves a flush, and asks here before it fails at a rotten neighbor.</summary>
+    public RottenRecords? Rotten { get; set; }
+
     /// <inheritdoc cref="MappedFile.HasColdPages"/>
     public bool HasColdPages => _trees.File.HasColdPages;
 
@@ -162,12 +165,16 @@ internal sealed class DiskReader(
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
-        {
-            _trees.ThrowCold();
-        }
-
+        Need(record);
         _verifier.Verify(this, table, key, record);
+    }
+
+    /// <summary>As <see cref="Verify"/>, for a caller that can do without the value if it serves a flush.</summary>
+    /// <returns>False: the value is rotten, and the flush may go on. See <see cref="RottenRecords.Pass"/>.</returns>
+    public bool VerifyOrPass(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        Need(record);
+        return VerifyCachedOrPass(table, key, record);
     }
 
     /// <summary>Reads a key of any length. The value is as on disk, checksum included.</summary>
@@ -238,11 +245,16 @@ internal sealed class DiskReader(
         return _verifier.Report(DamagedRecord.Of(finding));
     }
 
-    /// <summary>Names a damaged record. The search for an item's key verifies no gap, because it could meet the same record there.</summary>
+    /// <summary>Names a damaged record. The search for an item's key verifies no gap, because it could meet the same record there.
+    /// It waits for cold pages, because a caller that only warms pages expects no <see cref="ColdPageException"/>.</summary>
     internal DiskFormatException Describe(int table, scoped ReadOnlySpan<byte> key)
     {
         var gaps = _trees.Gaps;
+        var cold = Cold;
+        var isPrompt = IsPrompt;
         _trees.Gaps = null;
+        Cold = null;
+        IsPrompt = false;
         _trees.WasInterrupted = true;
         try
         {
@@ -251,6 +263,8 @@ internal sealed class DiskReader(
         finally
         {
             _trees.Gaps = gaps;
+            Cold = cold;
+            IsPrompt = isPrompt;
         }
     }
 
@@ -273,6 +287,21 @@ internal sealed class DiskReader(
         if (keys != CountKeys(table).Keys)
         {
             throw ReportDamage($"table {table} has {keys} keys, and should have {CountKeys(table).Keys}");
+        }
+    }
+
+    /// <summary>A record has this name. Neither it nor its neighbors are verified, and the reader waits for cold pages.</summary>
+    internal bool Holds(int table, scoped ReadOnlySpan<byte> key)
+    {
+        var (gaps, cold) = (_trees.Gaps, Cold);
+        (_trees.Gaps, Cold) = (null, null);
+        try
+        {
+            return TryGet(table, key, out _);
+        }
+        finally
+        {
+            (_trees.Gaps, Cold) = (gaps, cold);
         }
     }
 
@@ -364,7 +393,7 @@ internal sealed class DiskReader(
 
         if (!Layout.IsLink(key) || record.Length != Layout.BucketIdBytes)
         {
-            _verifier.Verify(this, table, key, record);
+            _ = VerifyCachedOrPass(table, key, record);
             return true;
         }
 
@@ -376,6 +405,33 @@ internal sealed class DiskReader(
         catch (ColdPageException)
         {
             return false;
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool VerifyCachedOrPass(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        if (_verifier.IsSound(key, record))
+        {
+            return true;
+        }
+
+        if (Rotten is null)
+        {
+            throw _verifier.Report(Describe(table, key));
+        }
+
+        Rotten.Pass(this, table, key, record);
+        return false;
+    }
+
+    /// <summary>Reads the cold pages of a long record together.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void Need(ReadOnlySpan<byte> record)
+    {
+        if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
+        {
+            _trees.ThrowCold();
         }
     }
 

@@ -88,6 +88,27 @@ internal sealed partial class DiskWriter : IDisposable
         return Take(cursor.Records, out value);
     }
 
+    /// <summary>Reads a value or an item that the flush cannot do without, and leaves its checksum out. It mends one wrong bit.</summary>
+    /// <exception cref="DiskFormatException">The damage is heavier.</exception>
+    public bool TryGetMended(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    {
+        if (!TryGet(table, key, out stored))
+        {
+            return false;
+        }
+
+        var name = NameOf(table, key);
+        var tree = FurtherKeys.TreeOf(table);
+        if (!RecordChecksum.Matches(name, stored))
+        {
+            _owner.Rotten.Pass(Before, tree, name, stored);
+            stored = WrongBit.Mend(name, stored) ?? throw Before.Describe(tree, name);
+        }
+
+        stored = stored[..^RecordChecksum.Bytes];
+        return true;
+    }
+
     /// <summary>Stores a value or an item with its checksum, replacing what the key held.</summary>
     public void PutStored(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
@@ -188,6 +209,10 @@ internal sealed partial class DiskWriter : IDisposable
             }
         }
 
+        // A wrong bit in its id may have moved the last item into the next collection.
+        Span<byte> next = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(next, Layout.ReadId(collectionId) + 1);
+        items.Verifier?.VerifyPlace(next);
         return true;
     }
 

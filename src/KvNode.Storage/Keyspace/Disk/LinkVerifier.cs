@@ -60,7 +60,7 @@ internal sealed class LinkVerifier(DiskReader reader)
     {
         if (!Layout.IsLink(_buckets.Key) && _buckets.Value.Length <= valueBytesMax)
         {
-            reader.Verify(table, NameAtCursor(link), _buckets.Value);
+            _ = reader.VerifyOrPass(table, NameAtCursor(link), _buckets.Value);
         }
     }
 

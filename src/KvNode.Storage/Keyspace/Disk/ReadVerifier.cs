@@ -23,11 +23,15 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (record.Length > ShortBytesMax ? !IsLongSound(key, record) : !RecordChecksum.Matches(key, record))
+        if (!IsSound(key, record))
         {
             Throw(reader, table, key);
         }
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
+        record.Length > ShortBytesMax ? IsLongSound(key, record) : RecordChecksum.Matches(key, record);
 
     private bool IsLongSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {

@@ -16,6 +16,9 @@ internal static class TimedIndex
     public const byte Counts = (byte)'c';
     public const byte Entries = (byte)'e';
 
+    /// <summary>Each entry begins so.</summary>
+    public static byte[] EntriesPrefix => Name(Entries, 0);
+
     /// <summary>The time under which a stored value is listed; 0: it is not.</summary>
     public static long TimeOf(ReadOnlySpan<byte> stored) =>
         stored.IsEmpty || !ValueHead.HasItemTimes(stored) ? 0 : ValueHead.Times(stored).IndexedMs(ValueHead.Info(stored).ExpireAtMs);
@@ -36,7 +39,7 @@ internal static class TimedIndex
     /// <summary>Walks the entries of all layers by time. Behind an item's prefix each is an <see cref="ExpiryKey"/>.</summary>
     /// <param name="from">An entry's name; null: from the first.</param>
     public static MergedCursor Scan(LayerStack layers, byte[]? from = null) =>
-        layers.ScanItems(Id, new KeyRange { Start = from ?? Name(Entries, 0), End = Name(Entries + 1, 0), HasEnd = true });
+        layers.ScanItems(Id, new KeyRange { Start = from ?? EntriesPrefix, End = Name(Entries + 1, 0), HasEnd = true });
 
     public static KeyCounts ReadCounts(DiskReader disk, int table)
     {
@@ -56,7 +59,7 @@ internal static class TimedIndex
             }
 
             var name = NameCounts(table);
-            var counts = changes[table] + (writer.TryGet(Tables.Items, name, out var old) ? Parse(old) : default);
+            var counts = changes[table] + (writer.TryGetMended(Tables.Items, name, out var old) ? Parse(old) : default);
             _ = ItemTimes.WriteNumber(record, counts.Keys);
             _ = ItemTimes.WriteNumber(record[sizeof(long)..], counts.Expiring);
             if (counts.Keys == 0)

@@ -49,6 +49,8 @@ internal sealed class FlushPass
     private readonly FlushSizes _sizes;
     private readonly FlushProgress _progress;
     private readonly ValueCompressor _compressor;
+    private readonly RottenRecords _rotten;
+    private readonly FlushHealer _healer;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
     /// <param name="progress">Told now and then which part of the work is done, from 0 to 1, and how many cold pages it has read.</param>
@@ -64,6 +66,8 @@ internal sealed class FlushPass
         _progress = new FlushProgress(part => progress(part, _warmer.ColdReads));
         _progress.Plan(_warmer.WarmDue(clockMs, DueKeysMax));
         _compressor = new ValueCompressor(writer.RaiseLevel, disk.Map.PageBytes);
+        _rotten = disk.Rotten;
+        _healer = new FlushHealer(writer, _rotten, _progress, _timedChanges);
     }
 
     /// <summary>The size of a write buffer. The lists of keys grow with it, because each full list is one more pass over its table.</summary>
@@ -112,6 +116,9 @@ internal sealed class FlushPass
         }
 
         WriteExpiries();
+
+        // The buffer may have given another key to the collection of a rotten head.
+        _lost.AddRange(_healer.FindOrphans().FindAll(id => _written.BinarySearch(id) < 0));
         foreach (var id in _lost)
         {
             _writer.PutSealed(RemovedKey(id), default);
@@ -130,6 +137,11 @@ internal sealed class FlushPass
         TimedIndex.AddCounts(_writer, _timedChanges);
         _timedChanges.AsSpan().Clear();
         _writer.WriteDatabases(_databases, _counts);
+        if (_healer.HasHealed || _rotten.HasNewItem)
+        {
+            _sizes.CountAnew();
+        }
+
         _progress.End();
         return isMore || budget <= 0 || !Sizes.IsComplete;
     }
@@ -162,7 +174,7 @@ internal sealed class FlushPass
             }
 
             var stored = isThere ? keys.Value : default;
-            Replace(keys.Table, keys.Key, isThere && buffer.Compresses ? _compressor.OfKey(keys.Table, keys.Key, stored) : stored);
+            _ = Replace(keys.Table, keys.Key, isThere && buffer.Compresses ? _compressor.OfKey(keys.Table, keys.Key, stored) : stored);
         }
     }
 
@@ -171,7 +183,7 @@ internal sealed class FlushPass
         while (ranges.MoveNext())
         {
             _progress.Step();
-            Replace(ranges.Table, ranges.Key, default);
+            _ = Replace(ranges.Table, ranges.Key, default);
             if (_lost.Count >= LostIdsMax)
             {
                 ListLost();
@@ -197,7 +209,8 @@ internal sealed class FlushPass
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
     /// <param name="stored">Empty: the key is gone.</param>
     /// <param name="isDue">True: the index of expiry says that the old value is due, and the caller has taken it out of the index.</param>
-    private void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isDue = false)
+    /// <returns>False: the key is not due, and stays. The index has no checksums, so only the key's own head decides.</returns>
+    private bool Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isDue = false)
     {
         if (IsFull(_oldExpiries) || IsFull(_newExpiries))
         {
@@ -206,8 +219,13 @@ internal sealed class FlushPass
 
         var expireAt = stored.IsEmpty ? 0 : ValueHead.ExpireAt(stored);
         var id = stored.IsEmpty ? 0 : ValueHead.CollectionId(stored);
-        var old = ReadOld(table, key, isDue);
+        var old = ReadOld(table, key);
         var existed = !old.IsEmpty;
+        if (isDue && !(existed && ValueHead.IsDue(old, _clockMs)))
+        {
+            return false;
+        }
+
         if (existed)
         {
             Count(table, default(KeyCounts) - KeyCounts.Of(old));
@@ -248,24 +266,27 @@ internal sealed class FlushPass
         {
             _ = _writer.Delete(table, key);
         }
+
+        return true;
     }
 
-    /// <summary>Reads and verifies the value that a key has. The index of expiry has no checksums, so only the key's own head says that it is due.</summary>
+    /// <summary>Reads and verifies the value that a key has.</summary>
     /// <returns>Empty: there is no such key.</returns>
-    private ReadOnlySpan<byte> ReadOld(int table, ReadOnlySpan<byte> key, bool isDue)
+    private ReadOnlySpan<byte> ReadOld(int table, ReadOnlySpan<byte> key)
     {
-        var exists = _writer.TryGet(table, key, out var record);
-        if (exists && ValueHead.Verify(_writer.NameOf(table, key), record, _layouts) is { } finding)
+        if (!_writer.TryGet(table, key, out var record))
         {
-            throw DamagedRecord.Of(_databases, table, key, finding);
+            return default;
         }
 
-        if (isDue && !(exists && ValueHead.ExpireAt(record) is var expireAt and not 0 && expireAt <= _clockMs))
+        var name = _writer.NameOf(table, key);
+        if (ValueHead.Verify(name, record, _layouts) is not { } finding)
         {
-            throw DamagedRecord.Of(_databases, table, key, "is not due, as the index of expiry says");
+            return record[..^RecordChecksum.Bytes];
         }
 
-        return exists ? record[..^RecordChecksum.Bytes] : default;
+        // A value that matches its checksum is not rotten, but of a form that this program does not know.
+        return RecordChecksum.Matches(name, record) ? throw DamagedRecord.Of(_databases, table, key, finding) : _healer.Heal(table, key, record);
     }
 
     /// <param name="old">Empty: there was no key.</param>
@@ -349,7 +370,8 @@ internal sealed class FlushPass
             using var items = _writer.Before.OpenCursor(Tables.Items);
             for (var more = items.SeekAtOrAfter(range.Range.Start); more && items.Key.SequenceCompareTo(range.Range.End) < 0; more = items.MoveNext())
             {
-                if (!range.Deletes(items.Key, items.StoredHead))
+                // Most ranges delete an item whatever its value, which may then be rotten.
+                if (!range.IsSolidAt(items.Key) && !range.Deletes(items.Key, items.StoredHead))
                 {
                     continue;
                 }
@@ -367,6 +389,8 @@ internal sealed class FlushPass
                     listed = 0;
                 }
             }
+
+            items.VerifyEnd(1);
         }
 
         Visit(doomed, listed, (_, name) => DeleteItem(name));
@@ -407,25 +431,46 @@ internal sealed class FlushPass
     private bool RemoveDueKeys()
     {
         var due = new KeyList();
+        DiskFormatException? wrong = null;
         bool isMore;
         while ((isMore = _writer.TryGetFirst(Tables.Expiry, default, out var first) && ExpiryKey.ExpireAt(first) <= _clockMs)
             && due.Count < DueKeysMax && !due.IsFull)
         {
-            if (!ExpiryKey.IsWellFormed(first))
+            if (ExpiryKey.IsWellFormed(first))
             {
-                throw DamagedRecord.Of($"the index of expiry has the record {KeyText.Show(first)}");
+                due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
+            }
+            else
+            {
+                wrong = DamagedRecord.Of($"the index of expiry has the record {KeyText.Show(first)}");
             }
 
-            due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
-            _ = _writer.Delete(Tables.Expiry, first);
+            if (!_writer.Delete(Tables.Expiry, first))
+            {
+                throw DamagedRecord.Of($"no search leads to the record {KeyText.Show(first)} of the index of expiry");
+            }
         }
 
         Visit(due, due.Count, (table, key) =>
         {
-            Replace(table, key, default, isDue: true);
-            Expired++;
+            if (Replace(table, key, default, isDue: true))
+            {
+                Expired++;
+            }
+            else
+            {
+                wrong = DamagedRecord.Of(_databases, table, key, "is not due, as the index of expiry says");
+            }
         });
-        return isMore;
+        if (wrong is null)
+        {
+            return isMore;
+        }
+
+        // The wrong record is gone. The true one may be due as well.
+        _rotten.Report(wrong);
+        _healer.CompleteExpiryIndex();
+        return true;
     }
 
     private void EmptyTable(int table, ref int budget)
@@ -433,7 +478,7 @@ internal sealed class FlushPass
         _warmer.WarmRange(table, default, budget);
         while (budget > 0 && _writer.TryGetFirst(table, default, out var key))
         {
-            Replace(table, key, default);
+            _ = Replace(table, key, default);
             budget--;
         }
     }

@@ -29,7 +29,7 @@ internal sealed class FlushSizes
         CountMore();
     }
 
-    public DiskSizes Sizes { get; }
+    public DiskSizes Sizes { get; private set; }
 
     /// <param name="old">Empty: there was no key.</param>
     /// <param name="stored">Empty: the key is gone.</param>
@@ -87,6 +87,9 @@ internal sealed class FlushSizes
         _owners.Clear();
     }
 
+    /// <summary>A change had a size that nobody knows. The next transactions count all data again. After all changes of this one.</summary>
+    public void CountAnew() => Sizes = BeginAnew(_writer);
+
     /// <summary>The last item of a collection without a head is gone.</summary>
     public void Forget(ulong id) => _ = _writer.DeleteSystem(DiskSizes.NameItems(id));
 
@@ -125,8 +128,10 @@ internal sealed class FlushSizes
                     return;
                 }
 
-                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
-                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(keys.StoredHead), OfItems(head));
+                // A rotten value counts nothing. The flush that replaces it counts anew.
+                var stored = keys.HeadUnlessRotten;
+                var head = HeadSize.Of(keys.Key.Length, stored);
+                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(stored), OfItems(head));
                 if (items > DiskSizes.WalkedItemsMax)
                 {
                     DiskSizes.WriteItems(_writer, head.Id, itemBytes);

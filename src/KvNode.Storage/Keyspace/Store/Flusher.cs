@@ -685,8 +685,13 @@ internal sealed class Flusher
                     _published.Layers.Disk.FreeReplacedPages();
                 }
 
+                _published.Layers.Disk.Rotten.RestoreName();
                 WriteToDisk(buffer);
                 return;
+            }
+            catch (MisnamedRecordException)
+            {
+                // The next round begins with the record's true name.
             }
             catch (PageFullException)
             {
@@ -705,7 +710,7 @@ internal sealed class Flusher
         var state = sealedState.State;
         var disk = _published.Layers.Disk;
         var run = new FlushRun(this, _bufferSize, _options, disk, buffer?.Bytes ?? 0);
-        var writer = disk.BeginWrite();
+        var writer = disk.BeginFlush();
         try
         {
             writer.Urgency = FindUrgency;
@@ -739,6 +744,7 @@ internal sealed class Flusher
             _scope.ThrowIfFailed();
             var isGuarded = writer.Guard.HasFailed;
             writer.Commit();
+            disk.Rotten.HasNewItem = false;
             _ = Interlocked.Add(ref _guardedFlushes, isGuarded ? 1 : 0);
             _size.Flushed(pass.Sizes, hadBuffer: buffer is not null, dueMs);
             _ = Interlocked.Add(ref _expiredKeys, pass.Expired);

@@ -9,6 +9,9 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
     private DiskCursor? _keys;
     private int _index = -1;
 
+    /// <summary>Stands for a rotten value, of which nobody knows whether it has expired: the tag of a string that never does.</summary>
+    private static ReadOnlySpan<byte> LastingHead => [(byte)ValueKind.String];
+
     /// <summary>The walk finds at most so many keys.</summary>
     public long KeysMax => _ranges.Keys;
 
@@ -24,7 +27,8 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
     {
         while (Step())
         {
-            if (_ranges.FindDeleting(Table, Key, written: 0, _keys!.StoredHead) == _ranges[_index]
+            var head = _keys!.HeadUnlessRotten;
+            if (_ranges.FindDeleting(Table, Key, written: 0, head.IsEmpty ? LastingHead : head) == _ranges[_index]
                 && buffer.LastWrite(ulong.MaxValue, Table, Key, KeyHash.Of(Table, Key)) == 0)
             {
                 return true;
@@ -42,6 +46,7 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
         var more = _keys?.MoveNext() ?? false;
         while (!more || (_ranges[_index].Range is { HasEnd: true } range && Key.SequenceCompareTo(range.End) >= 0))
         {
+            _keys?.VerifyEnd(1);
             _keys?.Dispose();
             _keys = null;
             if (++_index >= _ranges.Count)

@@ -68,8 +68,7 @@ public sealed class Store : IDisposable
             StoreFiles.DeleteUnfinished(directory);
             var check = new StartCheck(DataFileIn(directory), options.StartScope);
             check.VerifyPages();
-            disk = DiskKeyspace.Open(
-                FolderIn(directory), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Damaged, VerifiesGaps = true, Pages = options.Pages });
+            disk = DiskKeyspace.Open(FolderIn(directory), options.OfDisk());
             check.VerifyOpened(disk);
             return new Store(directory, options, directoryLock, disk);
         }

@@ -69,4 +69,6 @@ public sealed record StoreOptions
     /// <summary>Told when the flush thread cannot go on. It must end the process, or fail the
     /// <see cref="NodeScope"/>. Any thread, and perhaps several times.</summary>
     public required Action<Exception> Fatal { get; init; }
+
+    internal DiskOptions OfDisk() => new() { MapBytes = MapBytes, Pages = Pages, VerifiesGaps = true, Damaged = Damaged, VerifyLeaves = StartCheck.VerifyLeaves };
 }

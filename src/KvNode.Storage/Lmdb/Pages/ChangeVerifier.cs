@@ -1,6 +1,3 @@
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
-
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>Verifies the pages of one tree that LMDB is about to search or change. It lives as long as the write transaction.</summary>
@@ -60,7 +57,7 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     /// <summary>LMDB has found the key after <see cref="VerifyWay"/>.</summary>
     public void VerifyFound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (verifiesHits || MayHaveOwnPages(value))
+        if (verifiesHits || reader.File.MayHaveOwnPages(value))
         {
             VerifyInLeaf(key);
             return;
@@ -113,10 +110,6 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
         key.CopyTo(_key);
         _keyBytes = key.Length;
     }
-
-    /// <summary>A value with pages of its own begins right behind a page's header, where a leaf has its offsets.</summary>
-    private unsafe bool MayHaveOwnPages(ReadOnlySpan<byte> value) =>
-        (((byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(value)) - reader.File.Start) & (reader.File.PageBytes - 1)) == PageFile.HeaderBytes;
 
     private void EnterLeaf(ReadOnlySpan<byte> key)
     {

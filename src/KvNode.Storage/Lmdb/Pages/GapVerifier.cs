@@ -16,7 +16,7 @@ internal enum GapUse : byte
     /// <summary>A range begins or ends in the gap, and any name may have left the range. The value is read unless it is long.</summary>
     Walk,
 
-    /// <summary>A key is written. The value is read if it is in memory and not long.</summary>
+    /// <summary>A key is written. The value is read if it is in memory and not long, or as for <see cref="Lookup"/>.</summary>
     Change,
 }
 
@@ -120,7 +120,7 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     {
         GapUse.Lookup => IsOneBitApart(key, name),
         GapUse.Walk => value.Length < StoreLimits.LongValueBytes,
-        _ => value.Length < StoreLimits.LongValueBytes && reader.IsCached(value),
+        _ => (value.Length < StoreLimits.LongValueBytes && reader.IsCached(value)) || IsOneBitApart(key, name),
     };
 
     private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction, GapUse use)

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
 
@@ -68,6 +69,9 @@ internal sealed unsafe class MappedFile : IDisposable
     /// <summary>For tests: a slow disk in the place of the page cache.</summary>
     internal IColdDisk? Disk { get; set; }
 
+    /// <summary>A value with pages of its own begins right behind a page's header, where a leaf has its offsets. Outside of the map, any value may.</summary>
+    public bool MayHaveOwnPages(ReadOnlySpan<byte> value) => (OffsetOf(value) & (PageBytes - 1)) == PageFile.HeaderBytes;
+
     /// <summary>Whether a read at this address finds its page in memory.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsCached(byte* address)
@@ -95,6 +99,8 @@ internal sealed unsafe class MappedFile : IDisposable
 
         return true;
     }
+
+    public long OffsetOf(ReadOnlySpan<byte> bytes) => (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(bytes)) - Start;
 
     /// <summary>The kernel is asked again about all pages: it may have evicted some.</summary>
     public void Forget() => Volatile.Write(ref _epoch, _epoch + (1UL << 48));
