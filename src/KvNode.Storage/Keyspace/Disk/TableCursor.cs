@@ -31,7 +31,7 @@ internal sealed class TableCursor
     }
 
     /// <summary>A guarded change closes it, so nobody keeps it across a change.</summary>
-    public LmdbCursor Records => _records ??= _transaction.OpenCursor(_database);
+    public LmdbCursor Records => _records ?? Open();
 
     /// <summary>Null: the pages are trusted.</summary>
     public ChangeVerifier? Verifier { get; }
@@ -68,8 +68,7 @@ internal sealed class TableCursor
         return Records.MoveFirst();
     }
 
-    public bool IsAboveAll(ReadOnlySpan<byte> physical) =>
-        physical.SequenceCompareTo(_greatest.AsSpan(0, _greatestLength)) > 0;
+    public bool IsAboveAll(ReadOnlySpan<byte> physical) => NameOrder.Compare(physical, _greatest.AsSpan(0, _greatestLength)) > 0;
 
     /// <returns>True: the key is above all others, and the caller appends it.</returns>
     public bool TryRaiseGreatest(ReadOnlySpan<byte> physical)
@@ -95,6 +94,8 @@ internal sealed class TableCursor
         Array.Fill(key, byte.MaxValue);
         return key;
     }
+
+    private LmdbCursor Open() => _records = _transaction.OpenCursor(_database);
 
     private void Remember(ReadOnlySpan<byte> physical)
     {

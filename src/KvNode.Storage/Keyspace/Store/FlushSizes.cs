@@ -35,18 +35,14 @@ internal sealed class FlushSizes
     /// <param name="stored">Empty: the key is gone.</param>
     public void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
-        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
-        var isCounted = IsUsed(table) && Sizes.HasCounted(table, key);
-        if (after.Id != 0)
+        // Most writes replace a string by one with the same tag, so only the length can change.
+        if (old.IsEmpty || stored.IsEmpty || old[0] != stored[0] || !ValueHead.IsWholeString(stored))
         {
-            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            ReplaceHead(table, key, old, stored);
         }
-
-        if (isCounted)
+        else if (old.Length != stored.Length && IsCounted(table, key))
         {
-            var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
-                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(stored.Length - old.Length, ValueHead.ExpireAt(stored));
         }
     }
 
@@ -102,6 +98,25 @@ internal sealed class FlushSizes
 
         return new DiskSizes();
     }
+
+    private void ReplaceHead(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    {
+        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
+        var isCounted = IsCounted(table, key);
+        if (after.Id != 0)
+        {
+            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+        }
+
+        if (isCounted)
+        {
+            var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
+                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
+        }
+    }
+
+    private bool IsCounted(int table, ReadOnlySpan<byte> key) => IsUsed(table) && Sizes.HasCounted(table, key);
 
     private bool IsUsed(int table) => table == Tables.Replicated || _databases.Contains(table);
 

@@ -103,7 +103,7 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     }
 
     private bool IsInLeaf(ReadOnlySpan<byte> key) =>
-        !_leaf.IsMissing && (_lower is not { } lower || key.SequenceCompareTo(lower.Key) >= 0) && (_upper is not { } upper || key.SequenceCompareTo(upper.Key) < 0);
+        !_leaf.IsMissing && (_lower is not { } lower || NameOrder.Compare(key, lower.Key) >= 0) && (_upper is not { } upper || NameOrder.Compare(key, upper.Key) < 0);
 
     private void Remember(ReadOnlySpan<byte> key)
     {

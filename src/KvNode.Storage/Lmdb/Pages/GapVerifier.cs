@@ -72,7 +72,7 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
         var node = leaf[index];
         Require(leaf.Holds(node, reader.File.PageBytes));
         var isDone = TryVerifyRecord(tree, key, node, use);
-        Require((uint)(index + outward) >= (uint)leaf.Count || leaf[index + outward].Key.SequenceCompareTo(node.Key) * outward > 0);
+        Require((uint)(index + outward) >= (uint)leaf.Count || NameOrder.Compare(leaf[index + outward].Key, node.Key) * outward > 0);
         return isDone;
     }
 
@@ -158,14 +158,14 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
             if (index > 0)
             {
                 // The first node has no key.
-                Require(branch[index].Key.SequenceCompareTo(index > 1 ? branch[index - 1].Key : default) > 0);
-                Require(branch[index].Key.SequenceCompareTo(leaf[0].Key) <= 0);
+                Require(NameOrder.Compare(branch[index].Key, index > 1 ? branch[index - 1].Key : default) > 0);
+                Require(NameOrder.Compare(branch[index].Key, leaf[0].Key) <= 0);
             }
 
             if (index + 1 < branch.Count)
             {
                 isLast = false;
-                Require(branch[index + 1].Key.SequenceCompareTo(leaf[leaf.Count - 1].Key) > 0);
+                Require(NameOrder.Compare(branch[index + 1].Key, leaf[leaf.Count - 1].Key) > 0);
             }
 
             Require(!isLast || branch.IsWhole(reader.File.PageBytes));

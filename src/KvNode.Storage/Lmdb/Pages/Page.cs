@@ -89,7 +89,7 @@ internal readonly unsafe struct Page(byte* start)
         for (var i = IsLeaf ? 0 : 1; i < Count; i++)
         {
             var node = this[i];
-            if (node.Key.SequenceCompareTo(previous) <= 0 || (IsLeaf && node.Flags > PageFile.DataOnOwnPages))
+            if (NameOrder.Compare(node.Key, previous) <= 0 || (IsLeaf && node.Flags > PageFile.DataOnOwnPages))
             {
                 return false;
             }
@@ -110,7 +110,7 @@ internal readonly unsafe struct Page(byte* start)
             // Each node is a cache miss. Both candidates for the next step are fetched during this one.
             this[(low + middle) >> 1].Prefetch();
             this[Math.Min((middle + 1 + high) >> 1, high - 1)].Prefetch();
-            var order = this[middle].Key.SequenceCompareTo(key);
+            var order = NameOrder.Compare(this[middle].Key, key);
             if (order == 0)
             {
                 isEqual = true;
