@@ -7,7 +7,8 @@ namespace KvNode.Storage.Lmdb;
 /// <remarks>Thread rule and lifetime of spans as for its transaction. A cursor of the write transaction ends with it
 /// and need not be disposed; one of a read transaction is disposed by its owner, before or after the transaction.</remarks>
 /// <param name="damaged">See <see cref="LmdbEnvironment.Damaged"/>.</param>
-internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? damaged) : IDisposable
+/// <param name="environment">Hears of the values that the cursor stores.</param>
+internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? damaged, LmdbEnvironment environment) : IDisposable
 {
     private MDBValue _key;
     private MDBValue _value;
@@ -40,7 +41,7 @@ internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? dama
 
     /// <summary>Stores another value for a key that the cursor <see cref="HasFound"/>, without a second search.</summary>
     /// <param name="key">Not <see cref="Key"/>, which the change overwrites.</param>
-    /// <param name="value">In one piece, because LMDB searches again if it is asked to reserve the room.</param>
+    /// <param name="value">At most <see cref="CheckedPages.InlineBytes"/>. In one piece, because LMDB searches again if it is asked to reserve the room.</param>
     public MDBResultCode Replace(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         _hasFound = false;
@@ -50,8 +51,7 @@ internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? dama
     /// <summary>Stores a value made of two pieces at this key, with no effect on the record shown.</summary>
     public MDBResultCode Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default, CursorPutOptions flags = CursorPutOptions.None)
     {
-        _hasFound = false;
-        var result = cursor.Reserve(key, checked(head.Length + tail.Length), flags, out var room);
+        var result = Reserve(key, checked(head.Length + tail.Length), flags, out var room);
         if (result == MDBResultCode.Success)
         {
             head.CopyTo(room);
@@ -64,8 +64,7 @@ internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? dama
     /// <summary>Stores a value of so many zeros.</summary>
     public MDBResultCode PutZeros(ReadOnlySpan<byte> key, int valueBytes)
     {
-        _hasFound = false;
-        var result = cursor.Reserve(key, valueBytes, CursorPutOptions.None, out var room);
+        var result = Reserve(key, valueBytes, CursorPutOptions.None, out var room);
         room.Clear();
         return result;
     }
@@ -78,6 +77,18 @@ internal sealed class LmdbCursor(LightningCursor cursor, Action<Exception>? dama
     }
 
     public void Dispose() => cursor.Close();
+
+    private MDBResultCode Reserve(scoped ReadOnlySpan<byte> key, int valueBytes, CursorPutOptions flags, out Span<byte> room)
+    {
+        _hasFound = false;
+        var result = cursor.Reserve(key, valueBytes, flags, out room);
+        if (room.Length > CheckedPages.InlineBytes)
+        {
+            environment.NoteValue(room);
+        }
+
+        return result;
+    }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool Take((MDBResultCode Result, MDBValue Key, MDBValue Value) move)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using KvNode.Native;
 using LightningDB;
 
@@ -110,7 +111,30 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     public LmdbTransaction BeginRead() => Begin(TransactionBeginFlags.ReadOnly, "begin of a read transaction");
 
     /// <summary>Waits for the writer's mutex. The calling thread must also end it.</summary>
-    public LmdbTransaction BeginWrite() => Begin(TransactionBeginFlags.None, "begin of the write transaction");
+    public LmdbTransaction BeginWrite()
+    {
+        _map?.Checked.NoteWrite();
+        return Begin(TransactionBeginFlags.None, "begin of the write transaction");
+    }
+
+    /// <inheritdoc cref="CheckedPages.NoteValue"/>
+    public void NoteValue(ReadOnlySpan<byte> value) => _map?.Checked.NoteValue(value);
+
+    /// <summary>Tells the map's <see cref="CheckedPages"/> the free pages. Their list must be sound, and nobody may have used the map yet.</summary>
+    public void NoteFreePages()
+    {
+        using var transaction = BeginRead();
+        using var records = transaction.OpenCursor(FreePagesDatabase);
+        for (var more = records.MoveFirst(); more; more = records.MoveNext())
+        {
+            // A record begins with the number of its pages.
+            var words = MemoryMarshal.Cast<byte, ulong>(records.Value);
+            foreach (var number in words.Slice(1, (int)words[0]))
+            {
+                Map.Checked.AddFree(number);
+            }
+        }
+    }
 
     public void Dispose()
     {

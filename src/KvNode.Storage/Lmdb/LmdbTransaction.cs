@@ -97,7 +97,16 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
     }
 
     /// <summary>Stores, replacing.</summary>
-    public MDBResultCode Put(LightningDatabase database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => transaction.Put(database, key, value);
+    public MDBResultCode Put(LightningDatabase database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        var result = transaction.Put(database, key, value);
+        if (result == MDBResultCode.Success && value.Length > CheckedPages.InlineBytes && TryGet(database, key, out var stored))
+        {
+            environment.NoteValue(stored);
+        }
+
+        return result;
+    }
 
     public MDBResultCode Delete(LightningDatabase database, ReadOnlySpan<byte> key) => transaction.Delete(database, key);
 
@@ -111,7 +120,7 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
     {
         try
         {
-            return new LmdbCursor(transaction.CreateCursor(database).WithoutFinalizer(), _damaged);
+            return new LmdbCursor(transaction.CreateCursor(database).WithoutFinalizer(), _damaged, environment);
         }
         catch (LightningException e)
         {

@@ -1,4 +1,6 @@
+using System.Buffers.Binary;
 using System.Diagnostics;
+using KvNode.Storage.Lmdb;
 using KvNode.Testing;
 using Xunit;
 using static KvNode.Storage.Tests.SampleStore;
@@ -45,10 +47,7 @@ public sealed class FlippedBitTests : IDisposable
             {
                 var (at, bit) = (place.At + random.Next(place.Bytes), random.Next(8));
                 flips++;
-
-                // Only the leaves show that a pointer leads to an old copy of its value.
-                var scope = place.Kind.EndsWith("pointer to own pages", StringComparison.Ordinal) ? PageScope.Leaves : PageScope.Branches;
-                if (FindWrong(truth, at, bit, scope) is { } wrong)
+                if (FindWrong(truth, at, bit, random.Next(2) == 0 ? PageScope.Roots : PageScope.Branches) is { } wrong)
                 {
                     failures.Add($"{place.Kind} of {KeyText.Show(place.Key.AsSpan(0, Math.Min(place.Key.Length, 24)))}, byte {at - place.At}, bit {bit}: {wrong}");
                 }
@@ -95,6 +94,86 @@ public sealed class FlippedBitTests : IDisposable
     {
         var key = Find("d key of own pages", "key002");
         ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store => Read(store, static view => $"{view.Exists("key002"u8)}"));
+    }
+
+    [Fact]
+    public void AWalkOfNamesShowsNoWrongNameOfAValueOf6KB()
+    {
+        var key = Find("d key of own pages", "key042");
+        ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store => Read(store, static view => ListKeys(view, default)));
+    }
+
+    [Fact]
+    public void NeitherARangeNorAFlushPassesAWrongNameOfAValueOf1MiB()
+    {
+        var (data, places) = FlushMore(static view => view.SetString("large2"u8, Noise(seed: 1, StoreLimits.LongValueBytes)));
+        var key = places.Single(static place => place.Kind == "d key of own pages" && place.Key is [(byte)'l', ..]);
+        data[key.At + key.Bytes - 1] ^= 4;
+        ExpectReport(data, static store => Read(store, static view => ListKeys(view, new KeyRange { Start = "large"u8, End = "large3"u8, HasEnd = true })));
+
+        // The name has become "large6", and a flush inserts a key between the two.
+        using var flushed = new SampleStore(_directory.Path, PageScope.Branches).Open();
+        _ = Flush(flushed, StartMs, static view => view.SetString("large4+"u8, "1"u8));
+        Assert.Equal("True", Read(flushed, static view => $"{view.Exists("large2"u8)}"));
+    }
+
+    [Fact]
+    public void ARecordOf6KBThatHasLeftItsBucketIsNotAbsent()
+    {
+        // Three new buckets. Of the first two, one has an even id, and its last record gets the id of the next one.
+        var (data, places) = FlushMore(static view =>
+        {
+            for (var bucket = 0; bucket < 3; bucket++)
+            {
+                view.SetString(NameOf(bucket, 'a'), "1"u8);
+                view.SetString(NameOf(bucket, 'b'), Noise(bucket, 6000));
+            }
+        });
+        var record = places.First(static place => place.Kind == "x leaf end of id" && Layout.ReadId(place.Key) % 2 == 0 && place.Key is [.., (byte)'#', _, (byte)'b']);
+        data[record.At] ^= 1;
+        ExpectReport(data, store => Read(store, view => $"{view.Exists(NameOf(record.Key[^2] - '0', 'b'))}"));
+
+        static byte[] NameOf(int bucket, char end) => Bytes($"tail{bucket}".PadRight(Layout.LinkBytes, 't') + $"#{bucket}{end}");
+    }
+
+    [Fact]
+    public void AFlushFollowsNoWrongLinkIntoABucketThatItHasEmptied()
+    {
+        byte[] first = Bytes("key022".PadRight(600, 'l')), second = Bytes("key182".PadRight(600, 'l'));
+        var data = _sound.ToArray();
+        data.AsSpan(LinkOf(first).At, Layout.BucketIdBytes).CopyTo(data.AsSpan(LinkOf(second).At));
+        ExpectReport(data, store => Flush(store, StartMs, view =>
+        {
+            view.Discard(first);
+            view.SetString(second, "1"u8);
+        }));
+
+        FilePlace LinkOf(byte[] key) => _places.Single(place => place.Kind == "d link" && key.AsSpan().StartsWith(place.Key));
+    }
+
+    /// <summary>The old copy has the same length and the right checksum. Each start checks a tree's first leaf, so the key is in a later one.</summary>
+    [Fact]
+    public void APointerToAnOldCopyOfAValueGivesNoOldValue()
+    {
+        var old = Find("d pointer to own pages", "key242");
+        var (data, places) = FlushMore(static view => view.SetString("key242"u8, Noise(seed: 1, 3000)));
+        _sound.AsSpan(old.At, sizeof(ulong)).CopyTo(data.AsSpan(places.Single(place => place.Kind == old.Kind && place.Key.SequenceEqual(old.Key)).At));
+        ExpectReport(data, static store => Read(store, static view => $"{view.Exists("key242"u8)}"));
+    }
+
+    /// <summary>Long names give the tree a third level, so that the start does not read the branch.</summary>
+    [Fact]
+    public void ABranchThatLeadsToAnOldCopyOfALeafGivesNoOldValue()
+    {
+        var keys = Enumerable.Range(100, 200).Select(static i => Bytes($"tail{i}".PadRight(400, 't'))).ToList();
+        var oldLeaf = LeafOfLast(FlushMore(view => keys.ForEach(key => view.SetString(key, "old"u8))).Places);
+        var (data, places) = FlushMore(view => view.SetString(keys[^1], "new"u8));
+        var newLeaf = (ulong)LeafOfLast(places);
+        var child = places.Single(place => place.Kind == "d branch child" && PageFile.ChildOf(data, place.At) == newLeaf);
+        BinaryPrimitives.WriteInt32LittleEndian(data.AsSpan(child.At), oldLeaf);
+        ExpectReport(data, store => Read(store, view => $"{view.Exists(keys[^1])}"), PageScope.Roots);
+
+        int LeafOfLast(List<FilePlace> all) => all.Single(place => place.Kind == "d leaf key" && place.Key.SequenceEqual(keys[^1])).At / StoreLimits.NewPageBytes;
     }
 
     [Fact]
@@ -172,6 +251,29 @@ public sealed class FlippedBitTests : IDisposable
     {
         using var view = store.OpenView();
         return read(view);
+    }
+
+    private static string ListKeys(StoreReadView view, KeyRange range)
+    {
+        var names = new List<string>();
+        using var keys = view.Scan(range);
+        while (keys.MoveNext())
+        {
+            names.Add(KeyText.Show(keys.Key));
+        }
+
+        return string.Join(' ', names);
+    }
+
+    /// <summary>The file after one more flush. The pages that it has replaced are free, and still have their content.</summary>
+    private (byte[] Data, List<FilePlace> Places) FlushMore(Action<WriteView> write)
+    {
+        using (var store = new SampleStore(_directory.Path, PageScope.Leaves).Open())
+        {
+            _ = Flush(store, StartMs, write);
+        }
+
+        return (File.ReadAllBytes(Store.DataFileIn(_directory.Path)), new FilePlaces(Store.DataFileIn(_directory.Path)).All);
     }
 
     private FilePlace Find(string kind, string key) => _places.Single(place => place.Kind == kind && place.Key.AsSpan().SequenceEqual(Bytes(key)));

@@ -60,6 +60,9 @@ public sealed class RottenRecordTests : IDisposable
     public void AHeadOfWhichNothingIsLeftIsHealed(string key, Cure cure) => ExpectHealing(Scramble(_sound, Find("d value", key)), cure, key);
 
     [Fact]
+    public void TheEmptyKeyIsHealed() => ExpectHealing(Scramble(_sound, Find("sys value", "empty")), Cure.Set, "the empty key");
+
+    [Fact]
     public void AWrongIdInAHeadDeletesNoItemsOfAnotherKey()
     {
         var head = Find("d value", "key012");

@@ -36,6 +36,13 @@ internal sealed class SampleStore(string directory, PageScope scope)
 
     public static byte[] Bytes(string text) => Encoding.Latin1.GetBytes(text);
 
+    public static byte[] Noise(int seed, int bytes)
+    {
+        var noise = new byte[bytes];
+        new Random(seed).NextBytes(noise);
+        return noise;
+    }
+
     /// <summary>Each flush leaves old copies of pages and values in the file.</summary>
     public void Fill()
     {
@@ -157,20 +164,16 @@ internal sealed class SampleStore(string directory, PageScope scope)
         _ => $"key{i:D3}",
     });
 
-    private static byte[] Noise(int seed, int bytes)
-    {
-        var noise = new byte[bytes];
-        new Random(seed).NextBytes(noise);
-        return noise;
-    }
-
     private static void Write(WriteView view, int i, int round)
     {
         var (key, seed) = (KeyOf(i), (i * 10) + round);
         switch (i % 80)
         {
-            case 2 or 4 or 5 or 42:
-                view.SetString(key, Noise(seed, i % 80 == 42 ? 6000 : 3000));
+            case 2 or 4 or 5:
+                view.SetString(key, Noise(seed, 3000));
+                break;
+            case 42 or 62 or 64:
+                view.SetString(key, Noise(seed, 6000));
                 break;
             case 6:
                 view.SetString(key, Bytes(string.Concat(Enumerable.Repeat($"text {seed} ", 900))));
@@ -231,14 +234,14 @@ internal sealed class SampleStore(string directory, PageScope scope)
         return Show(Bytes(found.ToString()));
     }
 
-    /// <summary>A walk of names alone does not verify those of values beyond 4 KiB, so this one asks for each value.</summary>
+    /// <summary>Asks for no value, as SCAN does.</summary>
     private static string WalkKeys(StoreReadView view, KeyRange range, int most)
     {
         var found = new StringBuilder();
         using var keys = view.Scan(range);
         for (var count = 0; count < most && keys.MoveNext(); count++)
         {
-            _ = found.Append(Show(keys.Key)).Append(keys.Value.Length);
+            _ = found.Append(Show(keys.Key));
         }
 
         return Show(Bytes(found.ToString()));
@@ -271,7 +274,6 @@ internal sealed class SampleStore(string directory, PageScope scope)
 
     public void ReadAll(Store store, string phase)
     {
-        _ = Ask($"{phase} snapshot", () => store.ComputeDigest().ToString());
         foreach (var database in Databases)
         {
             using var view = store.OpenView();
@@ -299,5 +301,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
             _ = Ask($"{name} walk", () => WalkKeys(view, default, int.MaxValue));
             _ = Ask($"{name} walk backwards", () => WalkKeys(view, new KeyRange { Descending = true }, int.MaxValue));
         }
+
+        _ = Ask($"{phase} snapshot", () => store.ComputeDigest().ToString());
     }
 }

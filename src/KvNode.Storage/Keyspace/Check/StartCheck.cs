@@ -5,7 +5,8 @@ namespace KvNode.Storage;
 /// <summary>Finds, when a store is opened, the damage that no later read could notice.</summary>
 /// <remarks>A wrong bit in a page number can lead to an old copy of the same leaf, in which each checksum is right. A wrong bit in the list of free pages
 /// makes LMDB write over a page that is in use. Both show only when all page numbers are compared: no page may have two owners. The branches name all
-/// leaves, so the check reads about a hundredth of the file. The branches of a very large file wait for its first flush.</remarks>
+/// leaves, so the check reads about a hundredth of the file. The branches of a very large file wait for its first flush. For the pages that
+/// the check leaves out, <see cref="CheckedPages"/> refuses a number that leads to a free page.</remarks>
 /// <param name="path">The data file, which may not exist yet.</param>
 /// <param name="scope">Null: the size of the file decides.</param>
 internal sealed class StartCheck(string path, PageScope? scope)
@@ -28,6 +29,7 @@ internal sealed class StartCheck(string path, PageScope? scope)
     public void VerifyOpened(DiskKeyspace disk)
     {
         disk.BeforeFirstWrite = _scope < PageScope.Branches ? () => Verify(path, PageScope.Branches) : null;
+        disk.NoteFreePages();
         var reader = disk.RentReader();
         try
         {

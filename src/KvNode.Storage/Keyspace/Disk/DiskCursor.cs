@@ -39,6 +39,9 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     // A walk for a thread that others wait for ends after so many links: 2 MiB of names.
     private const int PromptLinksMax = 4096;
 
+    // It also ends where it would read a longer value only to verify its name. It may meet hundreds of them.
+    private const int PromptValueBytesMax = 32 * 1024;
+
     private readonly DiskReader _reader = reader;
     private readonly TreeCursor _keys = reader.OpenTableCursor(FurtherKeys.TreeOf(table));
 
@@ -147,6 +150,18 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
     }
 
+    /// <summary>Verifies the key at the position. A long record is read for that only if this process has not verified it yet.</summary>
+    /// <inheritdoc cref="VerifyShort" path="/exception"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void VerifyName()
+    {
+        VerifyShort();
+        if (_verified == Verified.TooLong)
+        {
+            VerifyLongOnce();
+        }
+    }
+
     /// <summary>The key at the position has expired by this time.</summary>
     /// <inheritdoc cref="VerifyShort"/>
     public bool IsDue(long clockMs)
@@ -170,7 +185,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
 
         // A link has no checksum of its own.
-        if (_place == Place.Record && _depth > 0 && Table != Tables.Expiry && Value.Length < StoreLimits.LongValueBytes)
+        if (_place == Place.Record && _depth > 0 && Table != Tables.Expiry && (Value.Length < StoreLimits.LongValueBytes || !_reader.WasVerified(Value)))
         {
             _ = _reader.VerifyOrPass(FurtherKeys.TreeOf(Table), Name, Value);
         }
@@ -349,6 +364,21 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
 
         _verified = Verified.All;
+    }
+
+    private void VerifyLongOnce()
+    {
+        if (_reader.WasVerified(Value))
+        {
+            return;
+        }
+
+        if (Value.Length > PromptValueBytesMax)
+        {
+            _reader.EndWalkIfPrompt();
+        }
+
+        _ = Stored;
     }
 
     /// <summary>Key bytes that stand before the rest at this depth.</summary>

@@ -144,6 +144,9 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
+    /// <inheritdoc cref="LmdbEnvironment.NoteFreePages"/>
+    public void NoteFreePages() => _environment.NoteFreePages();
+
     /// <summary>Begins the write transaction. See <see cref="DiskWriter"/>.</summary>
     public DiskWriter BeginWrite()
     {
@@ -220,6 +223,7 @@ internal sealed class DiskKeyspace : IDisposable
             _environment = LmdbEnvironment.Open(_directory, OpenFlags, before * 2, before, _options.ReadersMax + 1, _options.Damaged);
             _databases = DiskDatabases.Open(_environment, _directory);
             _map = _environment.Map;
+            NoteFreePages();
             _leaves = NewLeaves();
         }
         catch

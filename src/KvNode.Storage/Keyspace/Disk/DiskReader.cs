@@ -167,7 +167,11 @@ internal sealed class DiskReader(
     {
         Need(record);
         _verifier.Verify(this, table, key, record);
+        _trees.NoteVerified(record);
     }
+
+    /// <summary>A caller that needs only the name of a long record need not read it again. See <see cref="TreeReader.WasVerified"/>.</summary>
+    public bool WasVerified(ReadOnlySpan<byte> record) => _trees.WasVerified(record);
 
     /// <summary>As <see cref="Verify"/>, for a caller that can do without the value if it serves a flush.</summary>
     /// <returns>False: the value is rotten, and the flush may go on. See <see cref="RottenRecords.Pass"/>.</returns>
@@ -413,6 +417,7 @@ internal sealed class DiskReader(
     {
         if (_verifier.IsSound(key, record))
         {
+            _trees.NoteVerified(record);
             return true;
         }
 
@@ -427,7 +432,7 @@ internal sealed class DiskReader(
 
     /// <summary>Reads the cold pages of a long record together.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private void Need(ReadOnlySpan<byte> record)
+    internal void Need(ReadOnlySpan<byte> record)
     {
         if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
         {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
 
@@ -60,6 +61,28 @@ internal sealed partial class DiskWriter
 
         part.CopyTo(_firstKey.AsSpan(at));
         return at + part.Length;
+    }
+
+    private bool TryGetLong(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        // The reader verifies its own miss.
+        var old = default(ReadOnlySpan<byte>);
+        var existed = key.Length <= LinkVerifier.KeyBytesMax && Before.Find(table, key, out old) == Lookup.Found;
+        var cursor = Cursor(table);
+        var link = Layout.FirstPhysical(key);
+        if (!cursor.IsAboveAll(link) && cursor.SeekExact(link) && TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _))
+        {
+            return Take(Buckets.Records, out value);
+        }
+
+        // A wrong link may lead to the record of another key with the same end, which this transaction has deleted.
+        if (existed && Tables.HasChecksums(table))
+        {
+            _ = Before.VerifyOrPass(table, key, old);
+        }
+
+        value = default;
+        return false;
     }
 
     private void PutLong(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)

@@ -7,10 +7,8 @@ namespace KvNode.Storage;
 // Each put and delete of a physical record goes through here: straight to LMDB, or by way of the SplitGuard.
 internal sealed partial class DiskWriter
 {
-    // A longer value costs more to copy twice than its key to search twice.
-    private const int JoinedBytesMax = 1024;
-
-    private readonly byte[] _joined = new byte[JoinedBytesMax];
+    // A short value and its checksum, for LmdbCursor.Replace.
+    private readonly byte[] _joined = new byte[CheckedPages.InlineBytes];
 
     // The guard's answer for this transaction.
     private bool _isGuarded;
@@ -21,7 +19,7 @@ internal sealed partial class DiskWriter
         var cursor = Cursor(table);
 
         // The flush reads a record before it replaces it. That search has verified the place, and LMDB's cursor is still there.
-        if (!_isGuarded && value.Length + tail.Length <= JoinedBytesMax && cursor.Records.HasFound(physical))
+        if (!_isGuarded && value.Length + tail.Length <= _joined.Length && cursor.Records.HasFound(physical))
         {
             value.CopyTo(_joined);
             tail.CopyTo(_joined.AsSpan(value.Length));

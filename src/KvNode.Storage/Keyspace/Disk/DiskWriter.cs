@@ -67,25 +67,13 @@ internal sealed partial class DiskWriter : IDisposable
             return Active().TryGet(_databases.System, Tables.EmptyKeyNames[table], out value);
         }
 
+        if (key.Length > Layout.ShortKeyBytesMax)
+        {
+            return TryGetLong(table, key, out value);
+        }
+
         var cursor = Cursor(table);
-        var physical = Layout.FirstPhysical(key);
-        if (Layout.IsLink(physical) && key.Length <= LinkVerifier.KeyBytesMax)
-        {
-            // The reader verifies a miss.
-            _ = Before.Find(table, key, out _);
-        }
-
-        if (cursor.IsAboveAll(physical) || !cursor.SeekExact(physical))
-        {
-            return false;
-        }
-
-        if (Layout.IsLink(physical))
-        {
-            return TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _) && Take(Buckets.Records, out value);
-        }
-
-        return Take(cursor.Records, out value);
+        return !cursor.IsAboveAll(key) && cursor.SeekExact(key) && Take(cursor.Records, out value);
     }
 
     /// <summary>Reads a value or an item that the flush cannot do without, and leaves its checksum out. It mends one wrong bit.</summary>

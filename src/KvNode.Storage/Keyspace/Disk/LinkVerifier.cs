@@ -34,7 +34,7 @@ internal sealed class LinkVerifier(DiskReader reader)
     }
 
     /// <summary>Verifies a link by the first record of its bucket.</summary>
-    /// <param name="valueBytesMax">A longer value is not read.</param>
+    /// <param name="valueBytesMax">A longer value is read only once.</param>
     public void VerifyLink(int table, ReadOnlySpan<byte> link, ulong id, int valueBytesMax)
     {
         if (!SeekBucket(id) || IdAtCursor() != id)
@@ -58,7 +58,7 @@ internal sealed class LinkVerifier(DiskReader reader)
 
     private void VerifyAtCursor(int table, scoped ReadOnlySpan<byte> link, int valueBytesMax)
     {
-        if (!Layout.IsLink(_buckets.Key) && _buckets.Value.Length <= valueBytesMax)
+        if (!Layout.IsLink(_buckets.Key) && IsWorthReading(valueBytesMax))
         {
             _ = reader.VerifyOrPass(table, NameAtCursor(link), _buckets.Value);
         }
@@ -68,7 +68,13 @@ internal sealed class LinkVerifier(DiskReader reader)
     private bool IsAstray(ReadOnlySpan<byte> link, ulong id)
     {
         var mayBeAstray = IdAtCursor() is { } other && BitOperations.IsPow2(other ^ id) && !Layout.IsLink(_buckets.Key);
-        if (!mayBeAstray || _buckets.Value.Length > ReadVerifier.ShortBytesMax || !RecordChecksum.Matches(NameAtCursor(link), _buckets.Value))
+        if (!mayBeAstray || !IsWorthReading(ReadVerifier.ShortBytesMax))
+        {
+            return false;
+        }
+
+        reader.Need(_buckets.Value);
+        if (!RecordChecksum.Matches(NameAtCursor(link), _buckets.Value))
         {
             return false;
         }
@@ -84,6 +90,8 @@ internal sealed class LinkVerifier(DiskReader reader)
 
         return true;
     }
+
+    private bool IsWorthReading(int valueBytesMax) => _buckets.Value.Length <= valueBytesMax || !reader.WasVerified(_buckets.Value);
 
     private bool SeekBucket(ulong id)
     {

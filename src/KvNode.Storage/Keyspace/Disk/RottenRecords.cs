@@ -50,7 +50,8 @@ internal sealed class RottenRecords(DiskKeyspace disk)
         if (bit is null && disk.Map.MayHaveOwnPages(record) && !_hasCheckedOwners)
         {
             // The number of these pages may be what is wrong. LMDB would then free the pages of another value.
-            (disk.Options.VerifyLeaves ?? throw damage)(disk.DataPath);
+            var verifyLeaves = disk.Options.VerifyLeaves ?? throw damage;
+            verifyLeaves(disk.DataPath);
             _hasCheckedOwners = true;
         }
 

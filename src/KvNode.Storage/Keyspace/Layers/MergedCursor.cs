@@ -63,7 +63,7 @@ internal sealed class MergedCursor(
     /// <summary>The walk ends early, as soon as the next key of the disk is not in one piece.</summary>
     public bool EndsAtLongKey { get; set; }
 
-    /// <summary>A short record of the disk is verified with its key.</summary>
+    /// <summary>A key of the disk is verified.</summary>
     public ReadOnlySpan<byte> Key
     {
         get
@@ -73,7 +73,7 @@ internal sealed class MergedCursor(
                 return KeyOf(_current);
             }
 
-            _disk!.VerifyShort();
+            _disk!.VerifyName();
             return _disk.IsPlain ? _disk.PlainKey : _disk.Key;
         }
     }
@@ -447,7 +447,7 @@ internal sealed class MergedCursor(
             // A buffer's record must not hide another key whose name is damaged.
             if (_current != Layer.Disk)
             {
-                _disk!.VerifyShort();
+                _disk!.VerifyName();
             }
 
             _diskLive = _disk!.Move(_direction);

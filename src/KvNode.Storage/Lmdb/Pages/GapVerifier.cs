@@ -13,10 +13,10 @@ internal enum GapUse : byte
     /// <summary>One key is missing. The value is read if the neighbor's name may be this key with a wrong bit.</summary>
     Lookup,
 
-    /// <summary>A range begins or ends in the gap, and any name may have left the range. The value is read unless it is long.</summary>
+    /// <summary>A range begins or ends in the gap, and any name may have left the range. A long value is read only once.</summary>
     Walk,
 
-    /// <summary>A key is written. The value is read if it is in memory and not long, or as for <see cref="Lookup"/>.</summary>
+    /// <summary>A key is written. The value is read as for <see cref="Walk"/> if it is in memory, and otherwise as for <see cref="Lookup"/>.</summary>
     Change,
 }
 
@@ -119,9 +119,11 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     private bool IsWorthReading(scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, GapUse use) => use switch
     {
         GapUse.Lookup => IsOneBitApart(key, name),
-        GapUse.Walk => value.Length < StoreLimits.LongValueBytes,
-        _ => (value.Length < StoreLimits.LongValueBytes && reader.IsCached(value)) || IsOneBitApart(key, name),
+        GapUse.Walk => IsShortOrUnverified(value),
+        _ => (IsShortOrUnverified(value) && reader.IsCached(value)) || IsOneBitApart(key, name),
     };
+
+    private bool IsShortOrUnverified(ReadOnlySpan<byte> value) => value.Length < StoreLimits.LongValueBytes || !reader.WasVerified(value);
 
     private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction, GapUse use)
     {

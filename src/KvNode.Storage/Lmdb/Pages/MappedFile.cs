@@ -44,7 +44,7 @@ internal sealed unsafe class MappedFile : IDisposable
         PageCache.StopReadahead(_file);
         Start = start;
         PageBytes = pageBytes;
-        Checked = new CheckedPages(pages);
+        Checked = new CheckedPages(pages, pageBytes);
 
         // A page that was just touched is in memory. A kernel that denies it would send every read to the disk's queue.
         Span<byte> first = stackalloc byte[1];

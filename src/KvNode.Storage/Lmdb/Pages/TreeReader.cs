@@ -175,6 +175,18 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         return Cold is null;
     }
 
+    /// <summary>The value has pages of its own, and this process has written it or has verified it with its name.</summary>
+    public bool WasVerified(ReadOnlySpan<byte> value) => File.MayHaveOwnPages(value) && _checked.Contains(FirstPageOf(value));
+
+    /// <summary>A value of this state matches its checksum.</summary>
+    public void NoteVerified(ReadOnlySpan<byte> value)
+    {
+        if (File.MayHaveOwnPages(value) && !WasVerified(value))
+        {
+            _checked.Add(FirstPageOf(value));
+        }
+    }
+
     public bool IsCached(ulong number) => File.IsCached(AddressOf(number));
 
     public bool IsCached(ReadOnlySpan<byte> bytes) => bytes.IsEmpty || File.IsCached(AddressOf(bytes), bytes.Length);
@@ -214,9 +226,17 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Check(Page page)
     {
-        if (!page.IsSound(File.PageBytes))
+        if (!page.IsSound(File.PageBytes) || _checked.IsFreeOfNodes(page.Number))
         {
             ThrowDamaged(MDBResultCode.Corrupted);
+        }
+
+        for (var i = 0; page.IsLeaf && i < page.Count; i++)
+        {
+            if (page[i].HasOwnPages && _checked.IsFreeOfValues(page[i].ValuePage))
+            {
+                ThrowDamaged(MDBResultCode.Corrupted);
+            }
         }
 
         _checked.Add(page.Number);
@@ -249,6 +269,8 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
         return File.Start + (number * (ulong)File.PageBytes);
     }
+
+    private ulong FirstPageOf(ReadOnlySpan<byte> value) => (ulong)(File.OffsetOf(value) / File.PageBytes);
 
     private ReadOnlySpan<byte> OwnPagesOf(Node node)
     {
