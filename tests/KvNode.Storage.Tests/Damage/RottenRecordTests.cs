@@ -223,7 +223,7 @@ public sealed class RottenRecordTests : IDisposable
         return $"{view.Exists(Bytes(key))}";
     });
 
-    private static void AwaitSizes(Store store) => Assert.True(SpinWait.SpinUntil(() => store.Size.IsCounted, TimeSpan.FromMinutes(1)));
+    private static void AwaitSizes(Store store) => Assert.True(SpinWait.SpinUntil(() => store.Size.IsExact, TimeSpan.FromMinutes(1)));
 
     private FilePlace Find(string kind, string key) => _places.Single(place => place.Kind == kind && place.Key.AsSpan().SequenceEqual(Bytes(key)));
 
