@@ -204,6 +204,12 @@ internal sealed record NodeOptions
     /// <summary><c>--compression</c>.</summary>
     public bool Compresses { get; init; } = true;
 
+    /// <summary><c>--scrub-interval</c>.</summary>
+    public int ScrubSeconds { get; init; } = (int)Limits.ScrubSeconds.Default;
+
+    /// <summary><c>--scrub-share</c>.</summary>
+    public int ScrubSharePercent { get; init; } = (int)Limits.ScrubSharePercent.Default;
+
     /// <summary><c>--auto-compact</c>.</summary>
     public bool CompactsByItself { get; init; } = true;
 
@@ -263,15 +269,6 @@ internal sealed record NodeOptions
                 throw new CannotCreateException($"cannot make the directory '{directory}': {e.Message}", e);
             }
         }
-    }
-
-    /// <summary>Deletes the state, the log and the identity of the stopped node, and no backups.</summary>
-    public void DeleteState()
-    {
-        using var dataLock = DirectoryLock.Acquire(DataDirectory);
-        using var logLock = IsSameDirectory(LogDirectory, DataDirectory) ? null : DirectoryLock.Acquire(LogDirectory);
-        Store.Delete(DataDirectory);
-        ClusterRecovery.Forget(DataDirectory, LogDirectory);
     }
 
     public bool IsOwnAddress(string address) => IsSameAddress(address, Advertise) || IsSameAddress(address, Listen.Reachable());

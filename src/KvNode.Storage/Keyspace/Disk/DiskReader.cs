@@ -238,6 +238,8 @@ internal sealed class DiskReader(
     /// <summary>Null: this reader trusts its gaps.</summary>
     internal LinkVerifier? Links => _trees.Gaps is null ? null : field ??= new LinkVerifier(this);
 
+    internal ItemOwners Owners => _verifier.Owners;
+
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));

@@ -92,6 +92,7 @@ public sealed class Store : IDisposable
         _tables.Reset(tablesTaken);
         _published = new PublishedLayers(LayersOf(disk, durable), durable);
         _writer = new WriteView(_notes, Layouts) { Compresses = options.Compresses };
+        _writer.Layers.Lost = options.Lost;
         Compactor = new StoreCompactor(this);
         Reserve = new DiskReserve(this);
         Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced) { SpaceChanged = Reserve.Update };
@@ -386,17 +387,7 @@ public sealed class Store : IDisposable
     public bool HasKeys()
     {
         using var view = OpenView();
-        foreach (var database in view.ListDatabases())
-        {
-            view.Database = database;
-            using var keys = view.Scan();
-            if (keys.MoveNext())
-            {
-                return true;
-            }
-        }
-
-        return false;
+        return view.ListDatabases().Exists(view.HasKeys);
     }
 
     public StoreStatus Status
@@ -521,6 +512,7 @@ public sealed class Store : IDisposable
 
             begun = true;
             Files.Swap(disk, Files.InstallFolder);
+            _options.MadeDurable?.Invoke(installed);
             _notes.HoldsItemTimes |= found.HoldsItemTimes;
             SwapLayers(installed, disk);
             _notes.HoldsLongValues = found.HoldsLongValues;

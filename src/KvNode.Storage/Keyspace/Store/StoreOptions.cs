@@ -45,6 +45,9 @@ public sealed record StoreOptions
     /// <summary>Flushes and installs compress long strings and documents, where the cluster level allows it. Reads do not depend on it.</summary>
     public bool Compresses { get; init; } = true;
 
+    /// <summary>Only for a store that a salvage has made.</summary>
+    public LostKeys? Lost { get; init; }
+
     /// <summary>How long to wait after a flush that found the disk full before it is tried again.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
@@ -61,6 +64,9 @@ public sealed record StoreOptions
     /// the store is never ahead of the log. May block. Null when every applied entry is already durable in the log.
     /// </summary>
     public Action<ulong>? EnsureLogDurable { get; set; }
+
+    /// <summary>Told of a state that a flush or an install has made durable, before <see cref="Store.DurablePosition"/> shows it. May block.</summary>
+    public Action<DurableState>? MadeDurable { get; init; }
 
     /// <summary>Told when a reader finds damage, before the reader throws. It may return, and the store then goes on. Any thread, and perhaps
     /// many times. Without it, damage is <see cref="Fatal"/>.</summary>
