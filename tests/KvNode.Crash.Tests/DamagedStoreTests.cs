@@ -27,6 +27,28 @@ public sealed class DamagedStoreTests : IDisposable
         Assert.Contains("data.mdb is cut short", refused.Message, StringComparison.Ordinal);
     }
 
+    /// <summary>The node dies before its flush, so the next start replays the write over the rotten records.</summary>
+    [Theory]
+    [InlineData("MSET k:string 1 k:head 1 k:items 1 k:list 1 k:long 1")]
+    [InlineData("DEL k:string k:head k:items k:list k:long")]
+    [InlineData("FLUSHALL")]
+    public void AWriteOverRottenKeysLeavesASoundStore(string write)
+    {
+        using var data = new RottenData();
+        data.Fill();
+        data.Rot();
+        using (var node = data.Start())
+        using (var client = node.Connect())
+        {
+            Assert.DoesNotMatch("^-", client.Ask(write));
+            node.Kill9();
+        }
+
+        using var again = data.Start();
+        Assert.Equal(ExitCodes.Success, again.Terminate());
+        Assert.Equal(ExitCodes.Success, Tool.Run(Repository.NodeBinary, ["check", data.Data]).ExitCode);
+    }
+
     /// <summary>The program reads the store's format before it opens the store, so a test of the store alone does not meet all readers of these pages.</summary>
     [Theory]
     [InlineData(12, 2)]
