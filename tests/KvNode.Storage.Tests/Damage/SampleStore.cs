@@ -31,7 +31,17 @@ internal sealed class SampleStore(string directory, PageScope scope)
     /// <summary>By question.</summary>
     public Dictionary<string, string> Answers { get; } = [];
 
+    /// <summary>All that the store has reported.</summary>
+    public ConcurrentQueue<Exception> Damage { get; } = [];
+
     public static byte[] Bytes(string text) => Encoding.Latin1.GetBytes(text);
+
+    public static byte[] Noise(int seed, int bytes)
+    {
+        var noise = new byte[bytes];
+        new Random(seed).NextBytes(noise);
+        return noise;
+    }
 
     /// <summary>Each flush leaves old copies of pages and values in the file.</summary>
     public void Fill()
@@ -80,7 +90,21 @@ internal sealed class SampleStore(string directory, PageScope scope)
         }
     }
 
-    public Store Open() => Store.Open(directory, new StoreOptions { Layouts = Layouts, MapBytes = 64 << 20, Fatal = _fatal.Enqueue, StartScope = scope });
+    public Store Open() => Store.Open(directory, new StoreOptions { Layouts = Layouts, MapBytes = 64 << 20, Fatal = _fatal.Enqueue, Damaged = Damage.Enqueue, StartScope = scope });
+
+    /// <summary>The stored keys whose value or items cannot be read.</summary>
+    public List<(int Database, byte[] Key)> FindUnreadable(Store store)
+    {
+        ReadAll(store, "unreadable");
+        string[] questions = ["key", "items"];
+        return
+        [
+            .. from database in Databases
+               from i in Numbers(database)
+               where i % 2 == 0 && questions.Any(question => Answers.GetValueOrDefault($"unreadable database {database} {question} {i}") == Reported)
+               select (database, KeyOf(i)),
+        ];
+    }
 
     /// <summary>Notes an answer, or that the store has reported damage in the way that ends a node with exit code 65.</summary>
     public string Ask(string question, Func<string> answer)
@@ -140,20 +164,16 @@ internal sealed class SampleStore(string directory, PageScope scope)
         _ => $"key{i:D3}",
     });
 
-    private static byte[] Noise(int seed, int bytes)
-    {
-        var noise = new byte[bytes];
-        new Random(seed).NextBytes(noise);
-        return noise;
-    }
-
     private static void Write(WriteView view, int i, int round)
     {
         var (key, seed) = (KeyOf(i), (i * 10) + round);
         switch (i % 80)
         {
-            case 2 or 4 or 5 or 42:
-                view.SetString(key, Noise(seed, i % 80 == 42 ? 6000 : 3000));
+            case 2 or 4 or 5:
+                view.SetString(key, Noise(seed, 3000));
+                break;
+            case 42 or 62 or 64:
+                view.SetString(key, Noise(seed, 6000));
                 break;
             case 6:
                 view.SetString(key, Bytes(string.Concat(Enumerable.Repeat($"text {seed} ", 900))));
@@ -214,14 +234,14 @@ internal sealed class SampleStore(string directory, PageScope scope)
         return Show(Bytes(found.ToString()));
     }
 
-    /// <summary>A walk of names alone does not verify those of values beyond 4 KiB, so this one asks for each value.</summary>
+    /// <summary>Asks for no value, as SCAN does.</summary>
     private static string WalkKeys(StoreReadView view, KeyRange range, int most)
     {
         var found = new StringBuilder();
         using var keys = view.Scan(range);
         for (var count = 0; count < most && keys.MoveNext(); count++)
         {
-            _ = found.Append(Show(keys.Key)).Append(keys.Value.Length);
+            _ = found.Append(Show(keys.Key));
         }
 
         return Show(Bytes(found.ToString()));
@@ -252,9 +272,8 @@ internal sealed class SampleStore(string directory, PageScope scope)
         WriteMap(view, KeyOf(12), seed: 9, items: 30, hasTimes: false);
     });
 
-    private void ReadAll(Store store, string phase)
+    public void ReadAll(Store store, string phase)
     {
-        _ = Ask($"{phase} snapshot", () => store.ComputeDigest().ToString());
         foreach (var database in Databases)
         {
             using var view = store.OpenView();
@@ -282,5 +301,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
             _ = Ask($"{name} walk", () => WalkKeys(view, default, int.MaxValue));
             _ = Ask($"{name} walk backwards", () => WalkKeys(view, new KeyRange { Descending = true }, int.MaxValue));
         }
+
+        _ = Ask($"{phase} snapshot", () => store.ComputeDigest().ToString());
     }
 }

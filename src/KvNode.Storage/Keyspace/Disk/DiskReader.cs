@@ -49,6 +49,9 @@ internal sealed class DiskReader(
     /// <summary>Others wait for the thread that reads, so a walk over many long names ends early. Each new picture is without it.</summary>
     public bool IsPrompt { get; set; }
 
+    /// <summary>Set: the reader serves a flush, and asks here before it fails at a rotten neighbor.</summary>
+    public RottenRecords? Rotten { get; set; }
+
     /// <inheritdoc cref="MappedFile.HasColdPages"/>
     public bool HasColdPages => _trees.File.HasColdPages;
 
@@ -162,12 +165,20 @@ internal sealed class DiskReader(
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
-        {
-            _trees.ThrowCold();
-        }
-
+        Need(record);
         _verifier.Verify(this, table, key, record);
+        _trees.NoteVerified(record);
+    }
+
+    /// <summary>A caller that needs only the name of a long record need not read it again. See <see cref="TreeReader.WasVerified"/>.</summary>
+    public bool WasVerified(ReadOnlySpan<byte> record) => _trees.WasVerified(record);
+
+    /// <summary>As <see cref="Verify"/>, for a caller that can do without the value if it serves a flush.</summary>
+    /// <returns>False: the value is rotten, and the flush may go on. See <see cref="RottenRecords.Pass"/>.</returns>
+    public bool VerifyOrPass(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        Need(record);
+        return VerifyCachedOrPass(table, key, record);
     }
 
     /// <summary>Reads a key of any length. The value is as on disk, checksum included.</summary>
@@ -285,6 +296,21 @@ internal sealed class DiskReader(
         }
     }
 
+    /// <summary>A record has this name. Neither it nor its neighbors are verified, and the reader waits for cold pages.</summary>
+    internal bool Holds(int table, scoped ReadOnlySpan<byte> key)
+    {
+        var (gaps, cold) = (_trees.Gaps, Cold);
+        (_trees.Gaps, Cold) = (null, null);
+        try
+        {
+            return TryGet(table, key, out _);
+        }
+        finally
+        {
+            (_trees.Gaps, Cold) = (gaps, cold);
+        }
+    }
+
     /// <summary>Ends the caller's work as a cold page does, at any step, if the reader <see cref="IsPrompt"/>.</summary>
     internal void EndWalkIfPrompt()
     {
@@ -373,7 +399,7 @@ internal sealed class DiskReader(
 
         if (!Layout.IsLink(key) || record.Length != Layout.BucketIdBytes)
         {
-            _verifier.Verify(this, table, key, record);
+            _ = VerifyCachedOrPass(table, key, record);
             return true;
         }
 
@@ -385,6 +411,34 @@ internal sealed class DiskReader(
         catch (ColdPageException)
         {
             return false;
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool VerifyCachedOrPass(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        if (_verifier.IsSound(key, record))
+        {
+            _trees.NoteVerified(record);
+            return true;
+        }
+
+        if (Rotten is null)
+        {
+            throw _verifier.Report(Describe(table, key));
+        }
+
+        Rotten.Pass(this, table, key, record);
+        return false;
+    }
+
+    /// <summary>Reads the cold pages of a long record together.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    internal void Need(ReadOnlySpan<byte> record)
+    {
+        if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
+        {
+            _trees.ThrowCold();
         }
     }
 

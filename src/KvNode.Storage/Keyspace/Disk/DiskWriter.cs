@@ -67,25 +67,34 @@ internal sealed partial class DiskWriter : IDisposable
             return Active().TryGet(_databases.System, Tables.EmptyKeyNames[table], out value);
         }
 
-        var cursor = Cursor(table);
-        var physical = Layout.FirstPhysical(key);
-        if (Layout.IsLink(physical) && key.Length <= LinkVerifier.KeyBytesMax)
+        if (key.Length > Layout.ShortKeyBytesMax)
         {
-            // The reader verifies a miss.
-            _ = Before.Find(table, key, out _);
+            return TryGetLong(table, key, out value);
         }
 
-        if (cursor.IsAboveAll(physical) || !cursor.SeekExact(physical))
+        var cursor = Cursor(table);
+        return !cursor.IsAboveAll(key) && cursor.SeekExact(key) && Take(cursor.Records, out value);
+    }
+
+    /// <summary>Reads a value or an item that the flush cannot do without, and leaves its checksum out. It mends one wrong bit.</summary>
+    /// <exception cref="DiskFormatException">The damage is heavier.</exception>
+    public bool TryGetMended(int table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    {
+        if (!TryGet(table, key, out stored))
         {
             return false;
         }
 
-        if (Layout.IsLink(physical))
+        var name = NameOf(table, key);
+        var tree = FurtherKeys.TreeOf(table);
+        if (!RecordChecksum.Matches(name, stored))
         {
-            return TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _) && Take(Buckets.Records, out value);
+            _owner.Rotten.Pass(Before, tree, name, stored);
+            stored = WrongBit.Mend(name, stored) ?? throw Before.Describe(tree, name);
         }
 
-        return Take(cursor.Records, out value);
+        stored = stored[..^RecordChecksum.Bytes];
+        return true;
     }
 
     /// <summary>Stores a value or an item with its checksum, replacing what the key held.</summary>
@@ -188,6 +197,10 @@ internal sealed partial class DiskWriter : IDisposable
             }
         }
 
+        // A wrong bit in its id may have moved the last item into the next collection.
+        Span<byte> next = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(next, Layout.ReadId(collectionId) + 1);
+        items.Verifier?.VerifyPlace(next);
         return true;
     }
 

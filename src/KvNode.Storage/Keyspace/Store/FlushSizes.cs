@@ -29,24 +29,20 @@ internal sealed class FlushSizes
         CountMore();
     }
 
-    public DiskSizes Sizes { get; }
+    public DiskSizes Sizes { get; private set; }
 
     /// <param name="old">Empty: there was no key.</param>
     /// <param name="stored">Empty: the key is gone.</param>
     public void Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
     {
-        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
-        var isCounted = IsUsed(table) && Sizes.HasCounted(table, key);
-        if (after.Id != 0)
+        // Most writes replace a string by one with the same tag, so only the length can change.
+        if (old.IsEmpty || stored.IsEmpty || old[0] != stored[0] || !ValueHead.IsWholeString(stored))
         {
-            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+            ReplaceHead(table, key, old, stored);
         }
-
-        if (isCounted)
+        else if (old.Length != stored.Length && IsCounted(table, key))
         {
-            var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
-            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
-                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(stored.Length - old.Length, ValueHead.ExpireAt(stored));
         }
     }
 
@@ -87,6 +83,9 @@ internal sealed class FlushSizes
         _owners.Clear();
     }
 
+    /// <summary>A change had a size that nobody knows. The next transactions count all data again. After all changes of this one.</summary>
+    public void CountAnew() => Sizes = BeginAnew(_writer);
+
     /// <summary>The last item of a collection without a head is gone.</summary>
     public void Forget(ulong id) => _ = _writer.DeleteSystem(DiskSizes.NameItems(id));
 
@@ -99,6 +98,25 @@ internal sealed class FlushSizes
 
         return new DiskSizes();
     }
+
+    private void ReplaceHead(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    {
+        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
+        var isCounted = IsCounted(table, key);
+        if (after.Id != 0)
+        {
+            _owners[after.Id] = new Owner(isCounted ? SizeSlots.SlotOf(table) : -1, after.ExpireAtMs, after.Kind, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+        }
+
+        if (isCounted)
+        {
+            var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
+            Sizes.Tables[SizeSlots.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after)), after.ExpireAtMs)
+                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before)), before.ExpireAtMs);
+        }
+    }
+
+    private bool IsCounted(int table, ReadOnlySpan<byte> key) => IsUsed(table) && Sizes.HasCounted(table, key);
 
     private bool IsUsed(int table) => table == Tables.Replicated || _databases.Contains(table);
 
@@ -125,8 +143,10 @@ internal sealed class FlushSizes
                     return;
                 }
 
-                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
-                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(keys.StoredHead), OfItems(head));
+                // A rotten value counts nothing. The flush that replaces it counts anew.
+                var stored = keys.HeadUnlessRotten;
+                var head = HeadSize.Of(keys.Key.Length, stored);
+                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(stored), OfItems(head));
                 if (items > DiskSizes.WalkedItemsMax)
                 {
                     DiskSizes.WriteItems(_writer, head.Id, itemBytes);

@@ -13,10 +13,10 @@ internal enum GapUse : byte
     /// <summary>One key is missing. The value is read if the neighbor's name may be this key with a wrong bit.</summary>
     Lookup,
 
-    /// <summary>A range begins or ends in the gap, and any name may have left the range. The value is read unless it is long.</summary>
+    /// <summary>A range begins or ends in the gap, and any name may have left the range. A long value is read only once.</summary>
     Walk,
 
-    /// <summary>A key is written. The value is read if it is in memory and not long.</summary>
+    /// <summary>A key is written. The value is read as for <see cref="Walk"/> if it is in memory, and otherwise as for <see cref="Lookup"/>.</summary>
     Change,
 }
 
@@ -72,7 +72,7 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
         var node = leaf[index];
         Require(leaf.Holds(node, reader.File.PageBytes));
         var isDone = TryVerifyRecord(tree, key, node, use);
-        Require((uint)(index + outward) >= (uint)leaf.Count || leaf[index + outward].Key.SequenceCompareTo(node.Key) * outward > 0);
+        Require((uint)(index + outward) >= (uint)leaf.Count || NameOrder.Compare(leaf[index + outward].Key, node.Key) * outward > 0);
         return isDone;
     }
 
@@ -119,9 +119,11 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     private bool IsWorthReading(scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, GapUse use) => use switch
     {
         GapUse.Lookup => IsOneBitApart(key, name),
-        GapUse.Walk => value.Length < StoreLimits.LongValueBytes,
-        _ => value.Length < StoreLimits.LongValueBytes && reader.IsCached(value),
+        GapUse.Walk => IsShortOrUnverified(value),
+        _ => (IsShortOrUnverified(value) && reader.IsCached(value)) || IsOneBitApart(key, name),
     };
+
+    private bool IsShortOrUnverified(ReadOnlySpan<byte> value) => value.Length < StoreLimits.LongValueBytes || !reader.WasVerified(value);
 
     private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction, GapUse use)
     {
@@ -158,14 +160,14 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
             if (index > 0)
             {
                 // The first node has no key.
-                Require(branch[index].Key.SequenceCompareTo(index > 1 ? branch[index - 1].Key : default) > 0);
-                Require(branch[index].Key.SequenceCompareTo(leaf[0].Key) <= 0);
+                Require(NameOrder.Compare(branch[index].Key, index > 1 ? branch[index - 1].Key : default) > 0);
+                Require(NameOrder.Compare(branch[index].Key, leaf[0].Key) <= 0);
             }
 
             if (index + 1 < branch.Count)
             {
                 isLast = false;
-                Require(branch[index + 1].Key.SequenceCompareTo(leaf[leaf.Count - 1].Key) > 0);
+                Require(NameOrder.Compare(branch[index + 1].Key, leaf[leaf.Count - 1].Key) > 0);
             }
 
             Require(!isLast || branch.IsWhole(reader.File.PageBytes));
