@@ -34,6 +34,9 @@ rows+=$further_rows
 perf_events=instructions:u,raw_syscalls:sys_enter
 export LOCKSTEP=$work/lockstep
 
+# The pass that follows a start would count for whichever load runs then.
+export KVNODE_SCRUB_INTERVAL=0
+
 # A leader under callgrind starts too slowly for the default timeout.
 KVNODE_FLAGS="--threads 1 --election-timeout 60000 ${KVNODE_FLAGS:-}"
 

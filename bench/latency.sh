@@ -2,7 +2,7 @@
 # Latency at a fixed rate with the data in memory, beside Redis and Valkey that sync each write: bench/latency.sh [part...]
 #
 #   steady            the load alone, over several flushes
-#   snapshot join compact   the load for as long as RAFTSNAPSHOT, the join of an empty node or RAFT COMPACT takes
+#   scrub snapshot join compact   the load for as long as a pass of the scrub, RAFTSNAPSHOT, the join of an empty node or RAFT COMPACT takes
 #   fill              only loads the keys
 #   (none)            all parts
 #
@@ -21,7 +21,7 @@ set -euo pipefail
 VALUE_BYTES=${VALUE_BYTES:-1000}
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-all_parts="steady snapshot join compact"
+all_parts="steady scrub snapshot join compact"
 parts=${*:-$all_parts}
 SERVERS=${SERVERS:-redis valkey kvnode cluster}
 TIMELINES=${TIMELINES:-$work}
@@ -37,8 +37,11 @@ STEADY_SECONDS=${STEADY_SECONDS:-60}
 FLUSHES=${FLUSHES:-$((WRITE_PERCENT ? 2 : 0))}
 . bench/stores.sh
 
+# The pass that follows a start would run through the other rows.
+export KVNODE_SCRUB_INTERVAL=0
+
 declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
-    [steady]="" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
+    [steady]="" [scrub]=", during a scrub" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
 
 # Every run begins alike: nothing is dirty, and the stores are locked in the page cache.
 start_warm() {
@@ -58,6 +61,11 @@ compact() {
     [ "$(ask "$leader" raft compact)" = OK ] || give_up "RAFT COMPACT was refused"
     await "the end of the compaction" info_is "$leader" persistence store_compact_in_progress 0
     info_is "$leader" persistence store_compact_last_status ok || give_up "RAFT COMPACT failed"
+}
+
+scrub() {
+    [ "$(ask "$leader" raft scrub)" = OK ] || give_up "RAFT SCRUB was refused"
+    await "a clean pass of the scrub" info_is "$leader" persistence scrub_last_pass_status ok
 }
 
 has_flushed() { [ $(($(flushes) - flushed)) -ge "$FLUSHES" ]; }
@@ -111,6 +119,7 @@ summary() {
 
 run_jobs() {
     if has "$parts" steady; then row steady await_flushes; fi
+    if has "$parts" scrub && [ -n "$(info "$leader" persistence scrub_passes)" ]; then row scrub scrub; fi
     if has "$parts" snapshot; then
         row snapshot await "$FLUSHES flushes" take_snapshots
         remove_snapshots

@@ -79,6 +79,26 @@ public sealed class ServiceTests : IDisposable
         Assert.Equal(":1", machine.Start().Ask("EXISTS", "key"));
     }
 
+    /// <summary>The program executes itself again for that.</summary>
+    [Fact]
+    public void AMemberWhoseStoreDoesNotOpenRepairsItselfAndScrubs()
+    {
+        var (first, second) = (_stage.AddMachine().Start(), _stage.AddMachine());
+        second.Settings["KVNODE_JOIN"] = first.Address;
+        _ = second.Start();
+        _stage.Until("both nodes vote", () => first.Ask("INFO", "raft").Split("voter=1").Length == 3 && File.Exists(second.PathOf("data/position")));
+        Assert.Equal("+OK", first.Ask("SET", "key", "value"));
+        second.Stop();
+        using (var file = File.OpenHandle(second.PathOf("data/lmdb/data.mdb"), FileMode.Open, FileAccess.Write))
+        {
+            RandomAccess.Write(file, new byte[8192], 0);
+        }
+
+        Assert.Equal("\"value\"", second.Start().Ask("GET", "key"));
+        _stage.Until("the scrub has compared both", () => second.Info("persistence", "scrub_last_pass_members") == "2");
+        Assert.Contains("The store is repaired", second.Log, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void ACacheOnAColdDiskEvictsAndRefusesNothing()
     {

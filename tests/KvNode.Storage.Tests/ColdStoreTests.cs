@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Native;
+using KvNode.Storage.Snapshots;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -170,34 +171,88 @@ public sealed class ColdStoreTests : IDisposable
 
     /// <summary>The kernel's own cache. A file system that keeps all in memory has nothing to drop.</summary>
     [Fact]
-    public unsafe void ALookupBringsOnlyItsOwnPagesFromTheDisk()
+    public void ALookupBringsOnlyItsOwnPagesFromTheDisk()
     {
-        _store.Dispose();
-        using (var file = File.OpenHandle(Path.Combine(Store.FolderIn(_directory.Path), "data.mdb")))
-        {
-            PageCache.Drop(file, 0, 0);
-        }
-
-        _store = Open();
-        var before = CountCached();
-        Assert.SkipWhen(before > Leaves / 2, "the file system has kept the file in memory");
+        var before = ReopenCold();
         Assert.True(_store.HasColdPages);
         using var view = _store.OpenView();
         Assert.All(Enumerable.Range(1, 10), i => Assert.True(view.Exists(Key(i * Keys / 11))));
         Assert.InRange(CountCached() - before, int.MinValue, 30);
+    }
 
-        int CountCached()
+    [Fact]
+    public void TheScrubLeavesThePageCacheAsItWas()
+    {
+        _ = ReopenCold();
+        _ = Walk(isDescending: false, Keys / 10);
+        var before = CountCached();
+        Assert.Equal(Keys, Scrub());
+        Assert.InRange(CountCached() - before, int.MinValue, Leaves / 10);
+    }
+
+    /// <summary>Readers check a page and a long value only once.</summary>
+    [Theory]
+    [InlineData("key:000000001234", 15)]
+    [InlineData("rots here", 0)]
+    public void TheScrubFindsDamageThatComesWhileTheStoreIsOpen(string text, int offset)
+    {
+        var batch = _store.BeginBatch();
+        batch.SetString("long"u8, [.. new byte[10_000], .. "rots here"u8]);
+        _store.Publish(_store.AppliedIndex + 1, 1, 1);
+        _store.Checkpoint();
+        Assert.Equal(Keys + 1, Scrub());
+
+        var path = Store.DataFileIn(_directory.Path);
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        var bytes = new byte[RandomAccess.GetLength(file)];
+        _ = RandomAccess.Read(file, bytes, 0);
+        RandomAccess.Write(file, "X"u8, bytes.AsSpan().IndexOf(Encoding.ASCII.GetBytes(text)) + offset);
+        Assert.True(StoreDamage.Explains(Assert.ThrowsAny<Exception>(() => Scrub()).GetBaseException()));
+    }
+
+    /// <returns>The number of records.</returns>
+    private long Scrub()
+    {
+        var (hasher, range, records) = (new RangeHasher(), new RangeDigest(0, [], 0), 0L);
+        do
         {
-            var pages = new byte[_store.Status.FileBytes / Environment.SystemPageSize];
-            PageCache.FindCached(_store.Disk.Map.Start, pages);
-            return pages.Count(static page => (page & 1) != 0);
+            using var view = _store.OpenView();
+            range = hasher.Hash(view, range.End);
+            records += range.Records;
         }
+        while (range.End.Length > 0);
+
+        return records;
+    }
+
+    /// <returns>The pages that the start has read.</returns>
+    private int ReopenCold()
+    {
+        _store.Dispose();
+        using (var file = File.OpenHandle(Store.DataFileIn(_directory.Path)))
+        {
+            PageCache.Drop(file, 0, 0);
+        }
+
+        // The start would read all leaves of so small a file.
+        _store = Open(PageScope.Branches);
+        var cached = CountCached();
+        Assert.SkipWhen(cached > Leaves / 2, "the file system has kept the file in memory");
+        return cached;
+    }
+
+    private unsafe int CountCached()
+    {
+        var pages = new byte[_store.Status.FileBytes / Environment.SystemPageSize];
+        PageCache.FindCached(_store.Disk.Map.Start, pages);
+        return pages.Count(static page => (page & 1) != 0);
     }
 
     private static byte[] Key(int number) => Encoding.ASCII.GetBytes($"key:{number:D12}");
 
-    private Store Open() => Store.Open(_directory.Path, new StoreOptions
+    private Store Open(PageScope? scope = null) => Store.Open(_directory.Path, new StoreOptions
     {
+        StartScope = scope,
         Layouts = TestLayouts.All,
         AvailableMemory = () => _availableBytes,
         FlushInterval = TimeSpan.FromHours(1),

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage.Snapshots;
 
@@ -29,6 +30,9 @@ public sealed class RangeHasher
     private long _records;
     private long _bytes;
 
+    // Those of the last range. A walk reads ahead, so the next range needs some of them.
+    private BorrowedPages? _borrowed;
+
     /// <summary>The keys of the last range.</summary>
     public KeyHashes Keys { get; } = new();
 
@@ -38,9 +42,38 @@ public sealed class RangeHasher
         && BinaryPrimitives.ReadInt32BigEndian(bytes) is >= 0 and <= KeyspaceView.SystemDatabase
         && BinaryPrimitives.ReadUInt32BigEndian(bytes[sizeof(int)..]) <= bytes.Length - PositionHeadBytes);
 
-    /// <summary>Hashes the range that begins at a position.</summary>
+    /// <summary>Hashes the range that begins at a position. Pages that it reads from the disk leave the page cache again after the next range.</summary>
     /// <exception cref="IOException">It has met damage.</exception>
     public RangeDigest Hash(StoreReadView view, ReadOnlySpan<byte> start)
+    {
+        var disk = view.Layers.Disk;
+        if (start.IsEmpty)
+        {
+            disk.ForgetVerified();
+        }
+
+        // A compaction or an install may have closed the file of the last range.
+        var earlier = _borrowed?.File == disk.File ? _borrowed : null;
+        disk.Borrowed = _borrowed = new BorrowedPages(disk.File);
+        var hasNext = false;
+        try
+        {
+            var range = HashRecords(view, start);
+            hasNext = range.End.Length > 0;
+            return range;
+        }
+        finally
+        {
+            disk.Borrowed = null;
+            earlier?.GiveBack();
+            if (!hasNext)
+            {
+                _borrowed.GiveBack();
+            }
+        }
+    }
+
+    private RangeDigest HashRecords(StoreReadView view, ReadOnlySpan<byte> start)
     {
         (_records, _bytes) = (0, 0);
         Keys.Clear();

@@ -46,6 +46,15 @@ internal sealed class DiskReader(
         set => _trees.Cold = value;
     }
 
+    /// <inheritdoc cref="TreeReader.Borrowed"/>
+    public BorrowedPages? Borrowed
+    {
+        get => _trees.Borrowed;
+        set => _trees.Borrowed = value;
+    }
+
+    public MappedFile File => _trees.File;
+
     /// <summary>Others wait for the thread that reads, so a walk over many long names ends early. Each new picture is without it.</summary>
     public bool IsPrompt { get; set; }
 
@@ -169,6 +178,9 @@ internal sealed class DiskReader(
         _verifier.Verify(this, table, key, record);
         _trees.NoteVerified(record);
     }
+
+    /// <inheritdoc cref="ReadVerifier.Forget"/>
+    public void ForgetVerified() => _verifier.Forget();
 
     /// <summary>A caller that needs only the name of a long record need not read it again. See <see cref="TreeReader.WasVerified"/>.</summary>
     public bool WasVerified(ReadOnlySpan<byte> record) => _trees.WasVerified(record);

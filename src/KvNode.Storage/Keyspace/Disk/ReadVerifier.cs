@@ -35,6 +35,9 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     public bool IsSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
         record.Length > ShortBytesMax ? IsLongSound(key, record) : RecordChecksum.Matches(key, record);
 
+    /// <summary>Each long record is verified again by its next reader, because it may have rotted since.</summary>
+    public void Forget() => Array.Clear(_verified);
+
     private bool IsLongSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         var hash = HashOf(key, record);

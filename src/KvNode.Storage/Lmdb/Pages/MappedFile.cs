@@ -167,6 +167,13 @@ internal sealed unsafe class MappedFile : IDisposable
         }
     }
 
+    /// <summary>Takes whole pages out of the page cache, while the environment is open. The kernel keeps those that the process still maps.</summary>
+    public void Evict(long offset, long bytes)
+    {
+        Libc.DropMappings(Start + offset, (nuint)bytes);
+        PageCache.Drop(_file, offset, bytes);
+    }
+
     public void Dispose() => _file.Dispose();
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -187,6 +187,11 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
             reader.ThrowCold();
         }
 
+        if (reader.Borrowed is not null)
+        {
+            reader.Check(page);
+        }
+
         return page;
     }
 

@@ -35,6 +35,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     /// <summary>Set: the reader does not wait for the disk, and notes here what it lacks.</summary>
     public ColdPages? Cold { get; set; }
 
+    /// <summary>Set: the reader serves the scrub. It notes here the pages that it reads from the disk, and its walks trust no earlier check of a page.</summary>
+    public BorrowedPages? Borrowed { get; set; }
+
     /// <summary>A <see cref="ColdPageException"/> or damage has ended somebody's work since <see cref="Begin"/>.</summary>
     public bool WasInterrupted { get; set; }
 
@@ -131,6 +134,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         if (!_checked.Contains(number))
         {
             Check(page);
+            _checked.Add(number);
         }
 
         return page;
@@ -192,14 +196,14 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     public bool IsCached(ReadOnlySpan<byte> bytes) => bytes.IsEmpty || File.IsCached(AddressOf(bytes), bytes.Length);
 
     /// <summary>Notes a page to be read ahead. <see cref="StartWanted"/> follows.</summary>
-    public void Want(ulong number) => (Cold ?? _ahead).Add(File, AddressOf(number) - File.Start, File.PageBytes);
+    public void Want(ulong number) => Want(AddressOf(number) - File.Start, File.PageBytes);
 
     /// <inheritdoc cref="Want(ulong)"/>
     public void Want(ReadOnlySpan<byte> bytes)
     {
         var offset = AddressOf(bytes) - File.Start;
         var first = offset / File.PageBytes * File.PageBytes;
-        (Cold ?? _ahead).Add(File, first, (offset + bytes.Length - first + File.PageBytes - 1) / File.PageBytes * File.PageBytes);
+        Want(first, (offset + bytes.Length - first + File.PageBytes - 1) / File.PageBytes * File.PageBytes);
     }
 
     /// <summary>Starts the reads, unless that is left to the owner of <see cref="Cold"/>.</summary>
@@ -223,8 +227,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         LmdbException.Throw(code, "read of a page", damaged);
     }
 
+    /// <summary>Verifies the offsets of a branch or leaf, the order of its keys, and that nothing of it is free.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private void Check(Page page)
+    public void Check(Page page)
     {
         if (!page.IsSound(File.PageBytes) || _checked.IsFreeOfNodes(page.Number))
         {
@@ -238,12 +243,17 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
                 ThrowDamaged(MDBResultCode.Corrupted);
             }
         }
+    }
 
-        _checked.Add(page.Number);
+    private void Want(long offset, long bytes)
+    {
+        Borrowed?.Note(offset, bytes);
+        (Cold ?? _ahead).Add(File, offset, bytes);
     }
 
     private bool MayWaitFor(Page page)
     {
+        Borrowed?.Note(page.Start - File.Start, File.PageBytes);
         if (Cold is null)
         {
             File.Disk?.WaitFor(page.Start - File.Start, File.PageBytes);
