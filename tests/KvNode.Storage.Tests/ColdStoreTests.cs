@@ -183,9 +183,7 @@ public sealed class ColdStoreTests : IDisposable
     [Fact]
     public void TheScrubLeavesThePageCacheAsItWas()
     {
-        _ = ReopenCold();
-        _ = Walk(isDescending: false, Keys / 10);
-        var before = CountCached();
+        var before = ReopenCold();
         Assert.Equal(Keys, Scrub());
         Assert.InRange(CountCached() - before, int.MinValue, Leaves / 10);
     }

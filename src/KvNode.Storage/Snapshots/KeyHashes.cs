@@ -22,7 +22,7 @@ public sealed class KeyHashes
         var (here, there) = (Parse(own), Parse(others));
         var changed = here.Except(there).Select(static key => key.Name).ToList();
         var missing = there.Except(here).Select(static key => key.Name).ToList();
-        var inBoth = changed.Intersect(missing).ToHashSet();
+        var inBoth = changed.Intersect(missing, StringComparer.Ordinal).ToHashSet(StringComparer.Ordinal);
         return
         [
             .. changed.Select(name => inBoth.Contains(name) ? $"{name} has another value" : $"{name} is in the range only here"),

@@ -30,7 +30,7 @@ public sealed class RangeHasher
     private long _records;
     private long _bytes;
 
-    // Those of the last range. A walk reads ahead, so the next range needs some of them.
+    // The pages of the last range. A walk reads ahead, so the next range needs some of them.
     private BorrowedPages? _borrowed;
 
     /// <summary>The keys of the last range.</summary>
