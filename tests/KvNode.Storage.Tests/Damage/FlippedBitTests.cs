@@ -140,15 +140,19 @@ public sealed class FlippedBitTests : IDisposable
     public void AFlushFollowsNoWrongLinkIntoABucketThatItHasEmptied()
     {
         byte[] first = Bytes("key022".PadRight(600, 'l')), second = Bytes("key182".PadRight(600, 'l'));
-        var data = _sound.ToArray();
-        data.AsSpan(LinkOf(first).At, Layout.BucketIdBytes).CopyTo(data.AsSpan(LinkOf(second).At));
-        ExpectReport(data, store => Flush(store, StartMs, view =>
+        ExpectReport(Relink(second, first), store => Flush(store, StartMs, view =>
         {
             view.Discard(first);
             view.SetString(second, "1"u8);
         }));
+    }
 
-        FilePlace LinkOf(byte[] key) => _places.Single(place => place.Kind == "d link" && key.AsSpan().StartsWith(place.Key));
+    [Fact]
+    public void AWalkFollowsNoWrongLinkToAValueOf6KBThatWasVerifiedUnderItsOwnName()
+    {
+        byte[] owner = Bytes("key062".PadRight(600, 'l')), other = Bytes("key022".PadRight(600, 'l'));
+        ExpectReport(Relink(other, owner), static store => Read(store, static view => ListKeys(view, new KeyRange { Start = "key060"u8, End = "key070"u8, HasEnd = true })
+            + ListKeys(view, new KeyRange { End = "key030"u8, HasEnd = true })));
     }
 
     /// <summary>The old copy has the same length and the right checksum. Each start checks a tree's first leaf, so the key is in a later one.</summary>
@@ -277,6 +281,16 @@ public sealed class FlippedBitTests : IDisposable
     }
 
     private FilePlace Find(string kind, string key) => _places.Single(place => place.Kind == kind && place.Key.AsSpan().SequenceEqual(Bytes(key)));
+
+    /// <summary>The link of one long key leads to the bucket of another one.</summary>
+    private byte[] Relink(byte[] key, byte[] owner)
+    {
+        var data = _sound.ToArray();
+        data.AsSpan(LinkOf(owner).At, Layout.BucketIdBytes).CopyTo(data.AsSpan(LinkOf(key).At));
+        return data;
+
+        FilePlace LinkOf(byte[] name) => _places.Single(place => place.Kind == "d link" && name.AsSpan().StartsWith(place.Key));
+    }
 
     private byte[] Flip(int at, int bit)
     {

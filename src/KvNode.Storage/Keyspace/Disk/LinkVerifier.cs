@@ -49,7 +49,8 @@ internal sealed class LinkVerifier(DiskReader reader)
     /// <remarks>A wrong bit in its id moves the first or last record of a bucket into the next bucket, and keeps the order.</remarks>
     public void VerifyBucket(int table, ReadOnlySpan<byte> link, ulong id)
     {
-        VerifyLink(table, link, id, ReadVerifier.ShortBytesMax);
+        // A long value that was verified proves nothing here, because a wrong id leads to the values of another link.
+        VerifyLink(table, link, id, valueBytesMax: int.MaxValue);
         if ((_buckets.MovePrevious() && IsAstray(link, id)) || (SeekBucket(id + 1) && IsAstray(link, id)))
         {
             throw reader.ReportDamage($"key {KeyText.Show(NameAtCursor(link))} has left its bucket");
