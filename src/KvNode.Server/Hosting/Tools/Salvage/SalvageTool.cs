@@ -1,7 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Types;
 using KvNode.Native;
-using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
 using KvNode.Storage.Salvage;
