@@ -6,7 +6,8 @@ namespace KvNode.Storage.Salvage;
 /// <summary>A record of a table, or a hole where one or more could not be read.</summary>
 /// <param name="Name">Null for a hole of which nothing is known. The name of a damaged record may be wrong itself.</param>
 /// <param name="Record">With its checksum, which matches; null: it is damaged.</param>
-internal readonly record struct RawRecord(byte[]? Name, byte[]? Record);
+/// <param name="IsMisplaced">It is sound but out of order, so its place says nothing about the keys that are missing.</param>
+internal readonly record struct RawRecord(byte[]? Name, byte[]? Record, bool IsMisplaced = false);
 
 /// <summary>The state to which one of the two meta pages of a damaged file leads.</summary>
 internal sealed class RawCommit
@@ -75,8 +76,7 @@ internal sealed class RawCommit
             }
             else if (last is not null && name.AsSpan().SequenceCompareTo(last) <= 0)
             {
-                // A wrong offset names another node of the page a second time.
-                yield return default;
+                yield return new RawRecord(name, Record: null, IsMisplaced: true);
             }
             else
             {
@@ -142,7 +142,7 @@ internal sealed class RawCommit
 
         if (page.IsLeaf)
         {
-            return page.Nodes.Where(node => node?.Key.StartsWith(prefix) != false);
+            return NodesOfLeaf(page, prefix);
         }
 
         return page.Nodes.SelectMany((found, index) =>
@@ -158,6 +158,26 @@ internal sealed class RawCommit
         });
     }
 
+    /// <summary>A node with another prefix is a hole if it stands among the wanted ones, or if the offsets are in doubt.</summary>
+    private static IEnumerable<RawNode?> NodesOfLeaf(RawPage leaf, byte[] prefix)
+    {
+        var first = leaf.Nodes.FindIndex(HasPrefix);
+        var last = leaf.Nodes.FindLastIndex(HasPrefix);
+        for (var i = 0; i < leaf.Nodes.Count; i++)
+        {
+            if (HasPrefix(leaf.Nodes[i]))
+            {
+                yield return leaf.Nodes[i];
+            }
+            else if (leaf.Nodes[i] is null || !leaf.IsWhole || (i > first && i < last))
+            {
+                yield return null;
+            }
+        }
+
+        bool HasPrefix(RawNode? node) => node?.Key.StartsWith(prefix) == true;
+    }
+
     private byte[]? ValueOf(RawNode node) => node.HasOwnPages && _owners.IsFree(RawFile.FirstPageOf(node)) ? null : _file.TryReadValue(node);
 
     /// <summary>Every store has the same trees, in the order of their names. So while all are there, the position tells a tree whose name is damaged.</summary>
@@ -170,9 +190,7 @@ internal sealed class RawCommit
             var name = Tables.Names[byName[position]];
             var named = nodes.FindAll(node => node?.Key.SequenceEqual(name) == true);
             var found = named is [var only] ? only : null;
-
-            // A wrong offset leads to the node of another tree, which then stands twice in the list.
-            if (found is null && nodes.Count == byName.Count && nodes.Count(node => node == nodes[position]) == 1)
+            if (found is null && nodes.Count == byName.Count)
             {
                 found = nodes[position];
             }

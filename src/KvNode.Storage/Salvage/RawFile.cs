@@ -18,7 +18,8 @@ internal readonly record struct RawNode(byte[] Page, int At)
 
 /// <summary>A branch or a leaf.</summary>
 /// <param name="Nodes">In the page's order. Null stands for nodes that cannot be read.</param>
-internal sealed record RawPage(bool IsLeaf, List<RawNode?> Nodes);
+/// <param name="IsWhole">The nodes fill their part of the page exactly, as LMDB leaves no space between them.</param>
+internal sealed record RawPage(bool IsLeaf, List<RawNode?> Nodes, bool IsWhole);
 
 /// <summary>A data file of which any byte may be wrong or missing. It uses plain reads and no map, and it checks each number before it uses it.
 /// <see cref="PageFile"/> describes the bytes.</summary>
@@ -72,7 +73,7 @@ internal sealed class RawFile : IDisposable
             return null;
         }
 
-        return new RawPage(kind == LeafPage, NodesOf(page, isLeaf: kind == LeafPage));
+        return Parse(page, isLeaf: kind == LeafPage);
     }
 
     /// <returns>Null: its pages are missing.</returns>
@@ -90,7 +91,7 @@ internal sealed class RawFile : IDisposable
     /// <summary>Of a node that <see cref="RawNode.HasOwnPages"/>.</summary>
     public static ulong FirstPageOf(RawNode node) => ReadLong(node.Page, DataAt(node.Page, node.At));
 
-    private static List<RawNode?> NodesOf(byte[] page, bool isLeaf)
+    private static RawPage Parse(byte[] page, bool isLeaf)
     {
         List<RawNode?> nodes = [];
         int begin = ReadShort(page, NodesBeginAt);
@@ -105,13 +106,18 @@ internal sealed class RawFile : IDisposable
             usedBytes += bytes ?? 0;
         }
 
-        // LMDB leaves no space between nodes. So these bytes belong to nodes that have lost their offsets.
-        if (usedBytes < page.Length - begin && !nodes.Contains(null))
+        // One of two equal offsets is wrong, and nothing tells which.
+        var seen = new HashSet<RawNode?>();
+        var repeated = nodes.Where(node => !seen.Add(node)).ToHashSet();
+        nodes = nodes.ConvertAll(node => repeated.Contains(node) ? null : node);
+
+        // Bytes that are left over belong to nodes that have lost their offsets.
+        if (nodes.Count == 0 || (usedBytes < page.Length - begin && !nodes.Contains(null)))
         {
             nodes.Add(null);
         }
 
-        return nodes.Count > 0 ? nodes : [null];
+        return new RawPage(isLeaf, nodes, IsWhole: usedBytes == page.Length - begin);
     }
 
     /// <returns>Null: the node does not fit into the page.</returns>

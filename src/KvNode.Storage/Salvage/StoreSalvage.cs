@@ -57,7 +57,7 @@ public static class StoreSalvage
     /// <summary>A head counts its items, so their losses show later. The id 0 belongs to no collection.</summary>
     private static void CopyItems(RawCommit commit, InstallWriter writer)
     {
-        foreach (var (name, record) in commit.Records(Tables.Items, prefix: []))
+        foreach (var (name, record, _) in commit.Records(Tables.Items, prefix: []))
         {
             if (record is not null && name!.Length >= Layout.ItemPrefixBytes && Layout.ReadId(name) != TimedIndex.Id)
             {

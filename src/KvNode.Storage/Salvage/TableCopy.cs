@@ -13,6 +13,9 @@ internal sealed class TableCopy(int table, InstallWriter writer, DiskCursor item
     private readonly List<byte[]?> _damaged = [];
     private byte[]? _last;
 
+    // A damaged record may have strayed from another place, where it has left no trace. A long key does so by a wrong id of its bucket.
+    private bool _hasStray;
+
     /// <summary>The heads that are sound, also those whose items are not.</summary>
     public long Heads { get; private set; }
 
@@ -28,6 +31,8 @@ internal sealed class TableCopy(int table, InstallWriter writer, DiskCursor item
         var key = record.Name is { } name && name.Length >= prefixBytes ? name[prefixBytes..] : null;
         if (record.Record is null || ValueHead.Verify(record.Name, record.Record, layouts) is not null)
         {
+            _hasStray |= record.IsMisplaced || record.Name?.Length >= Layout.LinkBytes;
+
             // A wrong length gives a name that the record cannot have had.
             _damaged.Add(key is { Length: > 0 and <= StoreLimits.KeyBytesMax } ? key : null);
             return;
@@ -80,7 +85,7 @@ internal sealed class TableCopy(int table, InstallWriter writer, DiskCursor item
         }
 
         var isExplained = missing is null || _gaps.Count == missing || _gaps.Exists(static gap => gap.Key is null);
-        return isExplained ? [.. _gaps, .. _partial] : [.. _gaps, .. _partial, new LostRange(table, After: null, Before: null)];
+        return isExplained && !_hasStray ? [.. _gaps, .. _partial] : [.. _gaps, .. _partial, new LostRange(table, After: null, Before: null)];
     }
 
     private void EndGap(byte[]? before)

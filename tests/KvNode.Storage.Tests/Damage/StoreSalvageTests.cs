@@ -81,6 +81,20 @@ public sealed class StoreSalvageTests : IDisposable
         Assert.InRange(harmless, flips * 2 / 3, flips);
     });
 
+    /// <summary>The walk of a bucket or of a further table takes only the nodes with its prefix, so a damaged one can leave it without a trace.</summary>
+    [Theory]
+    [InlineData("x leaf end of id", 0)]
+    [InlineData("x leaf offset", 2)]
+    public void ANodeThatLeavesItsBucketIsListed(string kind, int bit)
+    {
+        foreach (var place in new FilePlaces(Store.DataFileIn(Source)).All.Where(place => place.Kind == kind && place.Key.AsSpan().EndsWith("44"u8)))
+        {
+            var data = _sound.ToArray();
+            data[place.At] ^= (byte)(1 << bit);
+            Assert.Null(FindWrong(data, out _));
+        }
+    }
+
     [Fact]
     public void PagesOfNoiseAndACutFileGiveNoWrongValue() => Seeds.Run(nameof(PagesOfNoiseAndACutFileGiveNoWrongValue), random =>
     {
