@@ -1,5 +1,4 @@
 using KvNode.Native;
-using KvNode.Raft.Core;
 using KvNode.Raft.Transport;
 
 namespace KvNode.Raft.Engine;

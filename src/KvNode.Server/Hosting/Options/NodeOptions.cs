@@ -1,7 +1,6 @@
 using KvNode.Archive.Writing;
 using KvNode.Protocol;
 using KvNode.Raft;
-using KvNode.Raft.Engine;
 using KvNode.Server.Http;
 using KvNode.Storage;
 
