@@ -144,6 +144,7 @@ public sealed class DamagedRecordTests : IDisposable
         Assert.Equal($"\"{value}\"", client.Ask("GET k:string"));
         Assert.Equal(":1", client.Ask($"EXISTS {string.Join(' ', Damaged)}"));
         Assert.Equal(setting.StartsWith("FEED", StringComparison.Ordinal) ? ":11" : ":10", client.Ask("DBSIZE"));
+        Assert.Contains("k:string", client.Ask("KEYS *"), StringComparison.Ordinal);
     }
 
     [Theory]

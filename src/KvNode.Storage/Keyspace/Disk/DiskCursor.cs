@@ -162,6 +162,23 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
     }
 
+    /// <summary>As <see cref="VerifyName"/>, for a record that a buffer has replaced. One wrong bit in its value does not matter any more, so walks
+    /// pass a healed key before the next flush too.</summary>
+    public void VerifyReplacedName()
+    {
+        try
+        {
+            VerifyName();
+        }
+        catch (DiskFormatException)
+        {
+            if (WrongBit.Find(Name, Value) is not { } bit || bit < 8L * Name.Length)
+            {
+                throw;
+            }
+        }
+    }
+
     /// <summary>The key at the position has expired by this time.</summary>
     /// <inheritdoc cref="VerifyShort"/>
     public bool IsDue(long clockMs)

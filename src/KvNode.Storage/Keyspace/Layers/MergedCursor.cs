@@ -447,7 +447,7 @@ internal sealed class MergedCursor(
             // A buffer's record must not hide another key whose name is damaged.
             if (_current != Layer.Disk)
             {
-                _disk!.VerifyName();
+                _disk!.VerifyReplacedName();
             }
 
             _diskLive = _disk!.Move(_direction);
