@@ -17,7 +17,7 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
     private const string Own =
         "cluster|detach cluster|overview cluster|takeover "
         + "delif feed feed|create feed|drop feed|help feed|list getrev latency|timeline pdel raft raftaddpeer raftbackup raftleader raftpeers raftremovepeer raftshrinklog "
-        + "raftsnapshot raftstate raftstats raft|compact raft|dump raft|follow raft|help raft|info raft|mirror raft|server raft|snapshot raft|transfer "
+        + "raftsnapshot raftstate raftstats raft|compact raft|dump raft|follow raft|help raft|info raft|mirror raft|scrub raft|server raft|snapshot raft|transfer "
         + "raft|unfollow sentinel sentinel|ckquorum sentinel|config "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|get-primary-addr-by-name sentinel|help "
         + "sentinel|is-master-down-by-addr sentinel|is-primary-down-by-addr sentinel|master sentinel|masters sentinel|monitor sentinel|myid "

@@ -61,7 +61,7 @@ public class CommandRedisTests
         "feed", "feed|create", "feed|drop", "feed|help", "feed|list",
         "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
-        "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|dump", "raft|help", "sentinel",
+        "raft|snapshot", "raft|compact", "raft|scrub", "raft|follow", "raft|unfollow", "raft|mirror", "raft|dump", "raft|help", "sentinel",
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
         "msetex", "digest", "increx", "delifeq", "script|show", "client|capa", "commandlog", "commandlog|get", "commandlog|len", "commandlog|reset", "commandlog|help",
         "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack", "latency|timeline", "cluster|slot-stats", "cluster|overview",
