@@ -122,6 +122,34 @@ public sealed class ColdStoreTests : IDisposable
 
     /// <summary>One or two leaves in ten are cold, so 64 keys would have about one read.</summary>
     [Fact]
+    public void AFlushReadsTheColdValuesBesideItsNewKeysTogetherAndOnce()
+    {
+        Write(step: 10, new byte[3000]);
+        _store.Dispose();
+        _store = Open();
+        var disk = new ColdDisk(_store);
+        Assert.InRange(InsertBeside("aaa"), Keys / 10, Keys);
+        Assert.InRange(disk.RoundTrips, 1, Keys / 100);
+        disk.Evict();
+        Assert.InRange(InsertBeside("---"), 1, Leaves * 3 / 2);
+
+        long InsertBeside(string suffix)
+        {
+            var reads = disk.Reads;
+            var batch = _store.BeginBatch();
+            for (var i = 0; i < Keys; i += 10)
+            {
+                batch.SetString([.. Key(i), .. Encoding.ASCII.GetBytes(suffix)], "1"u8);
+            }
+
+            _store.Publish(_store.AppliedIndex + 1, 1, 1);
+            disk.ShowColdPage();
+            _store.Checkpoint();
+            return disk.Reads - reads;
+        }
+    }
+
+    [Fact]
     public void AFlushReadsTogetherAlsoIfFewPagesAreCold()
     {
         var disk = new ColdDisk(_store);

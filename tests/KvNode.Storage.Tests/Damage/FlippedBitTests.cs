@@ -118,6 +118,21 @@ public sealed class FlippedBitTests : IDisposable
     }
 
     [Fact]
+    public void AFlushHidesNoKeyWhoseValueOf3KBIsCold()
+    {
+        var (data, places) = FlushMore(static view => view.SetString("large2"u8, Noise(seed: 1, 3000)));
+        var key = places.Single(static place => place.Kind == "d key of own pages" && place.Key is [(byte)'l', ..]);
+        data[key.At + key.Bytes - 1] ^= 4;
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+
+        // The name has become "large6".
+        using var store = new SampleStore(_directory.Path, PageScope.Branches).Open();
+        _ = new ColdDisk(store);
+        _ = Flush(store, StartMs, static view => view.SetString("large4+"u8, "1"u8));
+        Assert.Equal("True", Read(store, static view => $"{view.Exists("large2"u8)}"));
+    }
+
+    [Fact]
     public void ARecordOf6KBThatHasLeftItsBucketIsNotAbsent()
     {
         // Three new buckets. Of the first two, one has an even id, and its last record gets the id of the next one.

@@ -59,7 +59,15 @@ internal sealed class DiskReader(
     public bool IsPrompt { get; set; }
 
     /// <summary>Set: the reader serves a flush, and asks here before it fails at a rotten neighbor.</summary>
-    public RottenRecords? Rotten { get; set; }
+    public RottenRecords? Rotten
+    {
+        get;
+        set
+        {
+            field = value;
+            _trees.MissUse = value is null ? GapUse.Lookup : GapUse.Change;
+        }
+    }
 
     /// <inheritdoc cref="MappedFile.HasColdPages"/>
     public bool HasColdPages => _trees.File.HasColdPages;

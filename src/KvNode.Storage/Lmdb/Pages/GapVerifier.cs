@@ -16,7 +16,7 @@ internal enum GapUse : byte
     /// <summary>A range begins or ends in the gap, and any name may have left the range. A long value is read only once.</summary>
     Walk,
 
-    /// <summary>A key is written. The value is read as for <see cref="Walk"/> if it is in memory, and otherwise as for <see cref="Lookup"/>.</summary>
+    /// <summary>A key is written, and may come between a wrong name and its true place. A long or cold value is read only once.</summary>
     Change,
 }
 
@@ -119,11 +119,9 @@ internal sealed class GapVerifier(TreeReader reader, RecordVerifier verifyRecord
     private bool IsWorthReading(scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, GapUse use) => use switch
     {
         GapUse.Lookup => IsOneBitApart(key, name),
-        GapUse.Walk => IsShortOrUnverified(value),
-        _ => (IsShortOrUnverified(value) && reader.IsCached(value)) || IsOneBitApart(key, name),
+        GapUse.Walk => value.Length < StoreLimits.LongValueBytes || !reader.WasVerified(value),
+        _ => !reader.WasVerified(value) || (value.Length < StoreLimits.LongValueBytes && reader.IsCached(value)) || IsOneBitApart(key, name),
     };
-
-    private bool IsShortOrUnverified(ReadOnlySpan<byte> value) => value.Length < StoreLimits.LongValueBytes || !reader.WasVerified(value);
 
     private bool TryVerifyEdge(int tree, scoped ReadOnlySpan<byte> key, int direction, GapUse use)
     {

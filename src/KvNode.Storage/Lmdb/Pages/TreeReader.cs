@@ -32,6 +32,9 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     /// <summary>Null: a miss is trusted.</summary>
     public GapVerifier? Gaps { get; set; }
 
+    /// <summary>A flush looks its keys up before it writes them, so that the disk reads all pages together which their changes will verify.</summary>
+    public GapUse MissUse { get; set; }
+
     /// <summary>Set: the reader does not wait for the disk, and notes here what it lacks.</summary>
     public ColdPages? Cold { get; set; }
 
@@ -82,7 +85,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
                 var index = page.FindRecord(key, out var isFound);
                 if (!isFound)
                 {
-                    return Gaps?.TryVerifyMiss(tree, key, route, page, index, GapUse.Lookup) == false ? Lookup.Cold : Lookup.Absent;
+                    return Gaps?.TryVerifyMiss(tree, key, route, page, index, MissUse) == false ? Lookup.Cold : Lookup.Absent;
                 }
 
                 value = ValueOf(page[index]);
