@@ -101,7 +101,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            // The node ends with the first error.
+            Log.RepairMustWait(log, e.Message);
             return false;
         }
     }

@@ -84,6 +84,20 @@ public sealed class ScrubTests
         Assert.Equal((HealthState.Ok, ""), (_health.State, _health.Finding));
     }
 
+    /// <summary>A fatal error orders a repair while the node does.</summary>
+    [Fact]
+    public void OrdersAtTheSameMomentGiveOneRepair()
+    {
+        using var directory = new Testing.TempDirectory("orders");
+        for (var round = 0; round < 20; round++)
+        {
+            var marks = new RepairMark[4];
+            _ = Parallel.For(0, marks.Length, i => marks[i] = new RepairFiles(directory.Path).Order(RepairCause.Damage, $"finding {i}"));
+            Assert.Equal((RepairStage.Due, round > 0), (Assert.Single(marks.Distinct()).Stage, marks[0].IsRepeated));
+            new RepairFiles(directory.Path).Advance(RepairStage.Due, RepairStage.Done);
+        }
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

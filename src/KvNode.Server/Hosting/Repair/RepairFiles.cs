@@ -14,11 +14,14 @@ namespace KvNode.Server.Hosting;
 /// DIR/lmdb/repair/                the store of a repairing node, which receives the snapshot
 /// DIR/lmdb/differing-TIME/        a store that differed from the majority, and differences.txt
 /// </code>
-/// The folders are inside LMDB's, so that they are on the same file system whatever is mounted or linked there. One thread at a time.
+/// The folders are inside LMDB's, so that they are on the same file system whatever is mounted or linked there. Any thread.
 /// </remarks>
 internal sealed class RepairFiles(string dataDirectory)
 {
     private const string MarkName = "repair";
+
+    // The node and its runner each have an instance. A fatal error may order a repair while the node's own order is being written.
+    private static readonly PerNode<Lock> Marking = new();
 
     public string MarkPath => Path.Combine(dataDirectory, MarkName);
 
@@ -34,6 +37,7 @@ internal sealed class RepairFiles(string dataDirectory)
     /// <exception cref="IOException">The disk is full, for example.</exception>
     public RepairMark Order(RepairCause cause, string finding)
     {
+        using var marking = Marking.Value.EnterScope();
         var last = ReadMark();
         if (last is { Stage: RepairStage.Due })
         {
@@ -45,7 +49,15 @@ internal sealed class RepairFiles(string dataDirectory)
         return mark;
     }
 
-    public void Write(RepairMark mark) => DurableFile.Replace(dataDirectory, MarkName, Encoding.UTF8.GetBytes(mark.ToString()));
+    /// <summary>Moves the last repair to a later stage, unless another one has been ordered since.</summary>
+    public void Advance(RepairStage from, RepairStage to)
+    {
+        using var marking = Marking.Value.EnterScope();
+        if (ReadMark() is { } mark && mark.Stage == from)
+        {
+            Write(mark with { Stage = to });
+        }
+    }
 
     /// <summary>The folder that keeps a store which only differs.</summary>
     public string KeptFolderOf(RepairMark mark) => Path.Combine(
@@ -90,6 +102,8 @@ internal sealed class RepairFiles(string dataDirectory)
         GiveUp();
         new StateNote(dataDirectory).Delete();
     }
+
+    private void Write(RepairMark mark) => DurableFile.Replace(dataDirectory, MarkName, Encoding.UTF8.GetBytes(mark.ToString()));
 
     /// <summary>A store that differs again at once was a copy of another member's a moment ago. Keeping each of those would fill the disk.</summary>
     private void KeepIfDiffering(RepairMark mark, string file)

@@ -32,8 +32,9 @@ internal sealed class StoreRepair : IScrubOutcomes
     private readonly MemberTurn _turn = new(TimeProvider.System);
     private readonly LogRateLimiter _damageLines = new(Limits.FindingLogInterval, TimeProvider.System);
     private readonly TaskCompletionSource<string> _restart = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Lock _marking = new();
-    private RepairMark? _mark;
+
+    // As of this node's start.
+    private readonly RepairMark? _mark;
     private string? _obstacle;
     private volatile bool _isReceived;
 
@@ -155,12 +156,9 @@ internal sealed class StoreRepair : IScrubOutcomes
 
     public void OnCleanPass()
     {
-        lock (_marking)
+        if (Passes.IsOnProbation && TryWrite(() => _files.Advance(RepairStage.Done, RepairStage.Verified)))
         {
-            if (_mark is { Stage: RepairStage.Done } && TryWrite(() => _files.Write(_mark with { Stage = RepairStage.Verified })))
-            {
-                (_mark, Passes.IsOnProbation) = (_mark with { Stage = RepairStage.Verified }, false);
-            }
+            Passes.IsOnProbation = false;
         }
     }
 
@@ -210,25 +208,22 @@ internal sealed class StoreRepair : IScrubOutcomes
 
     private RepairMark? TryOrder(RepairCause cause, string finding)
     {
-        lock (_marking)
+        FollowMembers(_engine.Status);
+        RepairMark? mark = null;
+        if (_note.AllowsRepair && TryWrite(() => mark = _files.Order(cause, finding)))
         {
-            FollowMembers(_engine.Status);
-            if (!_note.AllowsRepair || !TryWrite(() => _mark = _files.Order(cause, finding)))
-            {
-                return null;
-            }
-
             Health.Note(HealthState.Repairing, finding);
             _gate.Close(Problem);
-            return _mark;
         }
+
+        return mark;
     }
 
     private StandInMachine NewStandIn() => new(_note.Read() ?? throw CannotRepair("the file 'position' is missing or damaged"), _store, _machine, OnReceived);
 
     private void OnReceived()
     {
-        _files.Write(_mark! with { Stage = RepairStage.Done });
+        _files.Advance(RepairStage.Due, RepairStage.Done);
         _isReceived = true;
     }
 
