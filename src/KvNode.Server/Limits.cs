@@ -459,6 +459,9 @@ internal static class Limits
     /// <summary>A pass without a step for so long has ended.</summary>
     public static TimeSpan ScrubSilenceMax { get; } = TimeSpan.FromMinutes(4);
 
+    /// <summary>A damaged store flushes a write buffer of up to so many keys at once. A busier one keeps its usual flushes.</summary>
+    public const int HealingFlushKeysMax = 100;
+
     /// <summary>The least time between two log lines about the same kind of finding.</summary>
     public static TimeSpan FindingLogInterval { get; } = TimeSpan.FromSeconds(10);
 

@@ -311,8 +311,8 @@ internal static partial class Log
         "The users of this node's flags are not stored yet, and it tries again. A leader with the same flags stores them too. The cause: {Problem}")]
     public static partial void FirstUsersNotStored(ILogger logger, string problem);
 
-    [LoggerMessage(2800, LogLevel.Error, "A read has found that {Finding} ({Suppressed} more before)")]
-    public static partial void StoreDamaged(ILogger logger, string finding, long suppressed);
+    [LoggerMessage(2800, LogLevel.Error, "A read has found that {Finding}. {Advice} ({Suppressed} more before)")]
+    public static partial void StoreDamaged(ILogger logger, string finding, string advice, long suppressed);
 
     [LoggerMessage(2801, LogLevel.Information, "This node's store is sound: the scrub has verified {Records} keys and items in {Seconds} s. Members that took part: {Members}")]
     public static partial void ScrubClean(ILogger logger, long records, long seconds, int members);

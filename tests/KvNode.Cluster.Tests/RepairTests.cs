@@ -74,7 +74,7 @@ public sealed class RepairTests
         Assert.Equal("3", Harness.Cluster.Ask(node, "GET", "counter").Text);
 
         var kept = Assert.Single(Directory.GetDirectories(Path.Combine(node.Data, "lmdb"), "differing-*"));
-        Assert.Contains("key \"counter\" of database 0 has another value", File.ReadAllLines(Path.Combine(kept, "differences.txt")));
+        Assert.Contains("key \"counter\" of database 0 has another value or revision", File.ReadAllLines(Path.Combine(kept, "differences.txt")));
         Assert.True(new FileInfo(Path.Combine(kept, "lmdb", "data.mdb")).Length > 0);
         Assert.All(cluster.Nodes.Where(other => other != node), static other => Assert.Equal("0", Field(other, "store_last_repair_time")));
         cluster.RequireEqualAndSound();
@@ -118,7 +118,7 @@ public sealed class RepairTests
         cluster.WaitUntil(() => node.Process.ErrorText.Contains("no other member can send", StringComparison.Ordinal), "it does not wait");
         Assert.Equal(("repairing", "damaged"), (Field(node, "store_health"), Field(leader, "store_health")));
         Assert.StartsWith("-LOADING ", Harness.Cluster.Ask(node, "GET", "victim").ToString(), StringComparison.Ordinal);
-        Assert.DoesNotContain("victim", Harness.Cluster.Ask(node, "INFO", "everything").Text, StringComparison.Ordinal);
+        Assert.Contains("# Keyspace", Harness.Cluster.Ask(node, "INFO", "everything").Text, StringComparison.Ordinal);
         cluster.WaitUntil(() => Harness.Cluster.Ask(leader, "SET", "during", "the repair").ToString() == "+OK", "the two have no quorum");
 
         third.Start();
@@ -126,6 +126,37 @@ public sealed class RepairTests
         RequireRepaired(cluster, leader);
         Assert.Equal("the repair", Harness.Cluster.Ask(node, "GET", "during").Text);
         cluster.RequireEqualAndSound();
+    }
+
+    [Fact]
+    public async Task ARepairingMemberAnswersOnlyItsUsers()
+    {
+        using var cluster = Harness.Cluster.Start(2);
+        var (first, node) = (cluster.Nodes[0], cluster.Nodes[1]);
+        Assert.Equal("+OK", Harness.Cluster.Ask(first, "ACL", "SETUSER", "monitor", "on", ">secret", "+info").ToString());
+        Assert.Equal("+OK", Harness.Cluster.Ask(first, "ACL", "SETUSER", "default", "off").ToString());
+        var users = Path.Combine(node.Data, "users");
+        cluster.WaitUntil(() => File.Exists(users) && File.ReadAllText(users).Contains(Convert.ToHexString("off"u8), StringComparison.Ordinal), "the users are not noted");
+        first.Kill9();
+        node.Kill9();
+        File.WriteAllBytes(FileOf(node), new byte[8192]);
+        var port = Ports.Free();
+        node.Arguments = [.. node.Arguments, "--http", $"127.0.0.1:{port}"];
+        node.Spawn();
+        cluster.WaitUntil(() => node.Process.ErrorText.Contains("no other member can send", StringComparison.Ordinal), "it does not wait");
+
+        using var client = Harness.Cluster.Connect(node);
+        Assert.StartsWith("-NOAUTH", client.Text("INFO"), StringComparison.Ordinal);
+        Assert.Equal("+OK", client.Text("AUTH", "monitor", "secret"));
+        Assert.Contains("store_health:repairing", client.Call("INFO", "persistence").Text, StringComparison.Ordinal);
+        Assert.StartsWith("-LOADING ", client.Text("GET", "key"), StringComparison.Ordinal);
+
+        var metrics = new Uri($"http://127.0.0.1:{port}/metrics");
+        using var http = new HttpClient();
+        using var refused = await http.GetAsync(metrics, TestContext.Current.CancellationToken);
+        Assert.Equal(System.Net.HttpStatusCode.Unauthorized, refused.StatusCode);
+        http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("monitor:secret"u8));
+        Assert.Contains("\nkvnode_store_health 3\n", await http.GetStringAsync(metrics, TestContext.Current.CancellationToken), StringComparison.Ordinal);
     }
 
     [Fact]

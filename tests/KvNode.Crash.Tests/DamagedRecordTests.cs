@@ -52,7 +52,7 @@ public sealed class DamagedRecordTests : IDisposable
     {
         using var node = StartDamaged();
         using var client = node.Connect();
-        Assert.Equal(Corrupt + "key \"k:string\" does not match its checksum. Overwrite or delete the key", client.Ask("MGET a k:string"));
+        Assert.Equal(Corrupt + "key \"k:string\" does not match its checksum. Try another member. On a single node, overwrite or delete the key", client.Ask("MGET a k:string"));
         Assert.Contains("key \"k:items\"", client.Ask("HGET k:items f150"), StringComparison.Ordinal);
         Assert.DoesNotContain("k:", client.Ask("GET k:string1"), StringComparison.Ordinal);
         Assert.DoesNotContain("k:", client.Ask("KEYS *"), StringComparison.Ordinal);
@@ -193,7 +193,8 @@ public sealed class DamagedRecordTests : IDisposable
         Assert.Equal("\"1\"", client.Ask("GET a"));
 
         Assert.Equal($":{Damaged.Length}", client.Ask($"DEL {string.Join(' ', Damaged)}"));
-        Assert.Equal("+OK", client.Ask("RAFTSHRINKLOG"));
+        Waiting.Until(() => CompactionTests.Info(client, "store_flushes") != "0", "the damaged records stay on disk");
+        Assert.Equal("+OK", client.Ask("SAVE"));
         Assert.Equal("+OK", client.Ask("RAFT SCRUB 100"));
         Waiting.Until(() => CompactionTests.Info(client, "scrub_last_pass_status") == "ok", "no clean pass");
         Assert.Equal(("ok", "1"), (CompactionTests.Info(client, "store_health"), CompactionTests.Info(client, "scrub_last_pass_members")));

@@ -142,6 +142,10 @@ internal sealed class UserDirectory : IFeature
 
     public void Warn(string text) => Warned?.Invoke(text);
 
+    /// <summary>Adds a user that no store holds, for a node that has no state and no clients yet.</summary>
+    /// <param name="record">See <see cref="RecordOf"/>.</param>
+    public void Assume(string name, ReadOnlySpan<byte> record) => Set(name, RightsOf(record));
+
     /// <summary>Takes the users of a store: at the start, and when a snapshot has replaced the state.</summary>
     public void Load(KeyspaceView view)
     {

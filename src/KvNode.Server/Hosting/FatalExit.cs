@@ -36,7 +36,7 @@ internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = nu
         var exitCode = CodeOf(cause);
         if (ordersRepair?.Invoke(cause) == true)
         {
-            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {StoreDamage.FindingOf(cause)}. The node's next start repairs the store from another member"));
+            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {StoreDamage.FindingOf(cause)}. The node restarts, and repairs the store from another member"));
             OwnProgram.TryRestart();
         }
 

@@ -30,6 +30,9 @@ internal static class MemberQuestions
         IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, AutoCompaction compaction,
         Scrub scrub, StoreRepair repair, Func<INodeControl?> control)
     {
+        var state = executor.State;
+        var archiver = state.Feature<ArchiveFeature>().Archiver;
+
         // A node that repairs its store has no state, so it answers only these.
         QuestionRow[] withoutState =
         [
@@ -37,6 +40,8 @@ internal static class MemberQuestions
             new(MemberAddresses.Question, _ => addresses.Answer()),
             new(MemberCopies.Question, argument => MemberCopies.Answer(engine, argument)),
             new(LeaderLinks.Question, argument => LeaderLinks.Answer(engine, argument)),
+            new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
+            new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),
             new(MemberHealth.Question, _ => repair.AnswerHealth()),
         ];
         if (repair.IsRepairing)
@@ -44,8 +49,6 @@ internal static class MemberQuestions
             return new QuestionTable(withoutState);
         }
 
-        var state = executor.State;
-        var archiver = state.Feature<ArchiveFeature>().Archiver;
         return new QuestionTable(
         [
             .. withoutState,
@@ -61,8 +64,6 @@ internal static class MemberQuestions
             new(Scrubber.Question, scrub.Scrubber.Answer),
             new(MemberHealth.SnapshotQuestion, repair.AnswerSnapshot),
             new(ReportSender.Question, state.Feature<SubscribersFeature>().AnswerReport),
-            new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
-            new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),
             new(UploadHandOver.Question, _ => archiver?.AnswerHandOver() ?? []),
             new(UploadRequest.Question, argument => UploadRequest.Answer(archiver, argument)),
 #if !WITHOUT_TRANSFER

@@ -89,7 +89,7 @@ internal sealed class Node : IAsyncDisposable
         _admission = new Admission(options, _engine, _store, _features, users, settings, mayHaveRemotePeers: !security.LoopbackOnly, log);
         _listeners = new Listeners(options, _clients, log);
         _compaction = new AutoCompaction(_engine, _store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
-        _repair.Attach(_engine, _store, _machine, _admission.Gate, _engine.Fail);
+        _repair.Attach(_engine, _store, _machine, _executor.State.Users, _admission.Gate, _engine.Fail);
         _scrub = new Scrub(_engine, _store, _repair.Passes, _repair.Health, _repair, options.ScrubSharePercent, _engine.Fail, log);
         _periodic = new Periodic(
             options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair, log);

@@ -50,7 +50,8 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
             }
         }
 
-        if (!caller.Startup.IsOpen && !(isHealthCheck && context.Request.Headers.Authorization.Count == 0))
+        var needsState = !isHealthCheck || (context.Request.Headers.Authorization.Count > 0 && !caller.Startup.KnowsUsers);
+        if (!caller.Startup.IsOpen && needsState)
         {
             return AdmitAfterStartupAsync(context, caller);
         }

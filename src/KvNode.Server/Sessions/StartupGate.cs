@@ -18,6 +18,9 @@ internal sealed class StartupGate(TimeSpan patience)
     /// <summary>The reason for which it is closed, if Raft's status does not show that.</summary>
     public string? Problem { get; set; }
 
+    /// <summary>The node has its cluster's users without its state, so it takes logins for the health checks. Set before it listens.</summary>
+    public bool KnowsUsers { get; set; }
+
     public static StartupGate CreateOpen()
     {
         var gate = new StartupGate(TimeSpan.Zero);
@@ -25,9 +28,10 @@ internal sealed class StartupGate(TimeSpan patience)
         return gate;
     }
 
-    /// <summary>It describes this node only, and does not wait.</summary>
-    public static bool IsHealthCheck(CommandSpec command) =>
-        command.Name is "PING" or "QUIT" or "INFO" or "ROLE" or "RAFT|INFO" or "RAFTSTATE" or "RAFTSTATS" or "RAFTLEADER" or "RAFTPEERS";
+    /// <summary>The command describes this node only, or logs in for one that does, so it runs while the gate is closed.</summary>
+    public bool LetsPass(CommandSpec command) =>
+        command.Name is "PING" or "QUIT" or "INFO" or "ROLE" or "RAFT|INFO" or "RAFTSTATE" or "RAFTSTATS" or "RAFTLEADER" or "RAFTPEERS"
+        || (KnowsUsers && command.Name is "AUTH" or "HELLO");
 
     public void Open() => _opened.TrySetResult(true);
 

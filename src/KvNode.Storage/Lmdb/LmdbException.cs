@@ -30,7 +30,7 @@ public class LmdbException(int code, string operation, string meaning)
     /// <remarks>LightningDB's names for positive codes are those of Windows, and mean something else here.</remarks>
     internal static string Describe(MDBResultCode code) => code switch
     {
-        MDBResultCode.PageNotFound or MDBResultCode.Corrupted => "the data file is damaged: restore a snapshot",
+        MDBResultCode.PageNotFound or MDBResultCode.Corrupted => "the data file is damaged. Unless another member has the data, restore a backup or run kvnode salvage",
         MDBResultCode.Panic => "an earlier commit failed while writing its meta page; restart the node",
         MDBResultCode.VersionMismatch => "the data file was written by an incompatible LMDB",
         MDBResultCode.Invalid => "data.mdb is not an LMDB file",

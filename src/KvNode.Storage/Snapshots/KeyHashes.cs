@@ -25,8 +25,9 @@ public sealed class KeyHashes
         var inBoth = changed.Intersect(missing, StringComparer.Ordinal).ToHashSet(StringComparer.Ordinal);
         return
         [
-            .. changed.Select(name => inBoth.Contains(name) ? $"{name} has another value" : $"{name} is in the range only here"),
             .. missing.Where(name => !inBoth.Contains(name)).Select(static name => $"{name} is missing from the range here"),
+            .. changed.Where(name => !inBoth.Contains(name)).Select(static name => $"{name} is in the range only here"),
+            .. changed.Where(inBoth.Contains).Select(static name => $"{name} has another value or revision"),
         ];
     }
 

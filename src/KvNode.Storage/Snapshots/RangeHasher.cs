@@ -88,9 +88,15 @@ public sealed class RangeHasher
         }
 
         _hash.Reset();
-        Append(view.Revision);
-        Append(view.ClockMs);
         Append(Keys.Bytes);
+
+        // In each range they would hide the range with the key that tells the operator what has happened.
+        if (end is null)
+        {
+            Append(view.Revision);
+            Append(view.ClockMs);
+        }
+
         return new RangeDigest(_hash.GetCurrentHashAsUInt64(), end ?? [], _records);
     }
 
@@ -195,7 +201,7 @@ public sealed class RangeHasher
     }
 }
 
-/// <param name="Value">It also covers the state's revision and clock.</param>
+/// <param name="Value">That of the last range also covers the state's revision and clock.</param>
 /// <param name="End">The position at which the next range begins; empty: there is none.</param>
 /// <param name="Records">The keys and items in the range.</param>
 public readonly record struct RangeDigest(ulong Value, byte[] End, long Records);

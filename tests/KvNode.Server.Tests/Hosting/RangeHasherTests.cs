@@ -48,16 +48,16 @@ public sealed class RangeHasherTests : IDisposable
     public void TheDigestsAreAsTheyAlwaysWere()
     {
         using var node = Filled("node");
-        Assert.Equal(8676821350424201121UL, DigestsOf(node.Store).Aggregate(static (all, digest) => all ^ digest));
+        Assert.Equal(10007454822388461676UL, DigestsOf(node.Store).Aggregate(static (all, digest) => all ^ digest));
     }
 
     [Theory]
-    [InlineData("SET key:19999 x", "SET key:19999 y", "key \"key:19999\" of database 0 has another value")]
-    [InlineData("HSET hash 19999 x", "HSET hash 19999 y", "key \"hash\" of database 0 has another value")]
-    [InlineData("ZADD zset 1.5 9999", "ZADD zset 2.5 9999", "key \"zset\" of database 0 has another value")]
-    [InlineData("PEXPIREAT small 5000000", "PEXPIREAT small 6000000", "key \"small\" of database 0 has another value")]
-    [InlineData("SETRANGE text 2000000 x", "SETRANGE text 2000000 y", "key \"text\" of database 0 has another value")]
-    [InlineData("COPY text zz DB 3", "COPY text zz DB 4", "key \"zz\" of database 3 is in the range only here")]
+    [InlineData("SET key:19999 x", "SET key:19999 y", "key \"key:19999\" of database 0 has another value or revision")]
+    [InlineData("HSET hash 19999 x", "HSET hash 19999 y", "key \"hash\" of database 0 has another value or revision")]
+    [InlineData("ZADD zset 1.5 9999", "ZADD zset 2.5 9999", "key \"zset\" of database 0 has another value or revision")]
+    [InlineData("PEXPIREAT small 5000000", "PEXPIREAT small 6000000", "key \"small\" of database 0 has another value or revision")]
+    [InlineData("SETRANGE text 2000000 x", "SETRANGE text 2000000 y", "key \"text\" of database 0 has another value or revision")]
+    [InlineData("COPY text zz DB 3", "COPY text zz DB 4", "key \"zz\" of database 4 is missing from the range here")]
     public void OneDifferenceShowsAndIsNamed(string here, string there, string named)
     {
         using var one = Filled("one", here);

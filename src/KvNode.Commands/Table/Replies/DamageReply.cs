@@ -10,8 +10,8 @@ namespace KvNode.Commands.Table.Replies;
 internal static class DamageReply
 {
     /// <summary>The text that names no key.</summary>
-    public static ReadOnlySpan<byte> Unnamed => "CORRUPT the store is damaged: this command needs a record that fails its check, and the node's log names it. "u8
-        + "Overwrite or delete the damaged key, or stop the node and run kvnode salvage"u8;
+    public static ReadOnlySpan<byte> Unnamed => "CORRUPT the store is damaged: this command needs a record or a page that fails its check. "u8
+        + "Try another member. On a single node, the log says what to do"u8;
 
     public static bool Is(ReadOnlySpan<byte> reply) => reply.StartsWith("-CORRUPT "u8);
 
@@ -31,7 +31,8 @@ internal static class DamageReply
             {
                 if (args[at].SequenceEqual(key))
                 {
-                    return Encoding.ASCII.GetBytes($"CORRUPT the store is damaged: key {KeyText.Show(key)} does not match its checksum. Overwrite or delete the key");
+                    return Encoding.ASCII.GetBytes(
+                        $"CORRUPT the store is damaged: key {KeyText.Show(key)} does not match its checksum. Try another member. On a single node, overwrite or delete the key");
                 }
             }
         }

@@ -23,7 +23,7 @@ internal static class ScrubCommand
         var share = 0L;
         if (cx.Args.Count == 3 && !(CommandNumbers.TryParse(cx.Args[2], out share) && Limits.ScrubSharePercent.Contain(share)))
         {
-            RespError.Because(cx.Reply, "the share of a CPU must be from 1 to 100 percent");
+            RespError.Because(cx.Reply, "RAFT SCRUB takes only a share of the time, from 1 to 100 percent. INFO persistence shows the progress");
             return;
         }
 

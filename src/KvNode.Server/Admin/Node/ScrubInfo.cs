@@ -20,9 +20,7 @@ internal static class ScrubInfo
             HealthState.Repairing => "repairing",
             _ => "ok",
         });
-
-        // A node without its state knows no password, so anybody may read its INFO.
-        to.Add("store_finding", health.State == HealthState.Repairing ? "see the node's log" : health.Finding);
+        to.Add("store_finding", health.Finding);
         to.Add("store_last_repair_time", health.LastRepairMs / 1000);
         to.Add("scrub_in_progress", records is null ? 0 : 1);
         to.Add("scrub_current_records", records ?? 0);

@@ -101,6 +101,7 @@ internal sealed class RepairFiles(string dataDirectory)
     {
         GiveUp();
         new StateNote(dataDirectory).Delete();
+        new UsersNote(dataDirectory).Delete();
     }
 
     private void Write(RepairMark mark) => DurableFile.Replace(dataDirectory, MarkName, Encoding.UTF8.GetBytes(mark.ToString()));

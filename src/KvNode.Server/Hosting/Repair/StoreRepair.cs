@@ -1,3 +1,4 @@
+using KvNode.Commands.Users;
 using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -29,6 +30,7 @@ internal sealed class StoreRepair : IScrubOutcomes
     private readonly ILogger _log;
     private readonly RepairFiles _files;
     private readonly StateNote _note;
+    private readonly UsersNote _usersNote;
     private readonly MemberTurn _turn = new(TimeProvider.System);
     private readonly LogRateLimiter _damageLines = new(Limits.FindingLogInterval, TimeProvider.System);
     private readonly TaskCompletionSource<string> _restart = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -42,6 +44,7 @@ internal sealed class StoreRepair : IScrubOutcomes
     private RaftEngine _engine = null!;
     private Store _store = null!;
     private KvStateMachine _machine = null!;
+    private UserDirectory _users = null!;
     private StartupGate _gate = null!;
     private SnapshotFetch? _fetch;
     private Func<NodeStatus, Task> _job = null!;
@@ -51,6 +54,7 @@ internal sealed class StoreRepair : IScrubOutcomes
         (_options, _log) = (options, log);
         _files = new RepairFiles(options.DataDirectory);
         _note = new StateNote(options.DataDirectory);
+        _usersNote = new UsersNote(options.DataDirectory);
         _mark = _files.ReadMark();
         IsRepairing = _mark is { Stage: RepairStage.Due };
         Health.LastRepairMs = _mark?.UnixMs ?? 0;
@@ -87,11 +91,13 @@ internal sealed class StoreRepair : IScrubOutcomes
     public StoreOptions Watch(StoreOptions options) => IsRepairing ? options : options with { Damaged = OnDamage, MadeDurable = _note.Write };
 
     /// <param name="fail">Ends the node.</param>
-    public void Attach(RaftEngine engine, Store store, KvStateMachine machine, StartupGate gate, Action<Exception> fail)
+    public void Attach(RaftEngine engine, Store store, KvStateMachine machine, UserDirectory users, StartupGate gate, Action<Exception> fail)
     {
-        (_engine, _store, _machine, _gate) = (engine, store, machine, gate);
+        (_engine, _store, _machine, _users, _gate) = (engine, store, machine, users, gate);
         if (IsRepairing)
         {
+            gate.KnowsUsers = _usersNote.TryLoad(users);
+            users.IsPending = !gate.KnowsUsers;
             gate.Close(Problem);
             _fetch = new SnapshotFetch(engine, _mark!, _files.MarkPath, _turn, GiveUp, fail, MustWait);
             _job = _fetch.RunRoundAsync;
@@ -118,13 +124,20 @@ internal sealed class StoreRepair : IScrubOutcomes
             throw new DiskFormatException($"the store is damaged: it has lost its flushes after entry {_store.DurableIndex}");
         }
 
-        FollowMembers(_engine.Status);
+        KeepNotes(_engine.Status);
     }
 
     private async Task RunRoundAsync(NodeStatus status)
     {
-        FollowMembers(status);
+        KeepNotes(status);
         _machine.DeclinesLead = Health.State == HealthState.Damaged;
+
+        // A write that replaces a damaged key leaves the old record on disk, where backups and the neighbors' misses meet it until the next flush.
+        if (Health.State == HealthState.Damaged && _store.Status.BufferKeys is > 0 and <= Limits.HealingFlushKeysMax)
+        {
+            _store.RequestFlush();
+        }
+
         if (_isReceived)
         {
             // Not at once, so that the sender hears of its success.
@@ -186,16 +199,35 @@ internal sealed class StoreRepair : IScrubOutcomes
         Health.Note(HealthState.Damaged, StoreDamage.FindingOf(damage));
         if (_damageLines.TryLog(out var suppressed))
         {
-            Log.StoreDamaged(_log, StoreDamage.FindingOf(damage), suppressed);
+            Log.StoreDamaged(_log, StoreDamage.FindingOf(damage), AdviceOn(damage), suppressed);
         }
     }
 
-    private void FollowMembers(NodeStatus status)
+    private string AdviceOn(Exception damage)
     {
-        if (!IsRepairing)
+        if (_note.AllowsRepair)
         {
-            _note.Follow(status, _store.DurablePosition);
+            return "The node will repair it from another member";
         }
+
+        return damage is DiskFormatException { Key: not null }
+            ? "Overwrite or delete the key"
+            : "A write there would end the node. Stop it, and restore a backup or save the sound keys with kvnode salvage";
+    }
+
+    private void KeepNotes(NodeStatus status)
+    {
+        if (IsRepairing)
+        {
+            return;
+        }
+
+        if (status.Members.Count > 1)
+        {
+            _usersNote.Follow(_users);
+        }
+
+        _note.Follow(status, _store.DurablePosition);
     }
 
     private void OrderForDamage()
@@ -208,7 +240,7 @@ internal sealed class StoreRepair : IScrubOutcomes
 
     private RepairMark? TryOrder(RepairCause cause, string finding)
     {
-        FollowMembers(_engine.Status);
+        _note.Follow(_engine.Status, _store.DurablePosition);
         RepairMark? mark = null;
         if (_note.AllowsRepair && TryWrite(() => mark = _files.Order(cause, finding)))
         {

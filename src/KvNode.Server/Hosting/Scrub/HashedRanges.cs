@@ -9,6 +9,8 @@ namespace KvNode.Server.Hosting;
 /// <remarks>One range is hashed at a time. Any thread may ask.</remarks>
 internal sealed class HashedRanges(Store store)
 {
+    public const string OnlyRevision = "the number of writes or the clock differs, and no key of this range";
+
     private const int AnswersMax = 16;
 
     private readonly Lock _lock = new();
@@ -88,7 +90,7 @@ internal sealed class HashedRanges(Store store)
         {
             if (page.Length == 0)
             {
-                return KeyHashes.Compare(_hasher!.Keys.Bytes, other.ToArray()) is [_, ..] lines ? lines : ["the revision or the clock differs, and no key of this range"];
+                return KeyHashes.Compare(_hasher!.Keys.Bytes, other.ToArray()) is [_, ..] lines ? lines : [OnlyRevision];
             }
 
             other.AddRange(page);

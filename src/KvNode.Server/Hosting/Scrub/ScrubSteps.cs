@@ -138,7 +138,9 @@ internal sealed class ScrubSteps(
 
         var keys = await ranges.CompareKeysAsync(engine, vote.Other);
         var finding = $"this node differs from {address} at entry {index}: {string.Join("; ", keys.Take(3))}{(keys.Count > 3 ? $"; and {keys.Count - 3} more" : "")}";
-        health.Note(HealthState.Disputed, finding);
+
+        // The last range follows those that have named keys.
+        health.Note(HealthState.Disputed, keys is [HashedRanges.OnlyRevision] && health.State == HealthState.Disputed ? health.Finding : finding);
         if (_disputeLines.TryLog(out _))
         {
             Log.ScrubDisputed(log, finding);

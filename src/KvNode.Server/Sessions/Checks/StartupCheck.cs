@@ -29,7 +29,7 @@ internal sealed class StartupCheck : RareCheck, IWait
     // A renamed command could have the name of a health check.
     private static bool IsHealthCheck(SessionServices services, CommandArgs args) =>
         services.Executor.State.ClientRenames?.TryTranslate(ref args) != false
-        && services.Table.TryFindForClients(args, out var spec) && StartupGate.IsHealthCheck(spec);
+        && services.Table.TryFindForClients(args, out var spec) && services.Startup.LetsPass(spec);
 
     private static Turn TurnAway(ref Pass pass, CommandArgs args)
     {

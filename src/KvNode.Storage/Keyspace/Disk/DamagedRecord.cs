@@ -4,8 +4,8 @@ namespace KvNode.Storage;
 internal static class DamagedRecord
 {
     /// <summary>Advice for the person who reads the message.</summary>
-    public const string Remedy = "Keep these files. Let this node join its cluster again on new directories, restore a backup, or save the sound keys with kvnode salvage";
-    public const string RemedyOfKey = "Overwrite or delete the key";
+    public const string Remedy = "Unless another member has the data, keep these files, and restore a backup or save the sound keys with kvnode salvage";
+    public const string RemedyOfKey = "Unless another member has the data, overwrite or delete the key";
 
     private const string Mismatch = "does not match its checksum";
 
