@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.Sockets;
 using System.Text;
 
@@ -6,6 +7,9 @@ namespace KvNode.Cluster.Tests.Harness;
 /// <summary>Damages the store of a stopped member, and reads what the scrub and the repair make of it.</summary>
 internal static class StoreFaults
 {
+    // The store of a soak grows for as long as it runs, and a repair takes two passes and a snapshot.
+    private static readonly TimeSpan PassPatience = TimeSpan.FromMinutes(5);
+
     public static string FileOf(ClusterNode node) => Path.Combine(node.Data, "lmdb", "data.mdb");
 
     /// <summary>Flips a bit in each copy of a text, because the free pages have old ones.</summary>
@@ -55,26 +59,29 @@ internal static class StoreFaults
     }
 
     /// <summary>Asks for passes until the node has had a clean one since its last start, and all members have taken part in it.</summary>
-    public static void WaitForCleanPass(Cluster cluster, ClusterNode node) => cluster.WaitUntil(
-        () =>
+    public static void WaitForCleanPass(Cluster cluster, ClusterNode node)
+    {
+        var clock = Stopwatch.StartNew();
+        for (var isFirst = true; !HasCleanPass(); isFirst = false)
         {
             cluster.Require(node.IsRunning, $"{node} has ended");
-            if (Field(node, "scrub_last_pass_status") == "ok" && Field(node, "scrub_last_pass_members") == $"{cluster.Nodes.Count}" && Field(node, "store_health") == "ok")
-            {
-                return true;
-            }
+            cluster.Require(clock.Elapsed < PassPatience, $"{node} has no clean pass. Its present one is at record {Field(node, "scrub_current_records")}");
 
-            Scrub(node);
-            return false;
-        },
-        $"{node} has no clean pass");
+            // A pass that has begun by itself has the default share, and would take 16 times as long.
+            Scrub(node, startsOver: isFirst);
+        }
 
-    /// <summary>Asks for a pass, unless one runs or the node restarts, and gives it a moment.</summary>
-    public static void Scrub(ClusterNode node)
+        bool HasCleanPass() =>
+            Field(node, "scrub_last_pass_status") == "ok" && Field(node, "scrub_last_pass_members") == $"{cluster.Nodes.Count}" && Field(node, "store_health") == "ok";
+    }
+
+    /// <summary>Asks for a pass, unless the node restarts, and gives it a moment.</summary>
+    /// <param name="startsOver">Also if a pass runs.</param>
+    public static void Scrub(ClusterNode node, bool startsOver = false)
     {
         try
         {
-            _ = Field(node, "scrub_in_progress") == "0" ? Cluster.Ask(node, "RAFT", "SCRUB", 50) : null;
+            _ = startsOver || Field(node, "scrub_in_progress") == "0" ? Cluster.Ask(node, "RAFT", "SCRUB", 50) : null;
         }
         catch (Exception e) when (e is IOException or TimeoutException or SocketException)
         {
