@@ -143,7 +143,8 @@ public sealed class RepairTests
         var port = Ports.Free();
         node.Arguments = [.. node.Arguments, "--http", $"127.0.0.1:{port}"];
         node.Spawn();
-        cluster.WaitUntil(() => node.Process.ErrorText.Contains("no other member can send", StringComparison.Ordinal), "it does not wait");
+        _ = node.Process.LogWith("no other member can send");
+        _ = node.Process.LogWith("Listening for HTTP");
 
         using var client = Harness.Cluster.Connect(node);
         Assert.StartsWith("-NOAUTH", client.Text("INFO"), StringComparison.Ordinal);

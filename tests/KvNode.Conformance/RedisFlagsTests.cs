@@ -87,6 +87,7 @@ public sealed class RedisFlagsTests : IDisposable
         }
 
         using var node = NodeProcess.Start(_directory.Sub("data"), [.. flags, "--sentinel-addr", $"127.0.0.1:{_port}", "--rename-command", "ROLE", ""]);
+        _ = node.LogWith("Listening for Sentinel's clients");
         using var sentinel = new RespClient(_port);
         Assert.Equal("sentinel", sentinel.Call("ROLE")[0].Text);
         using var theirs = redis.Connect();
