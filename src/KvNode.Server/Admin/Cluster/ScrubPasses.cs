@@ -98,7 +98,8 @@ internal sealed class ScrubPasses(StoreHealth health, TimeSpan interval, TimePro
     {
         lock (_lock)
         {
-            var pass = start.Length == 0 ? new Pass(Now, findings) : start.AsSpan().SequenceEqual(_next) ? _present : null;
+            var continued = start.AsSpan().SequenceEqual(_next) ? _present : null;
+            var pass = start.Length == 0 ? new Pass(Now, findings) : continued;
             (_lastStep, _next) = (Now, end.Length == 0 ? null : end);
             if (pass is null || members == 0)
             {

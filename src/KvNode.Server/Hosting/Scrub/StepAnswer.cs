@@ -5,10 +5,10 @@ namespace KvNode.Server.Hosting;
 /// <summary>ON THE WIRE: how far a member is with a step of the scrub.</summary>
 internal enum StepState : byte
 {
-    /// <summary>It has missed the step, has met damage in it, or has forgotten it.</summary>
+    /// <summary>The member has missed the step, has met damage in it, or has forgotten it.</summary>
     Absent = 0,
 
-    /// <summary>It has not applied the step's entry yet.</summary>
+    /// <summary>The member has not applied the step's entry yet.</summary>
     Behind = 1,
     Hashing = 2,
     Hashed = 3,

@@ -39,7 +39,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     // A walk for a thread that others wait for ends after so many links: 2 MiB of names.
     private const int PromptLinksMax = 4096;
 
-    // It also ends where it would read a longer value only to verify its name. It may meet hundreds of them.
+    // Such a walk also ends where it would read a longer value only to verify the name, because it may meet hundreds of these values.
     private const int PromptValueBytesMax = 32 * 1024;
 
     private readonly DiskReader _reader = reader;
