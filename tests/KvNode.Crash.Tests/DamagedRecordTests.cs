@@ -200,6 +200,26 @@ public sealed class DamagedRecordTests : IDisposable
         Assert.Equal(("ok", "1"), (CompactionTests.Info(client, "store_health"), CompactionTests.Info(client, "scrub_last_pass_members")));
     }
 
+    [Theory]
+    [InlineData("PING")]
+    [InlineData("CONFIG SET maxmemory 1gb maxmemory-policy volatile-ttl")]
+    [InlineData("CONFIG SET notify-keyspace-events KEA")]
+    [InlineData("FEED CREATE changes ex")]
+    public void TheNodeRebuildsTheIndexOfExpiryByItself(string setting)
+    {
+        _data.Fill(setting, "SET expiring 1 EX 50000");
+        _data.RotExpiryOf("expiring");
+        using var node = _data.Start();
+        using var client = node.Connect();
+        Assert.Contains("redis_version", client.Ask("INFO"), StringComparison.Ordinal);
+        Assert.Equal("\"1\"", client.Ask("GET expiring"));
+        Assert.Equal("+OK", client.Ask("RAFT SCRUB 100"));
+        _ = node.LogWith("The node rebuilds the index from the keys");
+        Waiting.Until(() => client.Ask("RAFT SCRUB 100") == "+OK" && CompactionTests.Info(client, "store_health") == "ok", "the index stays wrong", pauseMs: 1500);
+        Assert.Equal(ExitCodes.Success, node.Terminate());
+        _ = Tool.RunOk(Repository.NodeBinary, ["check", _data.Data]);
+    }
+
     [Fact]
     public void AWriteThatWasRefusedIsLeftOutOfTheReplay()
     {

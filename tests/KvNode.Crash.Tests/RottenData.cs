@@ -63,6 +63,23 @@ internal sealed class RottenData : IDisposable
         File.WriteAllBytes(DataFile, data);
     }
 
+    /// <summary>Flips a bit in a name in the index of expiry. There LMDB's node has the length, and then the time and the table, before the name.</summary>
+    public void RotExpiryOf(string key)
+    {
+        const int PrefixBytes = 7;
+        var data = File.ReadAllBytes(DataFile);
+        var name = Encoding.ASCII.GetBytes(key);
+        for (var at = 0; data.AsSpan(at).IndexOf(name) is >= 0 and var found; at += found + 1)
+        {
+            if (BitConverter.ToUInt16(data, at + found - PrefixBytes - sizeof(ushort)) == PrefixBytes + name.Length)
+            {
+                data[at + found] ^= 1;
+            }
+        }
+
+        File.WriteAllBytes(DataFile, data);
+    }
+
     /// <summary>Flips a bit in the revision of a key. LMDB's node has the length of the key before its name.</summary>
     public void RotValueOf(string key)
     {

@@ -152,6 +152,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         (State.EntryTimeMs, State.EntryLevel, State.EntryMemory) = (stamp.TimeMs, stamp.Level, new MemoryBound(stamp.Memory.MiB));
         view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
         view.UsesFourthLevelForms = stamp.Level >= ClusterLevel.Fourth;
+        view.UsesFifthLevelForms = stamp.Level >= ClusterLevel.Fifth;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);

@@ -63,6 +63,7 @@ internal sealed class StoreRestore(StoreInstall install, Action installed) : ISn
             EngineState = meta.EngineState,
             UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
             UsesFourthLevelForms = meta.Level >= ClusterLevel.Fourth,
+            UsesFifthLevelForms = meta.Level >= ClusterLevel.Fifth,
         };
         return new StoreRestore(StoreInstall.Begin(store, manifest), installed);
     }

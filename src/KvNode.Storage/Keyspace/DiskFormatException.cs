@@ -8,4 +8,7 @@ public sealed class DiskFormatException(string message) : IOException(message)
 
     /// <summary>The <see cref="Key"/>'s own record is sound, so commands for its other items succeed.</summary>
     public bool IsOfItem { get; init; }
+
+    /// <summary>The damage is in the index of expiry, which the next flush rebuilds from the keys.</summary>
+    public bool IsOfIndex { get; init; }
 }

@@ -37,8 +37,8 @@ internal static class Tables
     /// <summary>The table has no tree of its own. Its keys stand among the <see cref="Items"/>, behind a prefix.</summary>
     public static bool IsFurther(int table) => table >= Empty;
 
-    /// <summary>Of a table with its own tree: each record that is no link ends in a checksum of its key and value.</summary>
-    public static bool HasChecksums(int table) => table is < KeyTables or Items or Replicated;
+    /// <summary>Of a tree: a record that is no link can be verified by its name in the leaf.</summary>
+    public static bool HasWholeNames(int table) => table < Buckets;
 
     public static bool HasUserKeys(int table) => table is < KeyTables or >= Empty;
 

@@ -47,6 +47,9 @@ internal static class ValueHead
     /// <summary>The shortest head of a collection, with its payload.</summary>
     public const int CollectionBytesMin = ShortBytes + IdAndCountBytes;
 
+    /// <summary>A shorter value has no time of expiry, whatever its flags say.</summary>
+    public const int ExpiringBytesMin = ShortBytes + sizeof(long);
+
     public const int MetadataBytesMax = 80;
 
     /// <summary>So many types of value fit in a tag.</summary>

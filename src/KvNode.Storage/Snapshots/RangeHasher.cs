@@ -33,6 +33,9 @@ public sealed class RangeHasher
     // The pages of the last range. A walk reads ahead, so the next range needs some of them.
     private BorrowedPages? _borrowed;
 
+    // The record of the index of expiry with which the next range goes on; null: this pass has verified all.
+    private byte[]? _nextExpiry;
+
     /// <summary>The keys of the last range.</summary>
     public KeyHashes Keys { get; } = new();
 
@@ -50,6 +53,7 @@ public sealed class RangeHasher
         if (start.IsEmpty)
         {
             disk.ForgetVerified();
+            _nextExpiry = [];
         }
 
         // A compaction or an install may have closed the file of the last range.
@@ -59,6 +63,7 @@ public sealed class RangeHasher
         try
         {
             var range = HashRecords(view, start);
+            VerifyExpiries(disk, recordsMax: range.End.Length > 0 ? RecordsMax : long.MaxValue);
             hasNext = range.End.Length > 0;
             return range;
         }
@@ -98,6 +103,23 @@ public sealed class RangeHasher
         }
 
         return new RangeDigest(_hash.GetCurrentHashAsUInt64(), end ?? [], _records);
+    }
+
+    /// <summary>The index of expiry is no part of the digest, and has another order than the keys. It has at most one record for each key, so each
+    /// range takes as many of them as it can have keys. A record without a checksum would take a random read, and waits for the reader that needs it.</summary>
+    private void VerifyExpiries(DiskReader disk, long recordsMax)
+    {
+        using var index = disk.OpenCursor(Tables.Expiry);
+        var more = _nextExpiry is not null && index.SeekAtOrAfter(_nextExpiry);
+        for (var records = 0L; more && records < recordsMax; records++, more = index.MoveNext())
+        {
+            if (!index.Value.IsEmpty)
+            {
+                index.VerifyShort();
+            }
+        }
+
+        _nextExpiry = more ? index.Key.ToArray() : null;
     }
 
     private static (int Database, byte[] Key, byte[] Item) Parse(ReadOnlySpan<byte> position)

@@ -202,6 +202,7 @@ public sealed class StoreInstall : IDisposable
         using var reader = new SnapshotReader(_pipe.Reader.AsStream(), _store.Layouts);
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
+        _disk.UsesFifthLevelForms = _manifest.UsesFifthLevelForms;
         using var writer = new InstallWriter(_disk, () => CommitFailpoint?.Invoke());
         _compressor = _manifest.UsesFourthLevelForms && _store.Options.Compresses ? new ValueCompressor(level => _level = level, _disk.Map.PageBytes) : null;
         while (reader.MoveNext())

@@ -56,6 +56,7 @@ internal sealed class StringNode : IDisposable
         view.AdvanceClock(_clockMs);
         (view.UsesSecondLevelForms, view.ValueWatcher) = (level >= ClusterLevel.Second, _changes);
         view.UsesFourthLevelForms = level >= ClusterLevel.Fourth;
+        view.UsesFifthLevelForms = level >= ClusterLevel.Fifth;
         var (raw, ranges) = Wire.Encode(words);
         var args = new CommandArgs(raw, ranges);
         using var reply = new RespWriter();
@@ -142,6 +143,7 @@ internal sealed class StringNode : IDisposable
             EngineState = default,
             UsesSecondLevelForms = level >= ClusterLevel.Second,
             UsesFourthLevelForms = level >= ClusterLevel.Fourth,
+            UsesFifthLevelForms = level >= ClusterLevel.Fifth,
         });
         install.Write(file);
         install.Commit();

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
 using KvNode.Storage.Lmdb;
+using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
 using static KvNode.Storage.Tests.SampleStore;
@@ -35,7 +36,7 @@ public sealed class FlippedBitTests : IDisposable
         Assert.DoesNotContain(truth.Answers, static answer => answer.Value == Reported || answer.Value.Contains("Exception", StringComparison.Ordinal));
         var kinds = _places.GroupBy(static place => place.Kind, static (_, places) => places.ToArray()).ToList();
         Assert.Superset(
-            new HashSet<string> { "d branch key", "c branch child", "c key of own pages", "d link", "x value", "e leaf key", "r value", "sys leaf key", "free page number" },
+            new HashSet<string> { "d branch key", "c branch child", "c key of own pages", "d link", "x value", "x link", "e leaf key", "e value", "r value", "sys leaf key", "free page number" },
             _places.Select(static place => place.Kind).ToHashSet());
 
         var failures = new List<string>();
@@ -77,8 +78,154 @@ public sealed class FlippedBitTests : IDisposable
         }
 
         // The key has its true record in the index again.
-        Assert.Contains("is not due", Assert.Single(sample.Damage).Message, StringComparison.Ordinal);
+        Assert.Contains("index of expiry", Assert.Single(sample.Damage).Message, StringComparison.Ordinal);
         Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ALateTimeInTheIndexOfExpiryShowsNoExpiredKeyAndIsRebuilt(bool hasChecksum)
+    {
+        var (data, entry) = ExpireFirstButLate(hasChecksum);
+        ExpectReport(data, static store => Read(store, static view => CountAt(view, StartMs + 20)));
+
+        using var store = new SampleStore(_directory.Path, PageScope.Branches).Open();
+        Assert.Equal("False", Read(store, view =>
+        {
+            view.HideExpired(StartMs + 20);
+            return $"{view.Exists(ExpiryKey.UserKey(entry))}";
+        }));
+        _ = Flush(store, StartMs, static view => view.SetString("new"u8, "1"u8));
+        Assert.NotEqual(Read(store, static view => CountAt(view, StartMs)), Read(store, static view => CountAt(view, StartMs + 20)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AFlushHidesNoLateTimeInTheIndexOfExpiry(bool hasChecksum)
+    {
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), ExpireFirstButLate(hasChecksum).Data);
+        using (var store = new SampleStore(_directory.Path, PageScope.Branches).Open())
+        {
+            _ = Flush(store, StartMs, static view => view.SetString("between"u8, "1"u8, StartMs + 30));
+        }
+
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
+    }
+
+    [Fact]
+    public void TheScrubFindsAWrongRecordInTheIndexOfExpiry()
+    {
+        var entry = _places.Last(static place => place.Kind == "e value" && ExpiryKey.ExpireAt(place.Key) < StartMs + MonthMs + 300);
+        ExpectReport(Flip(entry.At - 1, 0), static store => Read(store, static view => $"{new RangeHasher().Hash(view, default).Records}"));
+    }
+
+    [Fact]
+    public void AKeyThatAWrongBitHasPutBehindANewOneIsNotPassed()
+    {
+        // "key036" has become "key037", and the walk ends at the buffer's key between the two.
+        var key = Find("d leaf key", "key036");
+        ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store =>
+        {
+            store.BeginBatch().SetString("key036+"u8, "1"u8);
+            store.Publish(store.AppliedIndex + 1, 1, StartMs, "engine"u8);
+            return Read(store, static view =>
+            {
+                using var keys = view.Scan(new KeyRange { Start = "key034"u8 });
+                return $"{keys.MoveNext() && keys.MoveNext() && keys.Key.SequenceEqual("key036"u8)}";
+            });
+        });
+    }
+
+    [Theory]
+    [InlineData(600)]
+    [InlineData(1200)]
+    public void AWrongBitInAnInnerLinkIsNoMiss(int at)
+    {
+        var key = Bytes("tail".PadRight(at, 't') + "#".PadRight(1000, 'u'));
+        var (data, places) = FlushMore(view => view.SetString(key, "1"u8));
+        var link = places.Single(static place => place.Kind == "x leaf key" && Layout.IsLink(place.Key) && place.Key.AsSpan().IndexOf("t#u"u8) >= 0);
+        data[link.At + link.Key.AsSpan().IndexOf("t#u"u8) + 1] ^= 4;
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+        ExpectReport(data, store => Read(store, view => $"{view.Exists(key)}"));
+        ExpectReport(data, store => Read(store, view => ListKeys(view, new KeyRange { Start = "tai"u8, End = [.. key[..at], (byte)'$'], HasEnd = true })));
+    }
+
+    /// <summary>Each start checks a tree's first leaf, and both databases have their key in a later one.</summary>
+    [Theory]
+    [InlineData(10, 3000, "pointer to own pages")]
+    [InlineData(600, 10, "link")]
+    public void ANumberThatLeadsToTheSameKeyOfAnotherDatabaseGivesNoWrongValue(int keyBytes, int valueBytes, string kind)
+    {
+        var key = Bytes("twin".PadRight(keyBytes, 't'));
+        var (data, places) = FlushMore(view =>
+        {
+            for (var database = 0; database < 2; database++)
+            {
+                view.Database = database;
+                view.SetString(key, Noise(database, valueBytes));
+            }
+        });
+        data.AsSpan(PlaceIn("d1"), sizeof(ulong)).CopyTo(data.AsSpan(PlaceIn("d")));
+        ExpectReport(data, store => Read(store, view => $"{view.Exists(key)}"));
+        ExpectReport(data, store => Flush(store, StartMs, view => view.SetString(key, "1"u8)));
+
+        int PlaceIn(string tree) => places.Single(place => place.Kind == $"{tree} {kind}" && place.Key.AsSpan().StartsWith("twin"u8)).At;
+    }
+
+    /// <summary>Long names give the trees a third level, so that the start does not read the branch.</summary>
+    [Fact]
+    public void ABranchThatLeadsToALeafOfAnotherDatabaseGivesNoWrongValue()
+    {
+        var keys = Enumerable.Range(100, 200).Select(static i => Bytes($"tail{i}".PadRight(400, 't'))).ToList();
+        var (data, places) = FlushMore(view =>
+        {
+            for (var database = 0; database < 2; database++)
+            {
+                view.Database = database;
+                keys.ForEach(key => view.SetString(key, Noise(view.Database, 8)));
+            }
+        });
+        var child = places.Single(place => place.Kind == "d branch child" && PageFile.ChildOf(data, place.At) == (ulong)LeafOfLast("d"));
+        BinaryPrimitives.WriteInt32LittleEndian(data.AsSpan(child.At), LeafOfLast("d1"));
+        ExpectReport(data, store => Read(store, view => $"{view.Exists(keys[^1])}"), PageScope.Roots);
+
+        int LeafOfLast(string tree) => places.Single(place => place.Kind == $"{tree} leaf key" && place.Key.SequenceEqual(keys[^1])).At / StoreLimits.NewPageBytes;
+    }
+
+    [Fact]
+    public void AFlushHidesNoKeyWithSeveralWrongBitsInItsName()
+    {
+        var (data, places) = FlushMore(static view =>
+        {
+            view.SetString("name-aa"u8, "1"u8);
+            view.SetString("name-bb"u8, "1"u8);
+            view.SetString("name-zz"u8, "1"u8);
+        });
+        "name-xy"u8.CopyTo(data.AsSpan(places.Single(static place => place.Kind == "d leaf key" && place.Key.AsSpan().SequenceEqual("name-bb"u8)).At));
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+        var sample = new SampleStore(_directory.Path, PageScope.Branches);
+        using (var first = sample.Open())
+        {
+            _ = Flush(first, StartMs, static view => view.SetString("name-mm"u8, "1"u8));
+        }
+
+        using var store = sample.Open();
+        Assert.Equal(Reported, sample.Ask("lookup", () => Read(store, static view => $"{view.Exists("name-bb"u8)}")));
+        Assert.Equal(Reported, sample.Ask("walk", () => Read(store, static view =>
+        {
+            using var keys = view.Scan(new KeyRange { Start = "name-aa"u8 });
+            return $"{keys.MoveNext() && keys.MoveNext()}";
+        })));
+        Assert.Equal("True", Read(store, static view => $"{view.Exists("name-mm"u8)}"));
+
+        // The user gives the record up.
+        _ = Flush(store, StartMs, static view => view.Discard("name-xy"u8));
+        Assert.Equal("False", Read(store, static view => $"{view.Exists("name-bb"u8)}"));
+        _ = Flush(store, StartMs, static view => view.SetString("new"u8, "1"u8));
+        using var healed = store.OpenView();
+        Assert.False(healed.Layers.Disk.TryGetSealed(Layout.DoubtsKey, out _));
     }
 
     [Fact]
@@ -235,7 +382,8 @@ public sealed class FlippedBitTests : IDisposable
     public void ARecordThatHasLeftItsBucketIsNotAbsent()
     {
         // The record at one end of the bucket that long keys share gets the id of the bucket beside it.
-        var shared = _places.Where(static place => place.Kind == "x leaf end of id").GroupBy(static place => Layout.ReadId(place.Key)).MaxBy(static bucket => bucket.Count())!;
+        var records = _places.Where(static place => place.Kind == "x leaf end of id" && place.Key is [.., (byte)'s', _, _, _]);
+        var shared = records.GroupBy(static place => Layout.ReadId(place.Key)).MaxBy(static bucket => bucket.Count())!;
         var record = shared.Key % 2 == 0 ? shared.Last() : shared.First();
         byte[] key = [.. Bytes("shared".PadRight(Layout.LinkBytes, 's')), .. record.Key[Layout.BucketIdBytes..]];
         ExpectReport(Flip(record.At, 0), store => Read(store, view => $"{view.Exists(key)}"));
@@ -272,6 +420,12 @@ public sealed class FlippedBitTests : IDisposable
         return read(view);
     }
 
+    private static string CountAt(StoreReadView view, long timeMs)
+    {
+        view.HideExpired(timeMs);
+        return $"{view.Count}";
+    }
+
     private static string ListKeys(StoreReadView view, KeyRange range)
     {
         var names = new List<string>();
@@ -293,6 +447,20 @@ public sealed class FlippedBitTests : IDisposable
         }
 
         return (File.ReadAllBytes(Store.DataFileIn(_directory.Path)), new FilePlaces(Store.DataFileIn(_directory.Path)).All);
+    }
+
+    /// <summary>A key expires after 10 ms, before all others. Its record in the index says 74 ms.</summary>
+    private (byte[] Data, byte[] Entry) ExpireFirstButLate(bool hasChecksum)
+    {
+        var (data, places) = FlushMore(view =>
+        {
+            view.UsesFifthLevelForms = hasChecksum;
+            view.SetString("soon"u8, "1"u8, StartMs + 10);
+        });
+        var entry = places.First(static place => place.Kind == "e leaf key");
+        Assert.Equal(hasChecksum, places.Exists(place => place.Kind == "e value" && place.Key.SequenceEqual(entry.Key)));
+        data[entry.At + 5] ^= 64;
+        return (data, entry.Key);
     }
 
     private FilePlace Find(string kind, string key) => _places.Single(place => place.Kind == kind && place.Key.AsSpan().SequenceEqual(Bytes(key)));

@@ -43,13 +43,14 @@ internal sealed class SampleStore(string directory, PageScope scope)
         return noise;
     }
 
-    /// <summary>Each flush leaves old copies of pages and values in the file.</summary>
+    /// <summary>Each flush leaves old copies of pages and values in the file. The first one writes the index of expiry without checksums.</summary>
     public void Fill()
     {
         using var store = Open();
         for (var round = 1; round <= (int)FilledIndex; round++)
         {
             var view = Begin(store, StartMs);
+            view.UsesFifthLevelForms = round > 1;
             foreach (var database in Databases)
             {
                 view.Database = database;
@@ -76,6 +77,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
             }
 
             ReadAll(store, "stored");
+            ReadLater(store);
             _ = Ask("writes", () => WriteAndFlush(store));
             return "ended";
         });
@@ -144,6 +146,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
         view.AdvanceClock(clockMs);
         view.UsesSecondLevelForms = true;
         view.UsesFourthLevelForms = true;
+        view.UsesFifthLevelForms = true;
         return view;
     }
 
@@ -155,12 +158,14 @@ internal sealed class SampleStore(string directory, PageScope scope)
         _ => Enumerable.Range(0, 48),
     };
 
-    /// <summary>The even numbers are stored. Long keys share their link, or have their own.</summary>
+    /// <summary>The even numbers are stored. Long keys share their links, or have their own.</summary>
     private static byte[] KeyOf(int i) => Bytes((i % 40) switch
     {
         _ when i == 0 => "",
         22 or 23 => $"key{i:D3}".PadRight(600, 'l'),
         24 or 25 => "shared".PadRight(520, 's') + $"{i:D3}",
+        26 or 27 => $"key{i:D3}".PadRight(1700, 'c'),
+        28 or 29 => "deep".PadRight(1100, 'd') + $"{i:D3}".PadRight(i % 80 < 40 ? 3 : 600, 'e'),
         _ => $"key{i:D3}",
     });
 
@@ -172,7 +177,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
             case 2 or 4 or 5:
                 view.SetString(key, Noise(seed, 3000));
                 break;
-            case 42 or 62 or 64:
+            case 42 or 62 or 64 or 66:
                 view.SetString(key, Noise(seed, 6000));
                 break;
             case 6:
@@ -188,7 +193,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
                 break;
             default:
                 // Some expire in the flush of the use, and the others have a month left.
-                var expireAtMs = StartMs + (i % 3 == 1 ? 1000 : MonthMs) + i;
+                var expireAtMs = StartMs + (i % 3 == 1 ? 1000 : MonthMs) + i + round;
                 view.SetString(key, Noise(seed, 60), i % 3 == 0 || view.Database == KeyspaceView.SystemDatabase ? 0 : expireAtMs);
                 break;
         }
@@ -272,6 +277,22 @@ internal sealed class SampleStore(string directory, PageScope scope)
         WriteMap(view, KeyOf(12), seed: 9, items: 30, hasTimes: false);
     });
 
+    /// <summary>Asks at the times between those at which the keys expire.</summary>
+    private void ReadLater(Store store)
+    {
+        for (var i = 0; i < Keys; i += 5)
+        {
+            var timeMs = StartMs + (i % 2 == 0 ? 1000 : MonthMs) + i;
+            using var view = store.OpenView();
+            view.HideExpired(timeMs);
+            foreach (var database in Databases[..^1])
+            {
+                view.Database = database;
+                _ = Ask($"database {database} count at {timeMs}", () => view.Counts.ToString());
+            }
+        }
+    }
+
     public void ReadAll(Store store, string phase)
     {
         foreach (var database in Databases)
@@ -292,7 +313,7 @@ internal sealed class SampleStore(string directory, PageScope scope)
                 if (i % 40 is > 0 and < 36)
                 {
                     // The keys that share a link are 40 apart.
-                    var end = KeyOf(i % 40 is 24 or 25 ? (i + 40) ^ 1 : i + 3);
+                    var end = KeyOf(i % 40 is 24 or 25 or 28 or 29 ? (i + 40) ^ 1 : i + 3);
                     _ = Ask($"{name} range {i}", () => WalkKeys(view, new KeyRange { Start = KeyOf(i), End = end, HasEnd = true, Descending = i % 3 == 0 }, most: 1));
                 }
             }

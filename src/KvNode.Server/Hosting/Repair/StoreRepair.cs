@@ -210,9 +210,12 @@ internal sealed class StoreRepair : IScrubOutcomes
             return "The node will repair it from another member";
         }
 
-        return damage is DiskFormatException { Key: not null }
-            ? "Overwrite or delete the key"
-            : "A write there would end the node. Stop it, and restore a backup or save the sound keys with kvnode salvage";
+        return damage switch
+        {
+            DiskFormatException { Key: not null } => "Overwrite or delete the key",
+            DiskFormatException { IsOfIndex: true } => "The node rebuilds the index from the keys",
+            _ => "A write there would end the node. Stop it, and restore a backup or save the sound keys with kvnode salvage",
+        };
     }
 
     private void KeepNotes(NodeStatus status)

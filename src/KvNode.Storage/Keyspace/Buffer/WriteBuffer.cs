@@ -79,6 +79,9 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Its flush compresses values. The writer sets it.</summary>
     public bool Compresses { get; set; }
 
+    /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
+    public bool UsesFifthLevelForms { get; set; }
+
     public CollectionNotes Notes { get; init; } = new();
 
     /// <summary>The last entry that the layers below hold.</summary>

@@ -138,6 +138,10 @@ internal sealed class ContentCheck(
         for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
         {
             records++;
+            if (!cursor.Value.IsEmpty && !RecordChecksum.Matches(cursor.Key, cursor.Value))
+            {
+                findings.Add($"the record {KeyText.Show(cursor.Key)} of the index of expiry does not match its checksum");
+            }
         }
 
         if (records != _expiring)

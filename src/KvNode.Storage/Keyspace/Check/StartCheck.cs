@@ -37,6 +37,8 @@ internal sealed class StartCheck(string path, PageScope? scope)
             {
                 throw DamagedRecord.Of(finding);
             }
+
+            disk.Rotten.Load(reader);
         }
         finally
         {

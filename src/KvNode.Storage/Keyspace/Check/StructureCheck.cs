@@ -66,7 +66,7 @@ internal sealed class StructureCheck(
             {
                 CheckEngineState(name, cursor.Value);
             }
-            else if (!IsKnown(name) && !name.SequenceEqual(Layout.LongStringKey) && !DiskSizes.IsRecord(name))
+            else if (!IsKnown(name) && !name.SequenceEqual(Layout.LongStringKey) && !name.SequenceEqual(Layout.DoubtsKey) && !DiskSizes.IsRecord(name))
             {
                 findings.Add($"sys holds an unknown record {KeyText.Show(name)}");
             }

@@ -12,9 +12,20 @@ internal static class DamagedRecord
     /// <summary>For damage that is not of one record.</summary>
     public static DiskFormatException Of(string finding) => new($"the store is damaged: {finding}. {Remedy}");
 
+    public static DiskFormatException OfExpiry(ReadOnlySpan<byte> name)
+    {
+        var key = ExpiryKey.IsWellFormed(name) ? ExpiryKey.UserKey(name) : name;
+        return new($"the store is damaged: the index of expiry has a wrong record for key {KeyText.Show(key)}") { IsOfIndex = true };
+    }
+
     /// <summary>For a record that a reader found.</summary>
     public static DiskFormatException Found(DiskReader reader, int table, ReadOnlySpan<byte> key)
     {
+        if (table == Tables.Expiry)
+        {
+            return OfExpiry(key);
+        }
+
         var databases = reader.ReadDatabases();
         if (table == Tables.Items && FurtherKeys.IsOne(key))
         {

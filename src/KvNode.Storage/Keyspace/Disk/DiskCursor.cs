@@ -36,8 +36,8 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         All,
     }
 
-    // A walk for a thread that others wait for ends after so many links: 2 MiB of names.
-    private const int PromptLinksMax = 4096;
+    /// <summary>A walk for a thread that others wait for ends after so many links: 2 MiB of names.</summary>
+    public const int PromptLinksMax = 4096;
 
     // Such a walk also ends where it would read a longer value only to verify the name, because it may meet hundreds of these values.
     private const int PromptValueBytesMax = 32 * 1024;
@@ -179,6 +179,21 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
     }
 
+    /// <summary>Verifies the next key of a walk that shows a buffer's key first. A wrong bit may have put it behind that key, and the walk may end there.</summary>
+    public void VerifyAhead()
+    {
+        if (IsPartial)
+        {
+            VerifyPath();
+        }
+        else if (_verified != Verified.All)
+        {
+            VerifyReplacedName();
+        }
+
+        _reader.VerifyNotInDoubt(FurtherKeys.TreeOf(Table), _place == Place.EmptyKey ? default : _keys.Key);
+    }
+
     /// <summary>The key at the position has expired by this time.</summary>
     /// <inheritdoc cref="VerifyShort"/>
     public bool IsDue(long clockMs)
@@ -200,9 +215,13 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         {
             _keys.VerifyEnd(direction);
         }
+        else if (IsPartial)
+        {
+            VerifyPath();
+        }
 
         // A link has no checksum of its own.
-        if (_place == Place.Record && _depth > 0 && Table != Tables.Expiry && (Value.Length < StoreLimits.LongValueBytes || !_reader.WasVerified(Value)))
+        if (_place == Place.Record && _depth > 0 && (Value.Length < StoreLimits.LongValueBytes || !WasVerified()))
         {
             _ = _reader.VerifyOrPass(FurtherKeys.TreeOf(Table), Name, Value);
         }
@@ -375,7 +394,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         }
 
         // The reader reports the damage.
-        if (!IsPlain || !RecordChecksum.Matches(PlainKey, record))
+        if (!IsPlain || record.Length > _reader.UnsharedBytesMax || !RecordChecksum.Matches(PlainKey, record))
         {
             _reader.Verify(FurtherKeys.TreeOf(Table), Name, record);
         }
@@ -383,9 +402,21 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         _verified = Verified.All;
     }
 
+    /// <summary>A wrong inner link may lead to a value that was verified under its true name.</summary>
+    private bool WasVerified() => _depth <= 1 && _reader.WasVerified(Value);
+
+    /// <summary>Verifies the part of a key that a lazy cursor has read. <see cref="Enter"/> has verified the first link.</summary>
+    private void VerifyPath()
+    {
+        if (_depth > 1)
+        {
+            _reader.Links?.VerifyLink(FurtherKeys.TreeOf(Table), _key.AsSpan(0, PrefixBytes(_depth)), _path[_depth - 1], StoreLimits.LongValueBytes);
+        }
+    }
+
     private void VerifyLongOnce()
     {
-        if (_reader.WasVerified(Value))
+        if (WasVerified())
         {
             return;
         }
@@ -448,19 +479,11 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         {
             Enter();
             var target = Layout.BucketPhysical(physical, _path[_depth - 1], key[PrefixBytes(_depth)..]);
-            if (_depth == 1 && Table != Tables.Expiry)
+            var isFound = _buckets!.SeekAtOrAfter(target) && InBucket();
+            if (!isFound || !Layout.IsLink(target) || !_buckets.Key.SequenceEqual(target))
             {
-                _reader.Links?.VerifyGap(FurtherKeys.TreeOf(Table), _keys.Key, target);
-            }
-
-            if (!_buckets!.SeekAtOrAfter(target) || !InBucket())
-            {
-                return false;
-            }
-
-            if (!Layout.IsLink(target) || !_buckets.Key.SequenceEqual(target))
-            {
-                return true;
+                _reader.Links?.VerifyGap(FurtherKeys.TreeOf(Table), key[..PrefixBytes(_depth)], target);
+                return isFound;
             }
         }
     }
@@ -607,11 +630,6 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
             throw Damaged("a link's value is not a bucket id, or the chain is too long");
         }
 
-        if (_depth == 0 && Table != Tables.Expiry)
-        {
-            _reader.Links?.VerifyBucket(FurtherKeys.TreeOf(Table), chunk, Layout.ReadId(level.Value));
-        }
-
         _reader.LinksPassed++;
         if (++_linksPassed > PromptLinksMax && Table == Tables.Items)
         {
@@ -620,6 +638,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
 
         EnsureKeyRoom(prefix + chunk.Length);
         chunk.CopyTo(_key.AsSpan(prefix));
+        _reader.Links?.VerifyBucket(FurtherKeys.TreeOf(Table), _key.AsSpan(0, prefix + chunk.Length), Layout.ReadId(level.Value));
         if (_path.Length == _depth)
         {
             Array.Resize(ref _path, Math.Max(4, _depth * 2));
@@ -658,8 +677,17 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
         return true;
     }
 
-    private bool InBucket() =>
-        _buckets!.Key.Length >= Layout.BucketIdBytes && Layout.ReadId(_buckets.Key) == _path[_depth - 1];
+    private bool InBucket()
+    {
+        if (_buckets!.Key.Length >= Layout.BucketIdBytes && Layout.ReadId(_buckets.Key) == _path[_depth - 1])
+        {
+            return true;
+        }
+
+        // A wrong id at the edge of a leaf keeps the order there, although the bucket goes on in the next leaf.
+        _buckets.VerifyLeaf();
+        return false;
+    }
 
     private bool TryGetEmptyKey(out ReadOnlySpan<byte> value)
     {

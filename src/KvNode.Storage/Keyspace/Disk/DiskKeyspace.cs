@@ -52,7 +52,7 @@ internal sealed class DiskKeyspace : IDisposable
         _directory = directory;
         _options = options;
         _verifier = new ReadVerifier(options.Damaged);
-        Rotten = new RottenRecords(this);
+        Rotten = new RottenRecords(this, _verifier);
         _environment = environment;
         _databases = databases;
         _map = environment.Map;
@@ -75,8 +75,19 @@ internal sealed class DiskKeyspace : IDisposable
 
     public DiskOptions Options => _options;
 
-    /// <summary>A check of the file that is too long for the start. It runs on the writer's thread, and throws if the file must not be written.</summary>
-    public Action? BeforeFirstWrite { get; set; }
+    /// <summary>The check of the branches, if it is too long for the start. It runs on the writer's thread, and throws if the file must not be written.</summary>
+    public Action? BeforeFirstWrite
+    {
+        get;
+        set
+        {
+            field = value;
+            _verifier.TrustsBranches = value is null;
+        }
+    }
+
+    /// <inheritdoc cref="WriteView.UsesFifthLevelForms"/>
+    public bool UsesFifthLevelForms { get; set; }
 
     public FileId? DataFileId { get; }
 

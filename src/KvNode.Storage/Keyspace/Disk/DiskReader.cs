@@ -155,6 +155,11 @@ internal sealed class DiskReader(
         }
 
         _verifier.Verify(this, table, key, stored);
+        if (MayBeShared(key, stored) && !TryVerifyOwner(table, key, stored))
+        {
+            return Lookup.Cold;
+        }
+
         stored = stored[..^RecordChecksum.Bytes];
         return Lookup.Found;
     }
@@ -184,7 +189,18 @@ internal sealed class DiskReader(
     {
         Need(record);
         _verifier.Verify(this, table, key, record);
+        VerifyOwner(table, key, record);
         _trees.NoteVerified(record);
+    }
+
+    /// <summary>Verifies that a record is not the one that the same key has in another database. See <see cref="SharedRecords"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void VerifyOwner(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        if (MayBeShared(key, record))
+        {
+            VerifyNotShared(table, key, record);
+        }
     }
 
     /// <inheritdoc cref="ReadVerifier.Forget"/>
@@ -256,9 +272,20 @@ internal sealed class DiskReader(
     internal long LinksPassed { get; set; }
 
     /// <summary>Null: this reader trusts its gaps.</summary>
-    internal LinkVerifier? Links => _trees.Gaps is null ? null : field ??= new LinkVerifier(this);
+    internal LinkVerifier? Links => _trees.Gaps is null ? null : field ??= new LinkVerifier(this, _verifier);
 
     internal ItemOwners Owners => _verifier.Owners;
+
+    /// <inheritdoc cref="ReadVerifier.UnsharedBytesMax"/>
+    internal int UnsharedBytesMax => _verifier.UnsharedBytesMax;
+
+    /// <summary>The store has <see cref="DoubtfulGaps"/>.</summary>
+    internal bool HasDoubts => _verifier.Doubts is not null;
+
+    internal bool HasTree(int table) => _trees.RootOf(table) != PageFile.NoPage;
+
+    /// <summary>Until the scope ends, no miss and no seek verifies its neighbors. That is for a caller that may overlook a key, or that looks for damage itself.</summary>
+    internal TreeReader.TrustScope TrustGaps() => new(_trees);
 
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
@@ -275,10 +302,14 @@ internal sealed class DiskReader(
     /// It waits for cold pages, because a caller that only warms pages expects no <see cref="ColdPageException"/>.</summary>
     internal DiskFormatException Describe(int table, scoped ReadOnlySpan<byte> key)
     {
-        var gaps = _trees.Gaps;
+        if (table == Tables.Expiry)
+        {
+            _verifier.NoteWrongExpiry(key);
+        }
+
+        using var trust = TrustGaps();
         var cold = Cold;
         var isPrompt = IsPrompt;
-        _trees.Gaps = null;
         Cold = null;
         IsPrompt = false;
         _trees.WasInterrupted = true;
@@ -288,7 +319,6 @@ internal sealed class DiskReader(
         }
         finally
         {
-            _trees.Gaps = gaps;
             Cold = cold;
             IsPrompt = isPrompt;
         }
@@ -316,18 +346,23 @@ internal sealed class DiskReader(
         }
     }
 
-    /// <summary>A record has this name. Neither it nor its neighbors are verified, and the reader waits for cold pages.</summary>
-    internal bool Holds(int table, scoped ReadOnlySpan<byte> key)
+    /// <summary>Finds a record, and verifies neither it nor its neighbors. Of a long value, only the head is brought into memory.</summary>
+    internal bool TryPeek(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> record)
     {
-        var (gaps, cold) = (_trees.Gaps, Cold);
-        (_trees.Gaps, Cold) = (null, null);
-        try
+        using var trust = TrustGaps();
+        using var cursor = OpenCursor(table);
+        cursor.IsLazy = true;
+        var isFound = cursor.SeekAtOrAfter(key) && cursor.KeyBeside(key).SequenceEqual(key);
+        record = isFound ? cursor.Value : default;
+        return isFound;
+    }
+
+    /// <summary>Throws if a damaged record may hide a key beside this one. A flush has nothing to fear there.</summary>
+    internal void VerifyNotInDoubt(int tree, scoped ReadOnlySpan<byte> name)
+    {
+        if (Rotten is null && _verifier.Doubts?.FindHiding(this, tree, name) is { } damaged)
         {
-            return TryGet(table, key, out _);
-        }
-        finally
-        {
-            (_trees.Gaps, Cold) = (gaps, cold);
+            throw _verifier.Report(Describe(tree, damaged));
         }
     }
 
@@ -412,20 +447,23 @@ internal sealed class DiskReader(
 
     private bool TryVerifyNeighbor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (!Tables.HasChecksums(table))
+        if (!Tables.HasWholeNames(table))
         {
-            return true;
-        }
-
-        if (!Layout.IsLink(key) || record.Length != Layout.BucketIdBytes)
-        {
-            _ = VerifyCachedOrPass(table, key, record);
             return true;
         }
 
         try
         {
-            Links!.VerifyLink(table, key, Layout.ReadId(record), StoreLimits.LongValueBytes);
+            if (Layout.IsLink(key) && record.Length == Layout.BucketIdBytes)
+            {
+                Links!.VerifyLink(table, key, Layout.ReadId(record), StoreLimits.LongValueBytes);
+            }
+            else
+            {
+                _ = VerifyCachedOrPass(table, key, record);
+            }
+
+            VerifyNotInDoubt(table, key);
             return true;
         }
         catch (ColdPageException)
@@ -435,10 +473,38 @@ internal sealed class DiskReader(
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool MayBeShared(scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) => record.Length > UnsharedBytesMax || key.Length > Layout.ShortKeyBytesMax;
+
+    /// <returns>False: a page is cold, and the reader must not wait.</returns>
+    private bool TryVerifyOwner(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        try
+        {
+            VerifyNotShared(table, key, record);
+            _trees.NoteVerified(record);
+            return true;
+        }
+        catch (ColdPageException)
+        {
+            return false;
+        }
+    }
+
+    private void VerifyNotShared(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        var isInDoubt = key.Length > Layout.ShortKeyBytesMax || !_verifier.TrustsBranches || (File.MayHaveOwnPages(record) && !WasVerified(record));
+        if (isInDoubt && table < Tables.KeyTables && SharedRecords.HasOtherOwner(this, table, key, record, tablesEnd: Tables.KeyTables))
+        {
+            throw ReportDamage($"two databases lead to the same value of key {KeyText.Show(key)}");
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool VerifyCachedOrPass(int table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (_verifier.IsSound(key, record))
+        if (_verifier.IsSound(this, table, key, record))
         {
+            VerifyOwner(table, key, record);
             _trees.NoteVerified(record);
             return true;
         }
@@ -531,8 +597,7 @@ internal sealed class DiskReader(
             }
         }
 
-        var isInDoubt = lookup == Lookup.Absent && Links is not null && Tables.HasChecksums(table) && key.Length <= LinkVerifier.KeyBytesMax;
-        return isInDoubt ? VerifyLongMiss(table, key) : lookup;
+        return lookup == Lookup.Absent && Links is not null ? VerifyLongMiss(table, key) : lookup;
     }
 
     private Lookup VerifyLongMiss(int table, scoped ReadOnlySpan<byte> key)

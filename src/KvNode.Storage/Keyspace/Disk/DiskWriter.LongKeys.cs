@@ -11,6 +11,9 @@ internal sealed partial class DiskWriter
 
     private byte[] _firstKey = [];
 
+    // The hash of the last key whose links this transaction has verified.
+    private ulong _verifiedLong;
+
     /// <summary>The least key of a table that begins so.</summary>
     /// <param name="key">Copied out; valid until the next call.</param>
     public bool TryGetFirst(int table, ReadOnlySpan<byte> prefix, out ReadOnlySpan<byte> key)
@@ -65,9 +68,7 @@ internal sealed partial class DiskWriter
 
     private bool TryGetLong(int table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        // The reader verifies its own miss.
-        var old = default(ReadOnlySpan<byte>);
-        var existed = key.Length <= LinkVerifier.KeyBytesMax && Before.Find(table, key, out old) == Lookup.Found;
+        VerifyLong(table, key);
         var cursor = Cursor(table);
         var link = Layout.FirstPhysical(key);
         if (!cursor.IsAboveAll(link) && cursor.SeekExact(link) && TryFindLong(key, Layout.ReadId(cursor.Records.Value), default, out _))
@@ -75,14 +76,21 @@ internal sealed partial class DiskWriter
             return Take(Buckets.Records, out value);
         }
 
-        // A wrong link may lead to the record of another key with the same end, which this transaction has deleted.
-        if (existed && Tables.HasChecksums(table))
+        value = default;
+        return false;
+    }
+
+    /// <summary>Verifies the links of a key before the transaction follows them: a wrong one may lead to another key with the same end. The reader
+    /// verifies its own miss. A key is read before it is changed, so the second call for it does nothing.</summary>
+    private void VerifyLong(int table, scoped ReadOnlySpan<byte> key)
+    {
+        var hash = KeyHash.Of(table, key);
+        if (hash != _verifiedLong && Before.Links is not null && Before.Find(table, key, out var old) == Lookup.Found)
         {
             _ = Before.VerifyOrPass(table, key, old);
         }
 
-        value = default;
-        return false;
+        _verifiedLong = hash;
     }
 
     private void PutLong(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
@@ -100,6 +108,7 @@ internal sealed partial class DiskWriter
         }
         else
         {
+            VerifyLong(table, key);
             id = Layout.ReadId(Cursor(table).Records.Value);
         }
 
@@ -167,6 +176,7 @@ internal sealed partial class DiskWriter
             return false;
         }
 
+        VerifyLong(table, key);
         var links = Layout.LinksOf(key.Length);
         var path = links <= StackLinksMax ? stackalloc ulong[StackLinksMax] : new ulong[links];
         if (!TryFindLong(key, Layout.ReadId(Cursor(table).Records.Value), path, out var depth))

@@ -107,10 +107,10 @@ internal sealed partial class DiskWriter : IDisposable
         Put(table, key, stored, checksum);
     }
 
-    /// <summary>Stores a record of the index of expiry, or of <c>TimedIndex</c>. Only an item has a checksum.</summary>
+    /// <summary>Stores a record of the index of expiry, or of <c>TimedIndex</c>. See <see cref="ExpiryRecord"/>.</summary>
     public void PutIndexed(int table, ReadOnlySpan<byte> key)
     {
-        if (table == Tables.Items)
+        if (table == Tables.Items || _owner.UsesFifthLevelForms)
         {
             PutStored(table, key, default);
         }
@@ -323,6 +323,7 @@ internal sealed partial class DiskWriter : IDisposable
         _databases = databases;
         _transaction = transaction;
         _isGuarded = Guard.GuardsChanges;
+        _verifiedLong = 0;
         Pages.Begin(transaction, _owner.Map);
         if (!databases.TryReadSystem(transaction, Layout.StateKey, out var record) ||
             !Layout.TryReadState(record, out _state, out _nextBucketId))

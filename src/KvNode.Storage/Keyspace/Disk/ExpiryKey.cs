@@ -16,9 +16,14 @@ internal static class ExpiryKey
     public static long ExpireAt(ReadOnlySpan<byte> key) =>
         ((long)BinaryPrimitives.ReadUInt32BigEndian(key) << 16) | BinaryPrimitives.ReadUInt16BigEndian(key[4..]);
 
+    public static bool HasTime(ReadOnlySpan<byte> key, long expireAtMs) => ExpireAt(key) == Math.Min(expireAtMs, LastMs);
+
+    /// <summary>The place before all records from a time on. No record has this name, so a seek verifies the two beside it.</summary>
+    public static byte[] StartOf(long timeMs) => Write(stackalloc byte[PrefixBytes], timeMs, 0, default)[..TimeBytes].ToArray();
+
     public static int Table(ReadOnlySpan<byte> key) => ShortNumber.Read(key[TimeBytes..]);
 
-    /// <summary>The key has a time and a table whose keys can expire. A record of the index has no checksum.</summary>
+    /// <summary>The key has a time and a table whose keys can expire.</summary>
     public static bool IsWellFormed(ReadOnlySpan<byte> key) =>
         key.Length >= PrefixBytes && key.Length >= TimeBytes + ShortNumber.BytesAt(key[TimeBytes..]) && (Tables.HasUserKeys(Table(key)) || Table(key) == Tables.Replicated);
 

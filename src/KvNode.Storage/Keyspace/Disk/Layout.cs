@@ -79,6 +79,9 @@ internal static class Layout
     /// <summary>An empty record: the store has held a long string in chunks. Its pages do not show that, because it may be nearly all zeros.</summary>
     public static ReadOnlySpan<byte> LongStringKey => "long"u8;
 
+    /// <summary>See <see cref="DoubtfulGaps"/>. Only a damaged store has this record.</summary>
+    public static ReadOnlySpan<byte> DoubtsKey => "doubts"u8;
+
     /// <summary>An id follows: the collection is gone, its items are still to remove.</summary>
     public static ReadOnlySpan<byte> RemovedPrefix => "removed"u8;
 

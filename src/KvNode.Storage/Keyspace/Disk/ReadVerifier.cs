@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
 
@@ -12,42 +13,65 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     /// GETBIT would otherwise read all of it each time.</summary>
     public const int ShortBytesMax = 4096;
 
-    private const int SlotsMax = 32_768;
-
-    // A record may be in any slot of its set. With one slot, two records that a scan reads in turn would be verified each time.
-    private const int SetSlots = 8;
-
-    // Hashes of long records that were verified; 0 = none. A later record takes the place of an earlier one.
-    private readonly ulong[] _verified = new ulong[SlotsMax];
+    private readonly VerifiedSet _longRecords = new();
+    private byte[]? _wrongExpiry;
 
     public ItemOwners Owners { get; } = new();
+
+    /// <summary>For <see cref="LinkVerifier"/>: the links that lead to further links.</summary>
+    public VerifiedSet Chains { get; } = new();
+
+    /// <summary>For <see cref="LinkVerifier"/>: the inner buckets that have lost no record.</summary>
+    public VerifiedSet Buckets { get; } = new();
+
+    /// <summary>Null: there are none.</summary>
+    public DoubtfulGaps? Doubts { get; set; }
+
+    /// <summary>No page has two branches that lead to it. Otherwise each record is searched in the other databases: see <see cref="SharedRecords"/>.</summary>
+    public bool TrustsBranches
+    {
+        get => UnsharedBytesMax >= 0;
+        set => UnsharedBytesMax = value ? CheckedPages.InlineBytes : -1;
+    }
+
+    /// <summary>A record up to this length with a short name is of the table in which it was found.</summary>
+    public int UnsharedBytesMax { get; private set; } = CheckedPages.InlineBytes;
+
+    /// <summary>A reader has found a wrong record in the index of expiry, and no flush has looked at it yet.</summary>
+    public bool HasWrongExpiry => Volatile.Read(ref _wrongExpiry) is not null;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
-        if (!IsSound(key, record))
+        if (!IsSound(reader, table, key, record))
         {
             Throw(reader, table, key);
         }
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
-        record.Length > ShortBytesMax ? IsLongSound(key, record) : RecordChecksum.Matches(key, record);
+    public bool IsSound(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
+        record.Length > ShortBytesMax ? IsLongSound(key, record) : RecordChecksum.Matches(key, record) || ExpiryRecord.IsSoundWithoutChecksum(reader, table, key, record);
 
-    /// <summary>Each long record is verified again by its next reader, because it may have rotted since.</summary>
-    public void Forget() => Array.Clear(_verified);
+    /// <summary>Each long record and each chain of links is verified again by its next reader, because it may have rotted since.</summary>
+    public void Forget()
+    {
+        _longRecords.Clear();
+        Chains.Clear();
+        Buckets.Clear();
+    }
+
+    public void NoteWrongExpiry(ReadOnlySpan<byte> name) => Volatile.Write(ref _wrongExpiry, name.ToArray());
+
+    /// <returns>The name of the record; null: there is none.</returns>
+    public byte[]? TakeWrongExpiry() => Interlocked.Exchange(ref _wrongExpiry, null);
 
     private bool IsLongSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         var hash = HashOf(key, record);
-        var set = _verified.AsSpan((int)(hash % (SlotsMax / SetSlots)) * SetSlots, SetSlots);
-        foreach (ref var slot in set)
+        if (_longRecords.Contains(hash))
         {
-            if (Volatile.Read(ref slot) == hash)
-            {
-                return true;
-            }
+            return true;
         }
 
         if (!RecordChecksum.Matches(key, record))
@@ -55,13 +79,7 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
             return false;
         }
 
-        // The oldest one goes. A race can only lose a hash.
-        for (var i = SetSlots - 1; i > 0; i--)
-        {
-            Volatile.Write(ref set[i], Volatile.Read(ref set[i - 1]));
-        }
-
-        Volatile.Write(ref set[0], hash);
+        _longRecords.Add(hash);
         return true;
     }
 

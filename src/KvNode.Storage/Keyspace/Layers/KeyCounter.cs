@@ -102,10 +102,14 @@ internal sealed class KeyCounter(bool isOfTimed)
         var count = CountInBuffer(layers.Top, newer: null) + CountInBuffer(flushing, newer: layers.Top);
         var ranges = layers.RangesBetween((flushing ?? layers.Top).FirstSequence, sequence);
         using var index = layers.Disk.OpenCursor(Tables.Expiry);
-        for (var more = index.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], afterMs + 1, 0, default));
-            more && ExpiryKey.ExpireAt(index.Key) <= upToMs;
-            more = index.MoveNext(), layers.Steps++)
+        for (var more = index.SeekAtOrAfter(ExpiryKey.StartOf(afterMs + 1)); more; more = index.MoveNext(), layers.Steps++)
         {
+            index.VerifyShort();
+            if (ExpiryKey.ExpireAt(index.Key) > upToMs)
+            {
+                break;
+            }
+
             var key = ExpiryKey.UserKey(index.Key);
             if (ExpiryKey.Table(index.Key) == table && !HasWritten(layers.Top, table, key, sequence) && !HasWritten(flushing, table, key, sequence))
             {

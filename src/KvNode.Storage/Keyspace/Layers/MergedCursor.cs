@@ -29,6 +29,7 @@ internal sealed class MergedCursor(
     private readonly bool _hasEnd = range.HasEnd;
     private readonly bool _descending = range.Descending;
     private readonly int _direction = range.Descending ? -1 : 1;
+    private readonly bool _hasDoubts = layers.Disk.HasDoubts;
 
     // True for each layer that stands on a key not passed yet.
     private bool _topLive;
@@ -119,6 +120,11 @@ internal sealed class MergedCursor(
 
         layers.Steps++;
         var isFound = Advance();
+        if (_diskLive && (_current != Layer.Disk || _hasDoubts))
+        {
+            _disk!.VerifyAhead();
+        }
+
         if (_dead.IsOpen || Ranges is not null || !IsSurelyLive())
         {
             Classify(isFound);
@@ -338,7 +344,11 @@ internal sealed class MergedCursor(
         if (_diskLive && _disk!.IsPartial)
         {
             PassDeadPrefix(nearest);
-            _diskLive = _diskLive && !(_disk.IsPartial && IsDiskPastEnd());
+            if (_diskLive && _disk.IsPartial && IsDiskPastEnd())
+            {
+                _disk.VerifyEnd(_direction);
+                _diskLive = false;
+            }
         }
 
         if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.KeyBeside(KeyOf(nearest)), nearest)))

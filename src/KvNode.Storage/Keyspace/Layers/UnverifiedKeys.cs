@@ -28,6 +28,7 @@ internal static class UnverifiedKeys
         using var index = disk.OpenCursor(Tables.Expiry);
         for (var more = disk.CountKeys(table).Expiring > 0 && index.SeekFirst(); more; more = index.MoveNext())
         {
+            index.VerifyShort();
             if (ExpiryKey.Table(index.Key) == table && ExpiryKey.UserKey(index.Key).SequenceEqual(key))
             {
                 return ExpiryKey.ExpireAt(index.Key) > clockMs ? new KeyCounts(1, 1) : default;

@@ -92,11 +92,47 @@ internal sealed class DueKeys
             return;
         }
 
+        byte[]? taken = null;
+        try
+        {
+            TakeInOrder(view, top, expired, most, ref taken);
+        }
+        catch (IOException e) when (view.Survives(e))
+        {
+            // The index has a wrong record. The further keys wait until the flush has rebuilt it.
+            if (taken is not null && KeyComparer.Instance.Compare(taken, _from) >= 0)
+            {
+                MoveTo([.. taken, 0]);
+            }
+        }
+    }
+
+    public bool HasPending(WriteView view) => _hasBegun && view.ClockMs >= _nextMs;
+
+    public bool IsPending(WriteView view, ReadOnlySpan<byte> key)
+    {
+        if (!HasPending(view) || !view.Layers.TryGetKey(view.Table, key, out var stored) || !ValueHead.IsDue(stored, view.ClockMs))
+        {
+            return false;
+        }
+
+        var place = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(view.Table, key)], ValueHead.ExpireAt(stored), view.Table, key);
+        return place.SequenceCompareTo(_from) >= 0;
+    }
+
+    /// <param name="taken">Gets the place of the last key that is done.</param>
+    private void TakeInOrder(WriteView view, ExpiringKeys top, List<ExpiredKey> expired, int most, ref byte[]? taken)
+    {
         using var disk = view.Layers.Disk.OpenCursor(Tables.Expiry);
         var isOnDisk = disk.SeekAtOrAfter(_from);
         var flushing = view.Layers.Flushing?.Expiring;
         while (true)
         {
+            if (isOnDisk)
+            {
+                disk.VerifyShort();
+            }
+
             var next = Earlier(Earlier(_overdue.Min, Earlier(top.Min, flushing?.Min)), isOnDisk ? disk.Key.ToArray() : null);
             Volatile.Write(ref _nextMs, next is null ? long.MaxValue : ExpiryKey.ExpireAt(next));
             Volatile.Write(ref _overdueMs, _overdue.Count > 0 ? _nextMs : long.MaxValue);
@@ -115,25 +151,14 @@ internal sealed class DueKeys
             _ = _overdue.Remove(next!);
             top.Remove(next!);
             flushing?.Remove(next!);
-            isOnDisk = isOnDisk && (!disk.Key.SequenceEqual(next) || disk.MoveNext());
             if (view.DatabaseOf(ExpiryKey.Table(next)) is { } database && IsTimeOf(view, next))
             {
                 expired.Add(new ExpiredKey(database, ExpiryKey.UserKey(next).ToArray()));
             }
+
+            taken = next;
+            isOnDisk = isOnDisk && (!disk.Key.SequenceEqual(next) || disk.MoveNext());
         }
-    }
-
-    public bool HasPending(WriteView view) => _hasBegun && view.ClockMs >= _nextMs;
-
-    public bool IsPending(WriteView view, ReadOnlySpan<byte> key)
-    {
-        if (!HasPending(view) || !view.Layers.TryGetKey(view.Table, key, out var stored) || !ValueHead.IsDue(stored, view.ClockMs))
-        {
-            return false;
-        }
-
-        var place = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(view.Table, key)], ValueHead.ExpireAt(stored), view.Table, key);
-        return place.SequenceCompareTo(_from) >= 0;
     }
 
     /// <summary>The key still expires at the time that the index gives.</summary>
@@ -146,7 +171,7 @@ internal sealed class DueKeys
         }
         catch (IOException e) when (view.Survives(e))
         {
-            // Nobody hears that a damaged key expires: the index alone has no checksum.
+            // Nobody hears that a damaged key expires.
             return false;
         }
     }
@@ -154,7 +179,7 @@ internal sealed class DueKeys
     private static byte[]? Earlier(byte[]? first, byte[]? second) =>
         first is null || (second is not null && KeyComparer.Instance.Compare(second, first) < 0) ? second : first;
 
-    private void MoveTo(long fromMs) => MoveTo(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], fromMs, 0, default).ToArray());
+    private void MoveTo(long fromMs) => MoveTo(ExpiryKey.StartOf(fromMs));
 
     private void MoveTo(byte[] from)
     {

@@ -79,21 +79,35 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
         return orphans;
     }
 
-    /// <summary>A record of the index of expiry was wrong, so some key may lack its own. This reads the whole store.</summary>
-    public void CompleteExpiryIndex() => VisitHeads((table, key, stored) =>
+    /// <summary>Removes the wrong records of the index of expiry, and adds the missing ones. This reads the whole store, before any other change.</summary>
+    public void RebuildExpiryIndex()
     {
-        if (stored.IsEmpty || ValueHead.ExpireAt(stored) is not (not 0 and var expireAtMs))
+        using (var index = writer.Before.OpenCursor(Tables.Expiry))
         {
-            return;
+            for (var more = index.SeekFirst(); more; more = index.MoveNext())
+            {
+                progress.Step(records: 0);
+                if (!ExpiryRecord.IsTrue(writer.Before, index.Key, index.Value) && !writer.Delete(Tables.Expiry, index.Key))
+                {
+                    throw DamagedRecord.Of($"no search leads to the record {KeyText.Show(index.Key)} of the index of expiry");
+                }
+            }
         }
 
-        // The transaction may have changed the key.
-        var entry = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, key)], expireAtMs, table, key);
-        if (!writer.Before.TryGet(Tables.Expiry, entry, out _) && writer.TryGetMended(table, key, out var present) && ValueHead.ExpireAt(present) == expireAtMs)
+        VisitHeads((table, key, stored) =>
         {
-            writer.PutIndexed(Tables.Expiry, entry);
-        }
-    });
+            if (stored.IsEmpty || ValueHead.ExpireAt(stored) is not (not 0 and var expireAtMs))
+            {
+                return;
+            }
+
+            var entry = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, key)], expireAtMs, table, key);
+            if (!writer.TryGet(Tables.Expiry, entry, out _))
+            {
+                writer.PutIndexed(Tables.Expiry, entry);
+            }
+        });
+    }
 
     private static byte[] NameOf(int table, ReadOnlySpan<byte> key) => [.. ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], table), .. key];
 

@@ -85,6 +85,16 @@ internal sealed class FlushPass
     /// <summary>Keys that it removed because they had expired.</summary>
     public long Expired { get; private set; }
 
+    /// <summary>Comes first. It mends what a reader or an earlier try has found in the index of expiry.</summary>
+    public void Begin()
+    {
+        _rotten.Begin(_writer.Before);
+        if (_rotten.RebuildsExpiries)
+        {
+            _healer.RebuildExpiryIndex();
+        }
+    }
+
     /// <summary>Brings LMDB from the state before the buffer to the one after it.</summary>
     public void Write(WriteBuffer buffer)
     {
@@ -137,6 +147,7 @@ internal sealed class FlushPass
         TimedIndex.AddCounts(_writer, _timedChanges);
         _timedChanges.AsSpan().Clear();
         _writer.WriteDatabases(_databases, _counts);
+        _rotten.WriteDoubts(_writer);
         if (_healer.HasHealed || _rotten.HasNewItem)
         {
             _sizes.CountAnew();
@@ -209,7 +220,7 @@ internal sealed class FlushPass
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
     /// <param name="stored">Empty: the key is gone.</param>
     /// <param name="isDue">True: the index of expiry says that the old value is due, and the caller has taken it out of the index.</param>
-    /// <returns>False: the key is not due, and stays. The index has no checksums, so only the key's own head decides.</returns>
+    /// <returns>False: the key is not due, and stays. Only the key's own head decides.</returns>
     private bool Replace(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isDue = false)
     {
         if (IsFull(_oldExpiries) || IsFull(_newExpiries))
@@ -282,6 +293,7 @@ internal sealed class FlushPass
         var name = _writer.NameOf(table, key);
         if (ValueHead.Verify(name, record, _layouts) is not { } finding)
         {
+            _writer.Before.VerifyOwner(table, key, record);
             return record[..^RecordChecksum.Bytes];
         }
 
@@ -431,20 +443,16 @@ internal sealed class FlushPass
     private bool RemoveDueKeys()
     {
         var due = new KeyList();
-        DiskFormatException? wrong = null;
         bool isMore;
         while ((isMore = _writer.TryGetFirst(Tables.Expiry, default, out var first) && ExpiryKey.ExpireAt(first) <= _clockMs)
             && due.Count < DueKeysMax && !due.IsFull)
         {
-            if (ExpiryKey.IsWellFormed(first))
+            if (!ExpiryKey.IsWellFormed(first))
             {
-                due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
-            }
-            else
-            {
-                wrong = DamagedRecord.Of($"the index of expiry has the record {KeyText.Show(first)}");
+                throw _rotten.OrderRebuild(DamagedRecord.OfExpiry(first));
             }
 
+            due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
             if (!_writer.Delete(Tables.Expiry, first))
             {
                 throw DamagedRecord.Of($"no search leads to the record {KeyText.Show(first)} of the index of expiry");
@@ -453,24 +461,14 @@ internal sealed class FlushPass
 
         Visit(due, due.Count, (table, key) =>
         {
-            if (Replace(table, key, default, isDue: true))
+            if (!Replace(table, key, default, isDue: true))
             {
-                Expired++;
+                throw _rotten.OrderRebuild(DamagedRecord.OfExpiry(ExpiryKeyOf(_clockMs, table, key)));
             }
-            else
-            {
-                wrong = DamagedRecord.Of(_databases, table, key, "is not due, as the index of expiry says");
-            }
-        });
-        if (wrong is null)
-        {
-            return isMore;
-        }
 
-        // The wrong record is gone. The true one may be due as well.
-        _rotten.Report(wrong);
-        _healer.CompleteExpiryIndex();
-        return true;
+            Expired++;
+        });
+        return isMore;
     }
 
     private void EmptyTable(int table, ref int budget)

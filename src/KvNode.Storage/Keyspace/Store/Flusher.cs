@@ -457,6 +457,7 @@ internal sealed class Flusher
         while (true)
         {
             bool mustSeal, isDue = false;
+            _hasRemovals |= _published.Layers.Disk.Rotten.HasWrongExpiry;
             lock (_gate)
             {
                 if (!_isSealRequested && !_isStopping && !_hasRemovals)
@@ -696,7 +697,7 @@ internal sealed class Flusher
             }
             catch (MisnamedRecordException)
             {
-                // The next round begins with the record's true name.
+                // The next round mends the record first.
             }
             catch (PageFullException)
             {
@@ -715,6 +716,7 @@ internal sealed class Flusher
         var state = sealedState.State;
         var disk = _published.Layers.Disk;
         var run = new FlushRun(this, _bufferSize, _options, disk, buffer?.Bytes ?? 0);
+        disk.UsesFifthLevelForms |= buffer is { UsesFifthLevelForms: true };
         var writer = disk.BeginFlush();
         try
         {
@@ -726,6 +728,7 @@ internal sealed class Flusher
                 BufferBytes = _bufferSize.Bytes,
                 Removals = _budget?.Removals ?? FlushPass.RemovalsMax,
             };
+            pass.Begin();
             if (buffer is not null)
             {
                 pass.Write(buffer);
@@ -749,7 +752,7 @@ internal sealed class Flusher
             _scope.ThrowIfFailed();
             var isGuarded = writer.Guard.HasFailed;
             writer.Commit();
-            disk.Rotten.HasNewItem = false;
+            disk.Rotten.OnCommitted();
             _ = Interlocked.Add(ref _guardedFlushes, isGuarded ? 1 : 0);
             _size.Flushed(pass.Sizes, hadBuffer: buffer is not null, dueMs);
             _ = Interlocked.Add(ref _expiredKeys, pass.Expired);

@@ -142,6 +142,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
 
     private void SampleDisk(StoreReadView view, int stage, int draws, Random random, Sampler sampler)
     {
+        using var trust = view.Layers.Disk.TrustGaps();
         using var records = OpenDisk(view, stage);
         for (var i = 0; i < draws && records.SeekRandom(random, out var odds); i++)
         {
@@ -167,9 +168,10 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
 
     private bool WalkDisk(StoreReadView view, Visitor visitor)
     {
+        using var trust = view.Layers.Disk.TrustGaps();
         using var records = OpenDisk(view, _stage);
         var more = _behind is not null ? records.SeekAtOrAfter(_behind) && (!records.Key.SequenceEqual(_behind) || records.MoveNext())
-            : _usesIndex ? records.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], view.ClockMs + 1, 0, default))
+            : _usesIndex ? records.SeekAtOrAfter(ExpiryKey.StartOf(view.ClockMs + 1))
             : records.SeekFirst();
         while (more)
         {

@@ -280,9 +280,10 @@ public sealed class LiveSize
     {
         using var view = _store.OpenView();
         var disk = view.Layers.Disk;
+        using var trust = disk.TrustGaps();
         using var index = disk.OpenCursor(Tables.Expiry);
         var (keys, lastMs) = (0, 0L);
-        for (var more = index.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], fromMs, 0, default)); more; more = index.MoveNext(), keys++)
+        for (var more = index.SeekAtOrAfter(ExpiryKey.StartOf(fromMs)); more; more = index.MoveNext(), keys++)
         {
             var expireAtMs = ExpiryKey.ExpireAt(index.Key);
             if (expireAtMs > timeMs || (keys >= ExpiredKeysMax && expireAtMs > lastMs))

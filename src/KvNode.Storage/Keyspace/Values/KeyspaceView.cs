@@ -477,10 +477,16 @@ public abstract class KeyspaceView
             return ClockMs + 1;
         }
 
-        using var expiring = Layers.Disk.OpenCursor(Tables.Expiry);
-        return expiring.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], ClockMs + 1, 0, default))
-            ? Math.Min(inBuffers, ExpiryKey.ExpireAt(expiring.Key))
-            : inBuffers;
+        try
+        {
+            using var expiring = Layers.Disk.OpenCursor(Tables.Expiry);
+            return expiring.SeekAtOrAfter(ExpiryKey.StartOf(ClockMs + 1)) ? Math.Min(inBuffers, ExpiryKey.ExpireAt(expiring.Key)) : inBuffers;
+        }
+        catch (DiskFormatException)
+        {
+            // Any key may be about to expire. Reads then move the clock first, and the heads decide.
+            return ClockMs + 1;
+        }
     }
 
     /// <summary>Null for a table that waits for a database: nobody sees its keys.</summary>

@@ -71,6 +71,12 @@ public sealed class WriteView : KeyspaceView
         set => Layers.Top.Compresses = value && Compresses;
     }
 
+    /// <summary>The cluster is at level 5 or higher, so new records in the index of expiry get checksums. No result depends on it.</summary>
+    public bool UsesFifthLevelForms
+    {
+        set => Layers.Top.UsesFifthLevelForms = value;
+    }
+
     /// <inheritdoc cref="StoreOptions.Compresses"/>
     internal bool Compresses { get; init; }
 

@@ -89,6 +89,9 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
         }
     }
 
+    /// <inheritdoc cref="GapVerifier.VerifyLeaf"/>
+    public void VerifyLeaf() => Gaps?.VerifyLeaf(_path, _leaf);
+
     /// <summary>Goes down at random, to a record from one key to before another.</summary>
     /// <param name="end">Empty: any record of the tree.</param>
     /// <param name="odds">The record had a chance of one in so many.</param>
@@ -205,7 +208,7 @@ internal sealed class TreeCursor(TreeReader reader, int tree, bool verifiesGaps)
     /// <summary>Goes to the nearest record of the next leaf.</summary>
     private bool TryLeave(int direction)
     {
-        Gaps?.VerifyLeaf(_path, _leaf);
+        VerifyLeaf();
         switch (_path.Step(direction))
         {
             case Lookup.Absent:

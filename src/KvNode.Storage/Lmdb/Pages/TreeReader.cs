@@ -301,6 +301,21 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
 
         return PageFile.RootOf(record);
     }
+
+    /// <summary>The reader has no <see cref="Gaps"/> until this is disposed.</summary>
+    public readonly ref struct TrustScope : IDisposable
+    {
+        private readonly TreeReader _reader;
+        private readonly GapVerifier? _gaps;
+
+        public TrustScope(TreeReader reader)
+        {
+            (_reader, _gaps) = (reader, reader.Gaps);
+            reader.Gaps = null;
+        }
+
+        public void Dispose() => _reader.Gaps = _gaps;
+    }
 }
 
 /// <summary>The result of <see cref="TreeReader.Find"/>.</summary>

@@ -43,6 +43,7 @@ internal sealed class VerifiedBackup
             EngineState = engineState,
             UsesSecondLevelForms = level >= ClusterLevel.Second,
             UsesFourthLevelForms = level >= ClusterLevel.Fourth,
+            UsesFifthLevelForms = level >= ClusterLevel.Fifth,
             TakesFirstFormat = true,
         };
         (ClockMs, Steps) = (header.ClockMs, CommittedLog.StepsIn(engineState));
