@@ -94,6 +94,12 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? Check(ReadOnlySpan<byte> payload);
 
+    /// <summary>A cluster's only member may have left out something of an applied payload, for a reason that no other node shares. Members that join
+    /// later and readers of the <see cref="Engine.CommittedLog"/> then get the payload without it. Any thread.</summary>
+    /// <param name="part">See <see cref="CommittedEntry.Part"/>.</param>
+    /// <returns>The same payload, or a shorter one.</returns>
+    ReadOnlyMemory<byte> AsApplied(EntryId entry, int part, ReadOnlyMemory<byte> payload) => payload;
+
     /// <summary>An entry goes to this node's log, and waits for other members. It may never be committed. Cheap; within a turn.</summary>
     /// <returns>True: <see cref="Preview"/> gets its proposals.</returns>
     bool OnLogged(ulong index) => false;

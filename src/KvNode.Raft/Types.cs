@@ -28,7 +28,11 @@ public enum EntryKind : byte
 /// <param name="Stamp">The cluster level that decides what the commands mean, and the state's clock from this entry on: the
 /// greatest leader's time so far. The same on every node, and the clock never goes back.</param>
 public readonly record struct CommittedEntry(
-    EntryId Id, EntryKind Kind, ReadOnlyMemory<byte> Payload, Proposal? Proposal, EntryStamp Stamp = default);
+    EntryId Id, EntryKind Kind, ReadOnlyMemory<byte> Payload, Proposal? Proposal, EntryStamp Stamp = default)
+{
+    /// <summary>The number of the payload among those that share the entry, from 0.</summary>
+    public int Part { get; init; }
+}
 
 /// <summary>How a proposal ended.</summary>
 public enum ProposalStatus

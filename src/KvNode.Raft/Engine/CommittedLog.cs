@@ -43,5 +43,5 @@ public sealed class CommittedLog
     /// <param name="buffer">Takes the payloads. One that is larger gets memory of its own.</param>
     /// <exception cref="LogCorruptException">The bytes on disk are not those that were written.</exception>
     public List<LoggedEntry> Read(ulong first, ulong last, Memory<byte> buffer) =>
-        _log.ReadEntries(first, last, buffer.Length, buffer).ConvertAll(static entry => new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+        AppliedEntries.Amend(_log.ReadEntries(first, last, buffer.Length, buffer), _machine).ConvertAll(static entry => new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
 }

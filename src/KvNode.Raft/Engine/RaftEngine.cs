@@ -364,7 +364,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Persist = _persist,
                 Apply = apply,
                 Links = _links,
-                Fetcher = new LogFetcher(log, _mailbox, Fail),
+                Fetcher = new LogFetcher(log, machine, _mailbox, Fail),
                 Snapshots = _transfers,
                 Held = seatHost.Held,
                 AddressOf = _seats.Book.AddressOf,

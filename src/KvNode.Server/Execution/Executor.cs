@@ -65,7 +65,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public IAppliedKeys? AppliedKeys { get; set; }
 
     /// <summary>Hears of each write that damage has undone. Apply thread.</summary>
-    public RefusedWrite? WriteRefused { get; set; }
+    public Action<RefusedWrite>? WriteRefused { get; set; }
+
+    /// <summary>Told of the rest of a paced payload that was not executed. Apply thread.</summary>
+    public Action<Omission>? WritesPostponed { get; set; }
 
     /// <summary>Damage has undone a write since the start. Any thread may read it.</summary>
     public bool HasRefusedWrites { get; set; }
@@ -176,7 +179,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             postponed = RunBatch(ref rest, batch, view, view, stamp.Level);
         }
 
-        Stats.Entries.PostponedWrites += postponed;
+        if (postponed > 0)
+        {
+            Stats.Entries.PostponedWrites += postponed;
+            WritesPostponed?.Invoke(new Omission(rest.Length, BytesBehind: 0));
+        }
+
         Invariant.Check(rest.IsEmpty || postponed > 0, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
         using var paused = view.Meter.Pause();
         State.Users.EndEntry(view, stamp.Level);

@@ -28,6 +28,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     // The payload of the entry that is being applied; 0: none is.
     private volatile int _presentBytes;
     private EntryId _present;
+    private int _presentPart;
 
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
@@ -35,12 +36,18 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>Null: damage that a write meets always ends the apply.</summary>
     public OnlyMember? OnlyMember { get; init; }
 
+    /// <summary>Null: each entry was applied as the log has it.</summary>
+    public IOmissions? Omissions { get; init; }
+
     /// <summary>The end of the log when the node started. The messages up to there are older than any subscription, and an earlier process may
     /// have delivered them. Set before the node has clients.</summary>
     public EntryId LastBeforeStart { get; set; }
 
     /// <summary>The entry that is being applied. Apply thread.</summary>
     public ulong PresentIndex => _present.Index;
+
+    /// <summary>The same with its term, and the <see cref="CommittedEntry.Part"/>.</summary>
+    public (EntryId Entry, int Part) PresentPart => (_present, _presentPart);
 
     /// <summary>The need of the entry that is being applied; null: none is. For a warning, from any thread.</summary>
     public EntryNeed? PresentNeed => _presentBytes is > 0 and var bytes
@@ -106,6 +113,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads) => _warmer.Warm(payloads);
 
     public string? Check(ReadOnlySpan<byte> payload) => _check.FindFault(payload);
+
+    public ReadOnlyMemory<byte> AsApplied(EntryId entry, int part, ReadOnlyMemory<byte> payload) => Omissions?.Cut(entry, part, payload) ?? payload;
 
     public bool ApplyMayWait => store.BatchMayWait;
 
@@ -209,11 +218,12 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <exception cref="EntryFailedException">The program is wrong. Every node ends here, and again at each start.</exception>
     private void Apply(in CommittedEntry entry, CommandBatch? batch, WriteView view)
     {
-        (_present, _presentBytes) = (entry.Id, entry.Payload.Length);
+        (_present, _presentPart, _presentBytes) = (entry.Id, entry.Part, entry.Payload.Length);
         try
         {
             var messages = executor.Channels.Mark();
-            executor.Apply(entry.Payload.Span, batch, view, _discard, entry.Stamp);
+            var payload = batch is null ? AsApplied(entry.Id, entry.Part, entry.Payload) : entry.Payload;
+            executor.Apply(payload.Span, batch, view, _discard, entry.Stamp);
             if (entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term)
             {
                 executor.Channels.UndoTo(messages);

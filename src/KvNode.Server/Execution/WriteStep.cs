@@ -8,8 +8,22 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
-/// <param name="logged">The write, or all commands of the transaction, as the log has them.</param>
-internal delegate void RefusedWrite(CommandSpec command, ReadOnlySpan<byte> logged, Exception damage);
+/// <summary>A write, script or transaction that has met damage, and was taken back.</summary>
+internal readonly ref struct RefusedWrite
+{
+    public required CommandSpec Command { get; init; }
+
+    /// <summary>The write, or all commands of the transaction, as the log has them.</summary>
+    public required ReadOnlySpan<byte> Logged { get; init; }
+
+    /// <summary>Its place in the payload.</summary>
+    public required Omission Place { get; init; }
+
+    public required Exception Damage { get; init; }
+
+    /// <summary>It came from the server that the cluster replicates. The refusal has ordered a full sync.</summary>
+    public required bool IsOfPrimary { get; init; }
+}
 
 /// <summary>The place in an entry at which a write, script or transaction begins.</summary>
 internal readonly ref struct StepStart(ReadOnlySpan<byte> rest, int database)
@@ -52,6 +66,7 @@ internal readonly struct WriteStep : IDisposable
     /// <param name="rest">Gets the commands behind the step.</param>
     public void Refuse(Exception damage, CommandsAhead commands, in StepStart start, ref ReadOnlySpan<byte> rest)
     {
+        var isOfPrimary = _executor.State.IsReplaying;
         Undo();
 
         // A transaction may have ended at any of its commands.
@@ -64,7 +79,9 @@ internal readonly struct WriteStep : IDisposable
         Answer(sent, DamageReply.TextOf(damage, sent, sentArgs));
         _executor.HasRefusedWrites = true;
         commands.SkipInner(spec, args, ref rest, _view);
-        _executor.WriteRefused?.Invoke(sent, start.Rest[..^rest.Length], damage);
+        var logged = start.Rest[..^rest.Length];
+        var place = new Omission(logged.Length, BytesBehind: rest.Length);
+        _executor.WriteRefused?.Invoke(new RefusedWrite { Command = sent, Logged = logged, Place = place, Damage = damage, IsOfPrimary = isOfPrimary });
     }
 
     public void Dispose() => _view.EndStep();

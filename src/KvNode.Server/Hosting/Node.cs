@@ -254,19 +254,11 @@ internal sealed class Node : IAsyncDisposable
     private KvStateMachine LoadMachine()
     {
         _features.Configure(_options, _store, _log);
-        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry, OnlyMember = new OnlyMember(() => _repair.HasOthers) };
-        var refused = new RefusedWrites(_options.DataDirectory, _store, _log);
-        _executor.WriteRefused = (command, logged, damage) =>
-        {
-            if (_control is null)
-            {
-                refused.CheckReplayed(machine.PresentIndex, command, logged, damage);
-            }
-            else
-            {
-                refused.Note(machine.PresentIndex);
-            }
-        };
+        var omissions = new OmissionFile(_options.DataDirectory);
+        var machine = new KvStateMachine(_store, _executor) { SkippedEntry = _options.SkippedEntry, OnlyMember = new OnlyMember(() => _repair.HasOthers), Omissions = omissions };
+        var refused = new RefusedWrites(omissions, machine, () => _control is null ? null : _engine.OpenLog().BeforeFirst.Index, _log);
+        _executor.WriteRefused = refused.OnRefused;
+        _executor.WritesPostponed = refused.OnPostponed;
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(_log, client.User, client.RemoteAddress, what, machine.PresentIndex);
         machine.LoadState();
         WithState(() => _features.Open(_options.DataDirectory));

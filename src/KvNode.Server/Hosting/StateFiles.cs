@@ -13,7 +13,7 @@ internal static class StateFiles
         using var dataLock = DirectoryLock.Acquire(data);
         using var logLock = NodeOptions.IsSameDirectory(log, data) ? null : DirectoryLock.Acquire(log);
         new RepairFiles(data).Delete();
-        RefusedWrites.Delete(data);
+        OmissionFile.Delete(data);
         Store.Delete(data);
         ClusterRecovery.Forget(data, log);
     }

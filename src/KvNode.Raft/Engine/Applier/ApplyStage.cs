@@ -360,11 +360,11 @@ internal sealed class ApplyStage
                 _items.Add(new CommittedEntry(entry.Id, EntryKind.Empty, default, Proposal: null, stamp));
             }
 
-            while (EntryPart.TryRead(ref payload, out var part))
+            for (var number = 0; EntryPart.TryRead(ref payload, out var part); number++)
             {
                 if (_state.TryExecute(part, entry.Id.Index))
                 {
-                    _items.Add(new CommittedEntry(entry.Id, EntryKind.Normal, part.Payload, TakeOwn(part, entry.Id, stamp), stamp));
+                    _items.Add(new CommittedEntry(entry.Id, EntryKind.Normal, part.Payload, TakeOwn(part, entry.Id, stamp), stamp) { Part = number });
                 }
             }
         }

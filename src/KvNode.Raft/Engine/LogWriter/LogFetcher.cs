@@ -8,7 +8,7 @@ namespace KvNode.Raft.Engine;
 /// Reads what left memory back from the log on disk, on a thread of its own while there is something to read; not faster than
 /// a follower that is far behind needs to come near, for it takes processors and disks from those that are up to date.
 /// </summary>
-internal sealed class LogFetcher(WriteAheadLog log, Mailbox mailbox, Action<Exception> fail) : IEntryFetcher
+internal sealed class LogFetcher(WriteAheadLog log, IReplicatedStateMachine machine, Mailbox mailbox, Action<Exception> fail) : IEntryFetcher
 {
     private const double BytesPerSecondMin = 16 << 20;
 
@@ -46,7 +46,7 @@ internal sealed class LogFetcher(WriteAheadLog log, Mailbox mailbox, Action<Exce
         {
             while (TryTake(out var request))
             {
-                var entries = log.ReadEntries(request.FirstIndex, ulong.MaxValue, request.BytesMax);
+                var entries = AppliedEntries.Amend(log.ReadEntries(request.FirstIndex, ulong.MaxValue, request.BytesMax), machine);
                 Thread.Sleep(PauseFor(entries));
                 mailbox.Post(new Event { Kind = EventKind.Fetched, Peer = request.Peer, State = entries.ToArray() });
             }

@@ -73,6 +73,21 @@ internal sealed class BatchUsers
         return users;
     }
 
+    /// <summary>The trailer for some commands of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
+    /// <param name="commands">Their numbers, ascending.</param>
+    public static ReadOnlySpan<byte> TrailerOf(ReadOnlySpan<byte> payload, EntryHeader header, List<int> commands)
+    {
+        var users = Read(payload, header);
+        var kept = new BatchUsers { Revision = header.HasLogins ? RevisionIn(payload) : long.MaxValue };
+        for (var i = 0; i < commands.Count; i++)
+        {
+            kept.Note(i, users[commands[i]].Name, users[commands[i]].Login);
+        }
+
+        var trailer = new byte[kept.TrailerBytesMax];
+        return trailer.AsSpan(0, kept.WriteTrailer(trailer, header.HasLogins));
+    }
+
     /// <inheritdoc cref="Read" path="/exception"/>
     public static void Check(ReadOnlySpan<byte> payload, EntryHeader header)
     {

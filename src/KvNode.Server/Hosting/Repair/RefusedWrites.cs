@@ -1,69 +1,50 @@
-using System.Globalization;
-using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Raft.Identity;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Decides whether the replay of a single node may leave out a write that meets damage. The write may have got <c>-CORRUPT</c> before the
-/// restart, and then it must be left out again. But the damage may also be newer than the write's reply. A transaction that has moved money from a rotten
-/// key to a sound one would then be missing from the sound one, and no read would show that. So the node notes each refusal before it answers, and a
-/// replay that would lose any other write ends the start.</summary>
-/// <remarks>PERSISTED: the file <c>refused</c> has a line with the entry's index for each write that was refused since the last flush. Apply thread.</remarks>
-internal sealed class RefusedWrites(string dataDirectory, Store store, ILogger log)
+/// <summary>Acts on a write of a single node that has met damage. Apply thread.</summary>
+/// <remarks>A running node notes the refusal before it answers, and its replay then leaves the write out. So a write that meets damage in the replay was
+/// acknowledged, and the damage is newer. A transaction that has moved money from a rotten key to a sound one would be missing from the sound one, and
+/// no read would show that. Such a replay ends the start.</remarks>
+/// <param name="logStart">The last index that the log does not have any more; null during the replay.</param>
+internal sealed class RefusedWrites(OmissionFile omissions, KvStateMachine machine, Func<ulong?> logStart, ILogger log)
 {
-    private const string FileName = "refused";
-
-    // The indexes in the file, and the ones among them that the replay has not met yet.
-    private readonly List<ulong> _noted = Read(dataDirectory);
-    private readonly List<ulong> _expected = Read(dataDirectory);
-
-    /// <summary>For a node that deletes its state. Its next log has other entries at these indexes.</summary>
-    public static void Delete(string directory) => File.Delete(Path.Combine(directory, FileName));
-
-    /// <summary>A client is about to get the error.</summary>
-    public void Note(ulong index)
-    {
-        var durable = store.DurableIndex;
-        _ = _noted.RemoveAll(earlier => earlier <= durable);
-        _noted.Add(index);
-        try
-        {
-            DurableFile.Replace(dataDirectory, FileName, Encoding.ASCII.GetBytes(string.Join('\n', _noted)));
-        }
-        catch (IOException e) when (e is not Native.SyncFailedException)
-        {
-            // The disk is full. That matters only if the node restarts before its next flush.
-        }
-    }
-
-    /// <param name="logged">The write, or all commands of the transaction.</param>
     /// <exception cref="DiskFormatException">Clients could read keys that lack an acknowledged write.</exception>
-    public void CheckReplayed(ulong index, CommandSpec command, ReadOnlySpan<byte> logged, Exception damage)
+    public void OnRefused(RefusedWrite write)
     {
-        if (_expected.Remove(index))
+        if (write.IsOfPrimary)
         {
+            // The primary has executed it, so others may too.
             return;
         }
 
-        if (!ChangesOnlyFailingKey(logged, damage))
+        if (logStart() is { } beforeFirst)
+        {
+            omissions.Add(machine.PresentPart, write.Place, beforeFirst);
+        }
+        else if (ChangesOnlyFailingKey(write.Logged, write.Damage))
+        {
+            Log.ReplayedWriteLost(log, write.Command.DisplayName, machine.PresentIndex, StoreDamage.FindingOf(write.Damage));
+        }
+        else
         {
             throw new DiskFormatException(
-                $"entry {index} of the log cannot be replayed, and a client may have got its reply. Save the sound keys with kvnode salvage, or restore a backup. "
-                + $"The reason is that {StoreDamage.FindingOf(damage)}");
+                $"entry {machine.PresentIndex} of the log cannot be replayed, and a client may have got its reply. Save the sound keys with kvnode salvage, "
+                + $"or restore a backup. The reason is that {StoreDamage.FindingOf(write.Damage)}");
         }
-
-        Log.ReplayedWriteLost(log, command.DisplayName, index, StoreDamage.FindingOf(damage));
     }
 
-    private static List<ulong> Read(string directory)
+    /// <summary>Without the work of a refused write, a paced payload would stop later, and execute writes that a later entry repeats.</summary>
+    public void OnPostponed(Omission rest)
     {
-        var path = Path.Combine(directory, FileName);
-        var lines = File.Exists(path) ? File.ReadAllLines(path) : [];
-        return [.. lines.Select(static line => ulong.TryParse(line, NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : 0)];
+        if (omissions.Has(machine.PresentPart) && logStart() is { } beforeFirst)
+        {
+            omissions.Add(machine.PresentPart, rest, beforeFirst);
+        }
     }
 
     /// <summary>Each command for a key whose own record is damaged fails, so nobody can miss the write.</summary>

@@ -7,9 +7,8 @@ using KvNode.Server.Execution;
 namespace KvNode.Server.Sessions;
 
 /// <summary>Refuses a write before it enters the log, if it must read a key that is damaged. It is on from the first write that has failed for damage.</summary>
-/// <remarks>The apply would refuse such a write too, but its entry would stay in the log. A restore from the archive has the true value, and would execute it:
-/// a client that has retried an INCR a thousand times would find a thousand increments. The check sees only the key's own record. So a script, a transaction
-/// and a write that meets a damaged item still fail in the apply.</remarks>
+/// <remarks>The apply would refuse such a write too, but it syncs a note of each refusal, while all other writes wait. So a client that retries an INCR would
+/// slow down the node. The check sees only the key's own record. A script, a transaction and a write that meets a damaged item still fail in the apply.</remarks>
 internal sealed class DamageCheck : RareCheck
 {
     public override bool IsOn(Session session) => session.Services.Executor.HasRefusedWrites;

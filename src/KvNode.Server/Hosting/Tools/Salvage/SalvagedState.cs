@@ -117,8 +117,9 @@ internal sealed class SalvagedState : IDisposable
         return entry.Index == failure?.Index ? $"the next entry cannot be applied, because {failure.Reason}" : null;
     }
 
-    private void NoteRefused(CommandSpec command, ReadOnlySpan<byte> logged, Exception damage)
+    private void NoteRefused(RefusedWrite write)
     {
+        var logged = write.Logged;
         List<string> keys = [];
         var ranges = new ArgRange[16];
         for (; CommandReader.TryParse(logged, ref ranges, out var args, out var consumed); logged = logged[consumed..])
@@ -133,8 +134,8 @@ internal sealed class SalvagedState : IDisposable
             }
         }
 
-        var name = command is TransactionCommand ? "a transaction" : command.DisplayName;
+        var name = write.Command is TransactionCommand ? "a transaction" : write.Command.DisplayName;
         var stale = keys.Count == 0 ? "" : $"; these keys lack its effect: {string.Join(' ', keys.Distinct(StringComparer.Ordinal))}";
-        _ofLog.Add($"{name} of entry {_machine.PresentIndex}, because {damage.Message}{stale}");
+        _ofLog.Add($"{name} of entry {_machine.PresentIndex}, because {write.Damage.Message}{stale}");
     }
 }
