@@ -116,6 +116,25 @@ public sealed class CompactionTests : IDisposable
         Until(() => store.LiveBytes == 0);
     }
 
+    /// <summary>The copy takes the index of expiry from a later state than the keys. Its records have no checksums here, and do not fit their keys yet.</summary>
+    [Fact]
+    public void TimesOfExpiryThatChangeDuringTheCopyAreNoDamage()
+    {
+        using var store = OpenFilled();
+        var expireAtMs = 1L << 45;
+        store.Write(view => view.SetString("a"u8, "value"u8, expireAtMs));
+        store.Compactor.Failpoint = step =>
+        {
+            if (step == CompactionStep.Copy)
+            {
+                store.Write(view => view.SetString("a"u8, "value"u8, ++expireAtMs));
+                store.Checkpoint();
+            }
+        };
+        store.Compact();
+        Assert.Empty(_fatal);
+    }
+
     [Fact]
     public void OpenViewsAndUnflushedWritesOutlastTheSwap()
     {

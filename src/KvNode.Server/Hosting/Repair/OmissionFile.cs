@@ -59,7 +59,8 @@ internal sealed class OmissionFile : IOmissions
 
     public bool Has((EntryId Entry, int Part) part) => Find(part) is not null;
 
-    public ReadOnlyMemory<byte> Cut(EntryId entry, int part, ReadOnlyMemory<byte> payload) => Find((entry, part)) is { } omissions ? Omission.Cut(payload.Span, omissions) : payload;
+    public ReadOnlyMemory<byte> Cut(EntryId entry, int part, ReadOnlyMemory<byte> payload) =>
+        Find((entry, part)) is { } omissions ? Omission.Cut(payload.Span, omissions) : payload;
 
     /// <summary>The omission is durable when this returns, unless the disk is full.</summary>
     /// <param name="beforeFirst">The last index that the log does not have any more.</param>

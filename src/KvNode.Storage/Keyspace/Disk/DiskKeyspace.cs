@@ -169,11 +169,17 @@ internal sealed class DiskKeyspace : IDisposable
         return _writer;
     }
 
-    /// <summary>Begins a write transaction that lives with <see cref="Rotten"/> records. Any other one fails at the first of them.</summary>
+    /// <summary>Begins a write transaction that verifies what it changes, and lives with <see cref="Rotten"/> records.</summary>
+    /// <remarks>The other ones fill a new file, whose tables need not agree with each other before it is complete.</remarks>
     public DiskWriter BeginFlush()
     {
         var writer = BeginWrite();
         writer.Before.Rotten = Rotten;
+        if (Options.VerifiesGaps)
+        {
+            writer.Before.VerifyGaps();
+        }
+
         return writer;
     }
 
@@ -369,16 +375,7 @@ internal sealed class DiskKeyspace : IDisposable
     }
 
     /// <summary>A reader of the state that the write transaction began with. It ends with the transaction.</summary>
-    internal DiskReader ReaderOf(LmdbTransaction write)
-    {
-        var reader = new DiskReader(write, _environment, _databases, _verifier);
-        if (Options.VerifiesGaps)
-        {
-            reader.VerifyGaps();
-        }
-
-        return reader;
-    }
+    internal DiskReader ReaderOf(LmdbTransaction write) => new(write, _environment, _databases, _verifier);
 
     /// <summary>The disk takes writes. Readers that are rented from now on show the new state.</summary>
     internal void OnCommitted()

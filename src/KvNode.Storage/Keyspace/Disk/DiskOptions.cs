@@ -29,7 +29,7 @@ internal sealed record DiskOptions
 
     public PageOptions Pages { get; init; } = new();
 
-    /// <summary>Readers and the writer verify the neighbors of a missing key, so values and items must have checksums.</summary>
+    /// <summary>Readers and flushes verify the neighbors of a missing key, so values and items must have checksums.</summary>
     public bool VerifiesGaps { get; init; }
 
     /// <summary>Told when a reader finds a damaged record, before the exception is thrown.</summary>

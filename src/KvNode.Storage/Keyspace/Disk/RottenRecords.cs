@@ -7,7 +7,7 @@ namespace KvNode.Storage;
 /// <para>A rotten value harms no other key. The flush writes around it, and LMDB moves its bytes as they are, so each reader still finds the damage.</para>
 /// <para>A rotten name is another matter. If "key4" has become "key6", a lookup of "key4" ends beside that record and fails, as it should. But once a
 /// flush has inserted "key5" or deleted "key6", the lookup would find a sound gap and answer nil. So the record first gets its true name back, in a
-/// transaction of its own. <see cref="WrongBit"/> tells the two cases apart. Where it cannot, the record gets one of the <see cref="DoubtfulGaps"/>.</para>
+/// transaction of its own. <see cref="WrongBit"/> tells the two cases apart. A record with several wrong bits gets one of the <see cref="DoubtfulGaps"/>.</para>
 /// <para>The index of expiry only repeats what the keys say. At a wrong record there, the flush begins again and rebuilds the index first.</para>
 /// </remarks>
 internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
