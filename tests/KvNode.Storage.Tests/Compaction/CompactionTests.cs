@@ -239,9 +239,7 @@ public sealed class CompactionTests : IDisposable
         ColdDisk[] disks = [new(store), new(target)];
         copy.Apply(Assert.Single(changes.ReadBlocks()).Keys.Span);
         Assert.All(disks, static disk => Assert.Equal(ColdPages.ReadsMax, disk.MostInFlight));
-
-        // The writer begins with the way to the table's last key, page by page.
-        Assert.Equal((0, 2), (disks[0].Faults, disks[1].Faults));
+        Assert.Equal((0, 0), (disks[0].Faults, disks[1].Faults));
     }
 
     [Fact]
