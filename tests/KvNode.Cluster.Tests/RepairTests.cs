@@ -133,7 +133,7 @@ public sealed class RepairTests
     {
         using var cluster = Harness.Cluster.Start(2);
         var (first, node) = (cluster.Nodes[0], cluster.Nodes[1]);
-        Assert.Equal("+OK", Harness.Cluster.Ask(first, "ACL", "SETUSER", "monitor", "on", ">secret", "+info").ToString());
+        Assert.Equal("+OK", Harness.Cluster.Ask(first, "ACL", "SETUSER", "monitor", "on", ">secret", "+info", "+shutdown").ToString());
         Assert.Equal("+OK", Harness.Cluster.Ask(first, "ACL", "SETUSER", "default", "off").ToString());
         var users = Path.Combine(node.Data, "users");
         cluster.WaitUntil(() => File.Exists(users) && File.ReadAllText(users).Contains(Convert.ToHexString("off"u8), StringComparison.Ordinal), "the users are not noted");
@@ -149,7 +149,7 @@ public sealed class RepairTests
         using var client = Harness.Cluster.Connect(node);
         Assert.StartsWith("-NOAUTH", client.Text("INFO"), StringComparison.Ordinal);
         Assert.Equal("+OK", client.Text("AUTH", "monitor", "secret"));
-        Assert.Contains("store_health:repairing", client.Call("INFO", "persistence").Text, StringComparison.Ordinal);
+        Assert.Matches("(?s)\nloading:1.*store_health:repairing", client.Call("INFO", "persistence").Text);
         Assert.StartsWith("-LOADING ", client.Text("GET", "key"), StringComparison.Ordinal);
 
         var metrics = new Uri($"http://127.0.0.1:{port}/metrics");
@@ -158,6 +158,12 @@ public sealed class RepairTests
         Assert.Equal(System.Net.HttpStatusCode.Unauthorized, refused.StatusCode);
         http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("monitor:secret"u8));
         Assert.Contains("\nkvnode_store_health 3\n", await http.GetStringAsync(metrics, TestContext.Current.CancellationToken), StringComparison.Ordinal);
+
+        using var operatorClient = Harness.Cluster.Connect(node);
+        Assert.StartsWith("-NOAUTH", operatorClient.Text("SHUTDOWN"), StringComparison.Ordinal);
+        Assert.Equal("+OK", operatorClient.Text("AUTH", "monitor", "secret"));
+        _ = Assert.Throws<EndOfStreamException>(() => operatorClient.Text("SHUTDOWN"));
+        Assert.Equal(ExitCodes.Success, node.WaitForExit());
     }
 
     [Fact]

@@ -214,7 +214,7 @@ public sealed class DamagedRecordTests : IDisposable
         Assert.Contains("redis_version", client.Ask("INFO"), StringComparison.Ordinal);
         Assert.Equal("\"1\"", client.Ask("GET expiring"));
         Assert.Equal("+OK", client.Ask("RAFT SCRUB 100"));
-        _ = node.LogWith("The node rebuilds the index from the keys");
+        _ = node.LogWith("The node mends that by itself");
         Waiting.Until(() => client.Ask("RAFT SCRUB 100") == "+OK" && CompactionTests.Info(client, "store_health") == "ok", "the index stays wrong", pauseMs: 1500);
         Assert.Equal(ExitCodes.Success, node.Terminate());
         _ = Tool.RunOk(Repository.NodeBinary, ["check", _data.Data]);

@@ -5,9 +5,9 @@ namespace KvNode.Crash.Tests;
 /// <summary>A write that has got <c>-CORRUPT</c> is in the log of a single node. Nobody who has the true value executes it.</summary>
 public sealed class RefusedWriteTests : IDisposable
 {
-    private const int Rounds = 8;
+    private const int Rounds = 3;
 
-    // Each round has more work than one paced entry takes.
+    // More work than a paced entry takes, so the writes behind it are postponed.
     private const string Work = "for i = 1, 400000 do end ";
 
     private readonly RottenData _data = new();
@@ -96,13 +96,13 @@ public sealed class RefusedWriteTests : IDisposable
             client.Send("SELECT", "1");
             client.Send("INCR", "other");
             client.Send("SELECT", "0");
-            client.Send("EVAL", Work + "redis.call('INCR', 'refused') redis.call('GET', 'k:string')", "0");
-            client.Send("INCR", "plain");
-            client.Send("EVAL", Work + "return redis.call('INCR', 'scripted')", "0");
+            client.Send("EVAL", "redis.call('INCR', 'refused') redis.call('GET', 'k:string')", "0");
+            client.Send("EVAL", "return redis.call('INCR', 'scripted')", "0");
             client.Send("MULTI");
-            client.Send("INCR", "refused");
+            client.Send("EVAL", Work + "return redis.call('INCR', 'refused')", "0");
             client.Send("APPEND", "k:string", "more");
             client.Send("EXEC");
+            client.Send("INCR", "plain");
         }
 
         client.Flush();

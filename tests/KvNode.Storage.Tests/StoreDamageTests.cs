@@ -107,7 +107,7 @@ public sealed class StoreDamageTests : IDisposable
         using var view = store.OpenView();
         Fails("strinf", () => view.Exists("string"u8));
         Fails("strinf", () => Walk("string"u8, "z"u8));
-        Fails("lisu", () => Walk("hash"u8, "listz"u8));
+        Fails("list", () => Walk("hash"u8, "listz"u8));
 
         void Walk(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
         {

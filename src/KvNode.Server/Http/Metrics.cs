@@ -205,8 +205,9 @@ internal static class Metrics
         text.Counter("kvnode_keyspace_hits_total", "Reads that found their key.", stats.KeyspaceHits.Value);
         text.Counter("kvnode_keyspace_misses_total", "Reads that did not.", stats.KeyspaceMisses.Value);
         var (keys, expiring) = (new List<(int, long)>(), new List<(int, long)>());
-        using (var view = node.OpenPresentView())
+        try
         {
+            using var view = node.OpenPresentView();
             foreach (var database in view.ListDatabases())
             {
                 view.Database = database;
@@ -217,6 +218,11 @@ internal static class Metrics
                     expiring.Add((database, counts.Expiring));
                 }
             }
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            // The alert for this damage needs the other metrics.
+            return;
         }
 
         WriteDatabases(text, "kvnode_keys", "Keys of each database that has some.", keys);

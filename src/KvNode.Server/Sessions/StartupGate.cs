@@ -28,10 +28,10 @@ internal sealed class StartupGate(TimeSpan patience)
         return gate;
     }
 
-    /// <summary>The command describes this node only, or logs in for one that does, so it runs while the gate is closed.</summary>
+    /// <summary>The command concerns this node only, or logs in for one that does, so it runs while the gate is closed.</summary>
     public bool LetsPass(CommandSpec command) =>
         command.Name is "PING" or "QUIT" or "INFO" or "ROLE" or "RAFT|INFO" or "RAFTSTATE" or "RAFTSTATS" or "RAFTLEADER" or "RAFTPEERS"
-        || (KnowsUsers && command.Name is "AUTH" or "HELLO");
+        || (KnowsUsers && command.Name is "AUTH" or "HELLO" or "SHUTDOWN");
 
     public void Open() => _opened.TrySetResult(true);
 

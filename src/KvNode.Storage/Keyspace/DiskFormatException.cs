@@ -9,6 +9,24 @@ public sealed class DiskFormatException(string message) : IOException(message)
     /// <summary>The <see cref="Key"/>'s own record is sound, so commands for its other items succeed.</summary>
     public bool IsOfItem { get; init; }
 
-    /// <summary>The damage is in the index of expiry, which the next flush rebuilds from the keys.</summary>
-    public bool IsOfIndex { get; init; }
+    public DamageKind Kind { get; init; }
+}
+
+/// <summary>The way in which a record that fails its checksum is damaged.</summary>
+public enum DamageKind
+{
+    /// <summary>The failure is not of one record.</summary>
+    Other,
+
+    /// <summary>One bit of the value is wrong. A write may replace the record.</summary>
+    Value,
+
+    /// <summary>The name or the value may be wrong. A write may replace the record.</summary>
+    SeveralBits,
+
+    /// <summary>One bit of the name is wrong, or the record is of the index of expiry. The next flush mends it.</summary>
+    Mendable,
+
+    /// <summary>A length or a link may be wrong. No flush can change the record.</summary>
+    Structure,
 }

@@ -106,14 +106,14 @@ public sealed class RangeHasher
     }
 
     /// <summary>The index of expiry is no part of the digest, and has another order than the keys. It has at most one record for each key, so each
-    /// range takes as many of them as it can have keys. A record without a checksum would take a random read, and waits for the reader that needs it.</summary>
+    /// range takes as many of them as it can have keys. A record without a checksum takes a lookup of its key. In a cold store it is left to the reader that needs it.</summary>
     private void VerifyExpiries(DiskReader disk, long recordsMax)
     {
         using var index = disk.OpenCursor(Tables.Expiry);
         var more = _nextExpiry is not null && index.SeekAtOrAfter(_nextExpiry);
         for (var records = 0L; more && records < recordsMax; records++, more = index.MoveNext())
         {
-            if (!index.Value.IsEmpty)
+            if (!index.Value.IsEmpty || !disk.HasColdPages)
             {
                 index.VerifyShort();
             }

@@ -152,6 +152,40 @@ public sealed class FlippedBitTests : IDisposable
         ExpectReport(data, store => Read(store, view => ListKeys(view, new KeyRange { Start = "tai"u8, End = [.. key[..at], (byte)'$'], HasEnd = true })));
     }
 
+    [Theory]
+    [InlineData(100, 50)]
+    [InlineData(600, 300)]
+    [InlineData(2000, 1200)]
+    public void TheFlushAfterAReadRestoresANameWithAWrongBit(int keyBytes, int at)
+    {
+        var key = Bytes(("tail".PadRight(at, 't') + "#mark").PadRight(keyBytes, 'u'));
+        var (data, places) = FlushMore(view => view.SetString(key, "1"u8));
+        var name = places.Single(static place => place.Kind is "d leaf key" or "x leaf key" && place.Key.AsSpan().IndexOf("#mark"u8) >= 0);
+        data[name.At + name.Key.AsSpan().IndexOf("#mark"u8)] ^= 4;
+        File.WriteAllBytes(Store.DataFileIn(_directory.Path), data);
+        var sample = new SampleStore(_directory.Path, PageScope.Branches);
+        using (var store = sample.Open())
+        {
+            Assert.Equal(Reported, sample.Ask("lookup", () => Read(store, view => $"{view.Exists(key)}")));
+            _ = Flush(store, StartMs, static view => view.SetString("a"u8, "1"u8));
+            Assert.Equal("True", Read(store, view => $"{view.Exists(key)}"));
+        }
+
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
+    }
+
+    [Fact]
+    public void AKeyWithAWrongNameIsNotCountedTwiceAfterAWrite()
+    {
+        var key = Find("d leaf key", "key036");
+        ExpectReport(Flip(key.At + key.Bytes - 1, 0), static store =>
+        {
+            store.BeginBatch().SetString("key036"u8, "1"u8);
+            store.Publish(store.AppliedIndex + 1, 1, StartMs, "engine"u8);
+            return Read(store, static view => $"{view.Count}");
+        });
+    }
+
     /// <summary>Each start checks a tree's first leaf, and both databases have their key in a later one.</summary>
     [Theory]
     [InlineData(10, 3000, "pointer to own pages")]
@@ -200,7 +234,7 @@ public sealed class FlippedBitTests : IDisposable
         var (data, places) = FlushMore(static view =>
         {
             view.SetString("name-aa"u8, "1"u8);
-            view.SetString("name-bb"u8, "1"u8);
+            view.SetString("name-bb"u8, "1"u8, StartMs + MonthMs);
             view.SetString("name-zz"u8, "1"u8);
         });
         "name-xy"u8.CopyTo(data.AsSpan(places.Single(static place => place.Kind == "d leaf key" && place.Key.AsSpan().SequenceEqual("name-bb"u8)).At));
@@ -224,8 +258,9 @@ public sealed class FlippedBitTests : IDisposable
         _ = Flush(store, StartMs, static view => view.Discard("name-xy"u8));
         Assert.Equal("False", Read(store, static view => $"{view.Exists("name-bb"u8)}"));
         _ = Flush(store, StartMs, static view => view.SetString("new"u8, "1"u8));
-        using var healed = store.OpenView();
-        Assert.False(healed.Layers.Disk.TryGetSealed(Layout.DoubtsKey, out _));
+        Assert.Equal("False", Read(store, static view => $"{view.Layers.Disk.TryGetSealed(Layout.DoubtsKey, out _)}"));
+        store.Dispose();
+        Assert.Empty(Store.Verify(_directory.Path, Layouts).Findings);
     }
 
     [Fact]

@@ -133,7 +133,7 @@ internal sealed class StoreRepair : IScrubOutcomes
         _machine.DeclinesLead = Health.State == HealthState.Damaged;
 
         // A write that replaces a damaged key leaves the old record on disk, where backups and the neighbors' misses meet it until the next flush.
-        if (Health.State == HealthState.Damaged && _store.Status.BufferKeys is > 0 and <= Limits.HealingFlushKeysMax)
+        if (Health.State == HealthState.Damaged && (_store.HasMendableDamage || _store.Status.BufferKeys is > 0 and <= Limits.HealingFlushKeysMax))
         {
             _store.RequestFlush();
         }
@@ -213,7 +213,7 @@ internal sealed class StoreRepair : IScrubOutcomes
         return damage switch
         {
             DiskFormatException { Key: not null } => "Overwrite or delete the key",
-            DiskFormatException { IsOfIndex: true } => "The node rebuilds the index from the keys",
+            DiskFormatException { Kind: DamageKind.Mendable } => "The node mends that by itself",
             _ => "A write there would end the node. Stop it, and restore a backup or save the sound keys with kvnode salvage",
         };
     }

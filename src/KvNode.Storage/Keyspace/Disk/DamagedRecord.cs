@@ -15,31 +15,25 @@ internal static class DamagedRecord
     public static DiskFormatException OfExpiry(ReadOnlySpan<byte> name)
     {
         var key = ExpiryKey.IsWellFormed(name) ? ExpiryKey.UserKey(name) : name;
-        return new($"the store is damaged: the index of expiry has a wrong record for key {KeyText.Show(key)}") { IsOfIndex = true };
+        return new($"the store is damaged: the index of expiry has a wrong record for key {KeyText.Show(key)}") { Kind = DamageKind.Mendable };
     }
 
     /// <summary>For a record that a reader found.</summary>
-    public static DiskFormatException Found(DiskReader reader, int table, ReadOnlySpan<byte> key)
+    public static DiskFormatException Found(DiskReader reader, int tree, ReadOnlySpan<byte> name, RecordFlaw flaw)
     {
-        if (table == Tables.Expiry)
+        if (tree == Tables.Expiry)
         {
-            return OfExpiry(key);
+            var isBehindWrongLink = flaw.Kind == DamageKind.Structure && name.Length > Layout.ShortKeyBytesMax;
+            return isBehindWrongLink ? Of($"the index of expiry has a wrong link to the record {KeyText.Show(name)}") : OfExpiry(name);
         }
 
-        var databases = reader.ReadDatabases();
-        if (table == Tables.Items && FurtherKeys.IsOne(key))
+        var mismatch = OfMismatch(reader, tree, flaw.TrueName ?? name);
+        return flaw.Kind switch
         {
-            return Of(databases, FurtherKeys.TableOf(key), key[FurtherKeys.PrefixBytes..], Mismatch);
-        }
-
-        if (table != Tables.Items)
-        {
-            return Of(databases, table, key, Mismatch);
-        }
-
-        var owner = OwnerOf(reader, key);
-        var finding = $"{NameItem(key, owner)} {Mismatch}";
-        return owner is null ? Of(finding) : OfKey(owner, finding, isOfItem: true);
+            DamageKind.Mendable => new($"{StoreDamage.FindingOf(mismatch)}, for a wrong bit in its name") { Kind = flaw.Kind },
+            DamageKind.Structure => new($"{StoreDamage.FindingOf(mismatch)}. {Remedy}") { Kind = flaw.Kind },
+            _ => new(mismatch.Message) { Kind = flaw.Kind, Key = mismatch.Key, IsOfItem = mismatch.IsOfItem },
+        };
     }
 
     /// <summary>For a user key's value, or a replicated record.</summary>
@@ -56,6 +50,24 @@ internal static class DamagedRecord
 
     /// <summary>An item and the key of its collection, as far as they are known.</summary>
     public static string NameItem(DiskReader reader, ReadOnlySpan<byte> item) => NameItem(item, OwnerOf(reader, item));
+
+    private static DiskFormatException OfMismatch(DiskReader reader, int table, ReadOnlySpan<byte> key)
+    {
+        var databases = reader.ReadDatabases();
+        if (table == Tables.Items && FurtherKeys.IsOne(key))
+        {
+            return Of(databases, FurtherKeys.TableOf(key), key[FurtherKeys.PrefixBytes..], Mismatch);
+        }
+
+        if (table != Tables.Items)
+        {
+            return Of(databases, table, key, Mismatch);
+        }
+
+        var owner = OwnerOf(reader, key);
+        var finding = $"{NameItem(key, owner)} {Mismatch}";
+        return owner is null ? Of(finding) : OfKey(owner, finding, isOfItem: true);
+    }
 
     private static DiskFormatException OfKey(byte[] key, string finding, bool isOfItem = false) =>
         new($"the store is damaged: {finding}. {RemedyOfKey}") { Key = key, IsOfItem = isOfItem };

@@ -302,11 +302,6 @@ internal sealed class DiskReader(
     /// It waits for cold pages, because a caller that only warms pages expects no <see cref="ColdPageException"/>.</summary>
     internal DiskFormatException Describe(int table, scoped ReadOnlySpan<byte> key)
     {
-        if (table == Tables.Expiry)
-        {
-            _verifier.NoteWrongExpiry(key);
-        }
-
         using var trust = TrustGaps();
         var cold = Cold;
         var isPrompt = IsPrompt;
@@ -315,7 +310,7 @@ internal sealed class DiskReader(
         _trees.WasInterrupted = true;
         try
         {
-            return DamagedRecord.Found(this, table, key);
+            return _verifier.Describe(this, table, key);
         }
         finally
         {

@@ -55,6 +55,31 @@ internal sealed partial class DiskWriter
         return true;
     }
 
+    /// <summary>Gives the last link of a path other bytes. All keys behind it get other names, and keep their checksums.</summary>
+    /// <returns>False: there is no such link.</returns>
+    public bool TryRenameLink(int table, ReadOnlySpan<byte> path, ReadOnlySpan<byte> truePath)
+    {
+        var level = table;
+        var link = path[..Layout.LinkBytes].ToArray();
+        for (var end = Layout.LinkBytes; Cursor(level).SeekExact(link); end += Layout.ChunkBytes)
+        {
+            var id = Cursor(level).Records.Value.ToArray();
+            if (end == path.Length)
+            {
+                DeleteAtCursor(level);
+                var chunkBytes = level == Tables.Buckets ? Layout.ChunkBytes : Layout.LinkBytes;
+                truePath[^chunkBytes..].CopyTo(link.AsSpan(^chunkBytes..));
+                PutPhysical(level, link, id);
+                return true;
+            }
+
+            level = Tables.Buckets;
+            _ = Layout.BucketPhysical(link, Layout.ReadId(id), path[end..]);
+        }
+
+        return false;
+    }
+
     private int AppendFirst(ReadOnlySpan<byte> part, int at)
     {
         if (_firstKey.Length < at + part.Length)

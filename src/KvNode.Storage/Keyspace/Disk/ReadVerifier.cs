@@ -14,7 +14,10 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     public const int ShortBytesMax = 4096;
 
     private readonly VerifiedSet _longRecords = new();
-    private byte[]? _wrongExpiry;
+    private RecordName? _mendable;
+
+    // The search for a wrong bit of a long value takes milliseconds, and a client may retry its read in a loop.
+    private KnownFlaw? _lastFlaw;
 
     public ItemOwners Owners { get; } = new();
 
@@ -37,8 +40,8 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     /// <summary>A record up to this length with a short name is of the table in which it was found.</summary>
     public int UnsharedBytesMax { get; private set; } = CheckedPages.InlineBytes;
 
-    /// <summary>A reader has found a wrong record in the index of expiry, and no flush has looked at it yet.</summary>
-    public bool HasWrongExpiry => Volatile.Read(ref _wrongExpiry) is not null;
+    /// <summary>A reader has found a <see cref="DamageKind.Mendable"/> record, and no flush has looked at it yet.</summary>
+    public bool HasMendable => Volatile.Read(ref _mendable) is not null;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
@@ -61,10 +64,43 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
         Buckets.Clear();
     }
 
-    public void NoteWrongExpiry(ReadOnlySpan<byte> name) => Volatile.Write(ref _wrongExpiry, name.ToArray());
+    /// <summary>Names a record that is not sound, and leaves it to the next flush if that can mend it.</summary>
+    public DiskFormatException Describe(DiskReader reader, int tree, ReadOnlySpan<byte> name)
+    {
+        var damage = DamagedRecord.Found(reader, tree, name, FlawOf(reader, tree, name));
+        if (damage.Kind == DamageKind.Mendable)
+        {
+            Volatile.Write(ref _mendable, new RecordName(tree, name.ToArray()));
+        }
 
-    /// <returns>The name of the record; null: there is none.</returns>
-    public byte[]? TakeWrongExpiry() => Interlocked.Exchange(ref _wrongExpiry, null);
+        return damage;
+    }
+
+    /// <returns>Null: there is none.</returns>
+    public RecordName? TakeMendable() => Interlocked.Exchange(ref _mendable, null);
+
+    private RecordFlaw FlawOf(DiskReader reader, int tree, ReadOnlySpan<byte> name)
+    {
+        if (!reader.TryPeek(tree, name, out var record))
+        {
+            return new RecordFlaw(DamageKind.Structure);
+        }
+
+        if (record.Length <= ShortBytesMax)
+        {
+            return RecordFlaw.Of(reader, tree, name, record);
+        }
+
+        var hash = HashOf(name, record);
+        if (_lastFlaw is { } last && last.Hash == hash)
+        {
+            return last.Flaw;
+        }
+
+        var flaw = RecordFlaw.Of(reader, tree, name, record);
+        _lastFlaw = new KnownFlaw(hash, flaw);
+        return flaw;
+    }
 
     private bool IsLongSound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
@@ -106,4 +142,8 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
 
     [DoesNotReturn]
     private void Throw(DiskReader reader, int table, ReadOnlySpan<byte> key) => throw Report(reader.Describe(table, key));
+
+    internal sealed record RecordName(int Tree, byte[] Name);
+
+    private sealed record KnownFlaw(ulong Hash, RecordFlaw Flaw);
 }

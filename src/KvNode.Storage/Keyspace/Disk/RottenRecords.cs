@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace KvNode.Storage;
 
 /// <summary>Decides whether a flush may go on when it meets a record that does not match its checksum. One for each keyspace; the flush thread.</summary>
@@ -24,21 +22,21 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
     /// <summary>The transaction begins with a rebuild of the index of expiry.</summary>
     public bool RebuildsExpiries { get; private set; }
 
-    /// <inheritdoc cref="ReadVerifier.HasWrongExpiry"/>
-    public bool HasWrongExpiry => verifier.HasWrongExpiry;
+    /// <inheritdoc cref="ReadVerifier.HasMendable"/>
+    public bool HasMendable => verifier.HasMendable;
 
     /// <summary>Reads what earlier flushes have found. Before the first reader.</summary>
     public void Load(DiskReader reader) => verifier.Doubts = _storedDoubts = DoubtfulGaps.Read(reader);
 
-    /// <summary>A flush begins. A reader with an older picture may have reported a record that is gone.</summary>
+    /// <summary>A flush begins, and meets the record that a reader has found last. That reader may have had an older picture.</summary>
+    /// <inheritdoc cref="Pass" path="/exception"/>
     public void Begin(DiskReader before)
     {
-        if (verifier.TakeWrongExpiry() is { } name && before.TryPeek(Tables.Expiry, name, out var record))
-        {
-            RebuildsExpiries |= !ExpiryRecord.IsTrue(before, name, record);
-        }
-
         verifier.Doubts = verifier.Doubts?.DropHealed(before);
+        if (verifier.TakeMendable() is var (tree, name) && before.TryPeek(tree, name, out var record))
+        {
+            _ = before.VerifyOrPass(tree, name, record);
+        }
     }
 
     /// <summary>The flush has made all its changes.</summary>
@@ -70,6 +68,12 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
         }
 
         _ = verifier.Report(damage);
+        return OrderRebuild();
+    }
+
+    /// <returns>The exception to throw: the next try rebuilds the index of expiry.</returns>
+    public Exception OrderRebuild()
+    {
         RebuildsExpiries = true;
         return new MisnamedRecordException();
     }
@@ -86,46 +90,41 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
             return;
         }
 
-        var bit = WrongBit.Find(name, record);
-        if (tree == Tables.Expiry)
-        {
-            PassExpiry(name, bit);
-            return;
-        }
-
-        var isInName = bit < 8L * name.Length;
-        if (isInName && _misnamed is not null)
+        var flaw = RecordFlaw.Of(before, tree, name, record);
+        if (flaw.TrueName is not null && _misnamed is not null)
         {
             // This transaction restores the name.
             return;
         }
 
-        var damage = before.Describe(tree, name);
-        _ = verifier.Report(damage);
+        // The rebuild deletes a record by its name, so the links on the way must be right.
+        if (tree == Tables.Expiry && flaw.LinkEnd == 0 && (name.Length <= Layout.ShortKeyBytesMax || flaw.Kind != DamageKind.Structure))
+        {
+            if (!RebuildsExpiries)
+            {
+                throw OrderRebuild(DamagedRecord.OfExpiry(name));
+            }
+
+            return;
+        }
+
+        var damage = verifier.Report(before.Describe(tree, name));
         HasNewItem |= tree == Tables.Items;
-        if (bit is null ? MayBeOfStructure(name, record) : bit < 8L * LinkedBytesOf(name))
+        if (flaw.Kind == DamageKind.Structure)
         {
             throw damage;
         }
 
-        if (bit is null && disk.Map.MayHaveOwnPages(record) && !_hasCheckedOwners)
+        if (flaw.TrueName is not null)
         {
-            // The number of these pages may be what is wrong. LMDB would then free the pages of another value.
-            var verifyLeaves = disk.Options.VerifyLeaves ?? throw damage;
-            verifyLeaves(disk.DataPath);
-            _hasCheckedOwners = true;
-        }
-
-        // A record that has the true name is newer than this one.
-        if (isInName && WrongBit.Flip(name, bit!.Value) is var trueName && !before.TryPeek(tree, trueName, out _))
-        {
-            _misnamed = new Misnamed(tree, name.ToArray(), trueName, record.ToArray());
+            _misnamed = new Misnamed(tree, name.ToArray(), flaw, record.ToArray());
             throw new MisnamedRecordException();
         }
 
-        if (bit is null && !name.IsEmpty)
+        if (flaw.Kind == DamageKind.SeveralBits)
         {
-            verifier.Doubts = DoubtfulGaps.Add(verifier.Doubts, before, tree, name.ToArray());
+            VerifyOwners(record, damage);
+            verifier.Doubts = name.IsEmpty ? verifier.Doubts : DoubtfulGaps.Add(verifier.Doubts, before, tree, name.ToArray());
         }
 
         _ = _passed.Add(identity);
@@ -140,52 +139,34 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
         }
 
         using var writer = disk.BeginFlush();
-        if (!writer.Delete(record.Tree, record.Name))
+        var (trueName, linkEnd) = (record.Flaw.TrueName, record.Flaw.LinkEnd);
+        var isFound = linkEnd > 0 ? writer.TryRenameLink(record.Tree, record.Name.AsSpan(0, linkEnd), trueName.AsSpan(0, linkEnd)) : writer.Delete(record.Tree, record.Name);
+        if (!isFound)
         {
             throw DamagedRecord.Of($"no search leads to the record {KeyText.Show(record.Name)}");
         }
 
-        writer.Put(record.Tree, record.TrueName, record.Bytes);
+        if (linkEnd == 0)
+        {
+            writer.Put(record.Tree, trueName, record.Bytes);
+        }
+
         writer.Commit();
         _misnamed = null;
     }
 
-    private void PassExpiry(ReadOnlySpan<byte> name, long? bit)
+    /// <summary>The number of a value's own pages may be what is wrong. LMDB would then free the pages of another value.</summary>
+    private void VerifyOwners(ReadOnlySpan<byte> record, DiskFormatException damage)
     {
-        // A deletion would follow the wrong link.
-        if (name.Length > Layout.ShortKeyBytesMax && !(bit >= 8L * LinkedBytesOf(name)))
+        if (disk.Map.MayHaveOwnPages(record) && !_hasCheckedOwners)
         {
-            throw verifier.Report(DamagedRecord.Of($"the index of expiry has a wrong link to the record {KeyText.Show(name)}"));
-        }
-
-        if (!RebuildsExpiries)
-        {
-            throw OrderRebuild(DamagedRecord.OfExpiry(name));
+            var verifyLeaves = disk.Options.VerifyLeaves ?? throw damage;
+            verifyLeaves(disk.DataPath);
+            _hasCheckedOwners = true;
         }
     }
 
-    /// <summary>The bytes of a long name that stand in links. Other keys share them.</summary>
-    private static int LinkedBytesOf(ReadOnlySpan<byte> name) =>
-        Layout.LinksOf(name.Length) is var links and > 0 ? Layout.LinkBytes + ((links - 1) * Layout.ChunkBytes) : 0;
-
-    /// <summary>One wrong bit outside of a record can look like many within it.</summary>
-    /// <remarks>A link may lead to the bucket of other keys. And LMDB pads each node to an even length, so the check of a page misses a name or a value
-    /// that has become one byte longer or shorter. The checksum, or its first three bytes, then stands one byte beside its place.</remarks>
-    private static bool MayBeOfStructure(ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
-    {
-        const int CutBytes = RecordChecksum.Bytes - 1;
-        if (name.Length > Layout.ShortKeyBytesMax || record.Length < RecordChecksum.Bytes)
-        {
-            return true;
-        }
-
-        Span<byte> checksum = stackalloc byte[RecordChecksum.Bytes];
-        BinaryPrimitives.WriteUInt32BigEndian(checksum, Crc32C.Of(name, record[..^CutBytes]));
-        byte[] joined = [.. name, .. record[..^1]];
-        return record.EndsWith(checksum[..CutBytes]) || RecordChecksum.Matches(default, joined);
-    }
-
-    private sealed record Misnamed(int Tree, byte[] Name, byte[] TrueName, byte[] Bytes);
+    private sealed record Misnamed(int Tree, byte[] Name, RecordFlaw Flaw, byte[] Bytes);
 }
 
 /// <summary>A flush has met a record with a wrong name, and its next try mends that first. See <see cref="RottenRecords"/>.</summary>

@@ -190,9 +190,9 @@ internal sealed class KeyCounter(bool isOfTimed)
                 var isStored = found == BufferLookup.Missing ? disk.TryGet(key, out stored) : found == BufferLookup.Value;
                 return isStored && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
             }
-            catch (DiskFormatException) when (!isOfTimed && !hasRanges && layers.IsPublished)
+            catch (DiskFormatException e) when (e.Kind == DamageKind.Value && !isOfTimed && !hasRanges && layers.IsPublished)
             {
-                // A write has replaced a damaged record, or stands beside one.
+                // A write has replaced a damaged record, or stands beside one. After other damage nobody knows whether the key existed.
                 return UnverifiedKeys.Count(layers.Disk, table, key, clockMs);
             }
         }

@@ -16,25 +16,16 @@ internal static class UnverifiedKeys
         }
     }
 
-    /// <summary>The key's part in the count of its table. The index of expiry stands in for its head. That index is in the order of time, so this
-    /// may walk all of it.</summary>
+    /// <summary>The key's part in the count of its table, if the damage is one bit of a value.</summary>
     public static KeyCounts Count(DiskReader disk, int table, ReadOnlySpan<byte> key, long clockMs)
     {
-        if (!HasRecord(disk, table, key))
+        if (!disk.TryPeek(table, key, out var record))
         {
             return default;
         }
 
-        using var index = disk.OpenCursor(Tables.Expiry);
-        for (var more = disk.CountKeys(table).Expiring > 0 && index.SeekFirst(); more; more = index.MoveNext())
-        {
-            index.VerifyShort();
-            if (ExpiryKey.Table(index.Key) == table && ExpiryKey.UserKey(index.Key).SequenceEqual(key))
-            {
-                return ExpiryKey.ExpireAt(index.Key) > clockMs ? new KeyCounts(1, 1) : default;
-            }
-        }
-
-        return new KeyCounts(1, 0);
+        // A walk may have met a neighbor's damage, and this record is then sound.
+        var head = WrongBit.Mend(new FurtherKeys().NameOf(table, key), record) ?? record;
+        return ValueHead.IsDue(head, clockMs) ? default : KeyCounts.Of(head);
     }
 }

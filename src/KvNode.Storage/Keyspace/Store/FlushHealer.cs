@@ -31,6 +31,12 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
             return mended.AsSpan(..^RecordChecksum.Bytes);
         }
 
+        // The name may be wrong too, and the index would then keep a record under the true one.
+        if (!rotten.RebuildsExpiries && writer.Before.CountKeys(table).Expiring > 0)
+        {
+            throw rotten.OrderRebuild();
+        }
+
         _unreadable ??= Survey();
         if (!_unreadable.Remove(NameOf(table, key), out var indexed))
         {
@@ -80,14 +86,24 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
     }
 
     /// <summary>Removes the wrong records of the index of expiry, and adds the missing ones. This reads the whole store, before any other change.</summary>
-    public void RebuildExpiryIndex()
+    /// <param name="counts">Each table gets the number of its records as that of its expiring keys.</param>
+    public void RebuildExpiryIndex(ByTable<KeyCounts> counts)
     {
+        foreach (ref var count in counts.AsSpan())
+        {
+            count = count with { Expiring = 0 };
+        }
+
         using (var index = writer.Before.OpenCursor(Tables.Expiry))
         {
             for (var more = index.SeekFirst(); more; more = index.MoveNext())
             {
                 progress.Step(records: 0);
-                if (!ExpiryRecord.IsTrue(writer.Before, index.Key, index.Value) && !writer.Delete(Tables.Expiry, index.Key))
+                if (ExpiryRecord.IsTrue(writer.Before, index.Key, index.Value))
+                {
+                    Count(ExpiryKey.Table(index.Key));
+                }
+                else if (!writer.Delete(Tables.Expiry, index.Key))
                 {
                     throw DamagedRecord.Of($"no search leads to the record {KeyText.Show(index.Key)} of the index of expiry");
                 }
@@ -105,8 +121,11 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
             if (!writer.TryGet(Tables.Expiry, entry, out _))
             {
                 writer.PutIndexed(Tables.Expiry, entry);
+                Count(table);
             }
         });
+
+        void Count(int table) => counts[table] += new KeyCounts(0, Tables.HasUserKeys(table) ? 1 : 0);
     }
 
     private static byte[] NameOf(int table, ReadOnlySpan<byte> key) => [.. ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], table), .. key];

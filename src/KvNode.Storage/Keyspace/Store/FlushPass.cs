@@ -85,13 +85,13 @@ internal sealed class FlushPass
     /// <summary>Keys that it removed because they had expired.</summary>
     public long Expired { get; private set; }
 
-    /// <summary>Comes first. It mends what a reader or an earlier try has found in the index of expiry.</summary>
+    /// <summary>Comes first. It mends what a reader or an earlier try has found.</summary>
     public void Begin()
     {
         _rotten.Begin(_writer.Before);
         if (_rotten.RebuildsExpiries)
         {
-            _healer.RebuildExpiryIndex();
+            _healer.RebuildExpiryIndex(_counts);
         }
     }
 

@@ -457,7 +457,7 @@ internal sealed class Flusher
         while (true)
         {
             bool mustSeal, isDue = false;
-            _hasRemovals |= _published.Layers.Disk.Rotten.HasWrongExpiry;
+            _hasRemovals |= _published.Layers.Disk.Rotten.HasMendable;
             lock (_gate)
             {
                 if (!_isSealRequested && !_isStopping && !_hasRemovals)

@@ -230,6 +230,9 @@ public sealed class Store : IDisposable
     /// <summary>Begins a flush of what is published, and of the present batch. It returns at once.</summary>
     public void RequestFlush() => Flusher.RequestFlush();
 
+    /// <summary>A reader has found damage that the next flush mends. Any thread.</summary>
+    public bool HasMendableDamage => Disk.Rotten.HasMendable;
+
     /// <summary>Runs an action while no flush writes. A flush that waits for disk space would take all that the action frees.</summary>
     public void WithoutFlush(Action action) => Flusher.WithoutFlush(action);
 

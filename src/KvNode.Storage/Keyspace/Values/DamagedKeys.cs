@@ -5,7 +5,8 @@ namespace KvNode.Storage;
 /// So the writer first covers the damaged record with an empty string. All of them then find an ordinary key, and need no rule for damage.</remarks>
 internal static class DamagedKeys
 {
-    /// <summary>For a removal. Damage beside a missing key still throws, because nobody knows whether that key exists.</summary>
+    /// <summary>For a removal. Damage beside a missing key still throws, because nobody knows whether that key exists. So does a record
+    /// whose name is known to be wrong, or that no flush could remove.</summary>
     public static bool ExistsOrIsDamaged(WriteView view, ReadOnlySpan<byte> key)
     {
         try
@@ -14,7 +15,7 @@ internal static class DamagedKeys
         }
         catch (DiskFormatException e) when (view.Survives(e))
         {
-            if (!HasRecord(view.Layers, view.Table, key))
+            if (e.Kind is DamageKind.Mendable or DamageKind.Structure || !HasRecord(view.Layers, view.Table, key))
             {
                 throw;
             }

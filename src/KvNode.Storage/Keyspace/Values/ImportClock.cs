@@ -25,7 +25,8 @@ public static class ImportClock
     {
         var stored = default(ReadOnlySpan<byte>);
         var found = buffer?.TryGet(ulong.MaxValue, Tables.Replicated, Key, KeyHash.Of(Tables.Replicated, Key), out stored) ?? BufferLookup.Missing;
-        return (found == BufferLookup.Missing ? disk.TryGetMended(Tables.Replicated, Key, out stored) : found == BufferLookup.Value) ? Read(stored) : long.MaxValue;
+        var isStored = found == BufferLookup.Missing ? disk.TryGetMended(Tables.Replicated, Key, out stored) : found == BufferLookup.Value;
+        return isStored ? Read(stored) : long.MaxValue;
     }
 
     private static long Read(ReadOnlySpan<byte> stored) => ItemTimes.ReadNumber(ValueHead.Payload(stored));
