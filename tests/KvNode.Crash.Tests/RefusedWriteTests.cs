@@ -8,7 +8,7 @@ public sealed class RefusedWriteTests : IDisposable
     private const int Rounds = 3;
 
     // More work than a paced entry takes, so the writes behind it are postponed.
-    private const string Work = "for i = 1, 400000 do end ";
+    private const string Work = "for i = 1, 1000000 do end ";
 
     private readonly RottenData _data = new();
 
