@@ -9,11 +9,15 @@ internal static class AverageTimeToLive
     private const int KeysCounted = 1000;
     private const int Samples = 32;
 
+    // With more records for each key, draws often end in a walk over deleted ones.
+    private const int RecordsOfDrawnKeyMax = 16;
+
     /// <summary>Milliseconds on average over the keys that expire. 0 if none does, or none of the samples.</summary>
     /// <param name="counts">Of the selected database.</param>
-    public static long Estimate(KeyspaceView db, KeyCounts counts)
+    /// <param name="areExact">False: many keys have changed since they were counted, so a walk may be long. The result is 0 if draws cannot replace it.</param>
+    public static long Estimate(StoreReadView db, KeyCounts counts, bool areExact)
     {
-        if (counts.Expiring == 0)
+        if (counts.Expiring == 0 || (!areExact && counts.Keys * RecordsOfDrawnKeyMax < db.KeysAtMost))
         {
             return 0;
         }
@@ -21,7 +25,7 @@ internal static class AverageTimeToLive
         var (left, keys) = (0.0, 0);
         try
         {
-            if (counts.Keys <= KeysCounted)
+            if (areExact && counts.Keys <= KeysCounted)
             {
                 using var all = db.Scan();
                 while (all.MoveNext())

@@ -30,7 +30,6 @@ internal static class InfoReport
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),
         Section("Cluster", NodeInfo.Cluster),
-        Section("Keyspace", NodeInfo.Keyspace),
     ];
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
@@ -38,7 +37,11 @@ internal static class InfoReport
     public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted, bool isBalancerPort = false)
     {
         InfoSection[] ofPort = isBalancerPort ? [Section("Replication", ReplicationInfo.WriteAsOnlyMaster)] : [];
-        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures], wanted);
+
+        // Client libraries send a plain INFO at each connect, and do not read the counts. A caller who names the section gets exact ones.
+        var isExact = IsWanted("Keyspace", isInDefault: false, wanted);
+        var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact));
+        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, keyspace], wanted);
     }
 
     /// <summary>The same, out of these sections.</summary>

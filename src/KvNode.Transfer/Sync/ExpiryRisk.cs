@@ -38,8 +38,12 @@ internal static class ExpiryRisk
     public static bool MayExpireKeys(this ISyncTarget target) => target.Masters.Any(static master =>
     {
         using var connection = RespClient.Open(master);
-        var info = connection.Ask("INFO");
-        return info.Field("expired_keys") != "0" || info.ToString().Split(",expires=").Skip(1).Any(static count => !count.StartsWith('0'));
+
+        // A KvNode's counts are exact only if the section is named. The keys come first, so that one that expires in between shows in the second reply.
+        var keyspace = connection.Ask("INFO", "keyspace");
+        return keyspace.IsError
+            || keyspace.ToString().Split(",expires=").Skip(1).Any(static count => !count.StartsWith('0'))
+            || connection.Ask("INFO", "stats").Field("expired_keys") != "0";
     });
 
     private static int? TargetDatabase(CommandSpec spec, CommandArgs args)

@@ -72,6 +72,22 @@ public class CommandServerTests
         "# Modules\r\nmodule:name=ReJSON,ver=21000,api=1,filters=0,usedby=[search],using=[],options=[handle-io-errors]\r\n"
         + "module:name=search,ver=21000,api=1,filters=0,usedby=[],using=[ReJSON],options=[handle-io-errors]\r\n", Info(command), StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("INFO", 5000)]
+    [InlineData("INFO default", 5000)]
+    [InlineData("INFO keyspace", 8000)]
+    [InlineData("INFO default KEYSPACE", 8000)]
+    [InlineData("INFO all", 8000)]
+    [InlineData("INFO everything", 8000)]
+    public void OnlyAPlainInfoGivesTheLastCountForADearOne(string command, int keys)
+    {
+        using var runner = new CommandRunner();
+        runner.Store.PutMany([.. Enumerable.Range(0, 5000).Select(static i => ($"old{i}", "v"))]);
+        runner.Store.Store.Checkpoint();
+        runner.Store.PutMany([.. Enumerable.Range(0, 3000).Select(static i => ($"new{i}", "v"))]);
+        Assert.StartsWith($"keys={keys},expires=0,", Fields(runner.Run(command))["db0"], StringComparison.Ordinal);
+    }
+
     [Fact]
     public void InfoSaysWhatTheNodeSays()
     {

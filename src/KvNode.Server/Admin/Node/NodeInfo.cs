@@ -342,20 +342,21 @@ internal static class NodeInfo
         }
     }
 
-    public static void Keyspace(InfoFields to, INodeControl node)
+    /// <param name="isExact">False: an earlier count may stand in for a dear one.</param>
+    public static void Keyspace(InfoFields to, INodeControl node, bool isExact)
     {
         using var view = node.OpenPresentView();
+        var recent = new RecentCounts(view);
         foreach (var database in view.ListDatabases())
         {
             view.Database = database;
-            var counts = view.Counts;
+            var (counts, timed, areExact) = isExact ? (view.Counts, view.TimedCounts, true) : recent.Count();
             if (counts.Keys > 0)
             {
-                var timed = view.TimedCounts;
                 counts = counts with { Expiring = counts.Expiring - timed.Expiring };
                 to.Add(
                     $"db{database}",
-                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts)},subexpiry={timed.Keys}");
+                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts, areExact)},subexpiry={timed.Keys}");
             }
         }
     }

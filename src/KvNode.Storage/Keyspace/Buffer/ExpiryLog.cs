@@ -61,6 +61,26 @@ internal sealed unsafe class ExpiryLog(Arena arena)
         }
     }
 
+    /// <summary>How many times of all tables lie after one and up to another: the work of <see cref="Find"/>.</summary>
+    public int Count(long afterMs, long upToMs)
+    {
+        var count = EarliestMs <= upToMs ? Volatile.Read(ref _count) : 0;
+        var chunks = _chunks;
+        var found = 0;
+        foreach (var chunk in chunks.AsSpan(0, count / ChunkEntries))
+        {
+            found += chunk.Between(afterMs, upToMs).Length;
+        }
+
+        for (var at = count - (count % ChunkEntries); at < count; at++)
+        {
+            var timeMs = chunks[at / ChunkEntries].Entries[at % ChunkEntries].TimeMs;
+            found += timeMs > afterMs && timeMs <= upToMs ? 1 : 0;
+        }
+
+        return found;
+    }
+
     private readonly record struct Entry(long TimeMs, nint Key);
 
     private sealed class Chunk(Entry* entries)

@@ -237,6 +237,24 @@ internal sealed unsafe class WriteBuffer
         return found->Table == table;
     }
 
+    /// <summary>Whether it holds a value of this table that is not due, whatever range tombstones say. Unlike a cursor, it sorts nothing. Any thread.</summary>
+    public bool HasLiveValue(ulong sequence, int table, long clockMs)
+    {
+        for (var position = HasKeysOf(table) ? Keys - 1 : -1; position >= 0; position--)
+        {
+            var key = _order.At(position);
+            if (key->Table == table && TryGetAt((nint)key, sequence, out var value) == BufferLookup.Value && !ValueHead.IsDue(value, clockMs))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>False: no write of the buffer was of a user key of this table. Any thread.</summary>
+    public bool HasKeysOf(int table) => (Volatile.Read(ref _keyTables) & (1UL << table)) != 0;
+
     /// <summary>Whether any write of the buffer was of this key.</summary>
     public bool Knows(int table, ReadOnlySpan<byte> key) =>
         Index.Find(table, key, KeyHash.Of(table, key)) != null;
@@ -306,8 +324,6 @@ internal sealed unsafe class WriteBuffer
         KeySorter.Sort(keys);
         return keys;
     }
-
-    private bool HasKeysOf(int table) => (Volatile.Read(ref _keyTables) & (1UL << table)) != 0;
 
     private void AddKey(ulong* slot, ulong hash, BufferKey* key)
     {

@@ -15,24 +15,8 @@ internal sealed class KeyCounter(bool isOfTimed)
     public KeyCounts Count(LayerStack layers, int table, long clockMs)
     {
         layers.Lost?.VerifyWalk(table, keys: default);
-        Known known;
-        lock (_gate)
-        {
-            known = _known[table];
-        }
-
-        if (!layers.IsPublished && _ofWriter[table].Sequence >= known.Sequence)
-        {
-            known = _ofWriter[table];
-        }
-
         var flushing = layers.IsFlushed ? null : layers.Flushing;
-        if (!Fits(known, layers, flushing, clockMs))
-        {
-            var oldest = flushing ?? layers.Top;
-            var onDisk = isOfTimed ? TimedIndex.ReadCounts(layers.Disk, table) : layers.Disk.CountKeys(table);
-            known = new Known(oldest, 0, oldest.FirstSequence, ClockMs: 0, onDisk);
-        }
+        var known = FindStart(layers, flushing, table, clockMs);
 
         // The count goes to the view's time first, and then to its sequence number.
         var count = MoveClock(known, layers, flushing, table, clockMs) - CountInRanges(layers, known.Sequence, table, clockMs);
@@ -55,6 +39,48 @@ internal sealed class KeyCounter(bool isOfTimed)
         }
 
         return count;
+    }
+
+    /// <summary>The count from which <see cref="Count"/> would start: an earlier one, or that of the last flush. It looks no key up.</summary>
+    public KeyCounts LastCount(LayerStack layers, int table, long clockMs) => FindStart(layers, layers.IsFlushed ? null : layers.Flushing, table, clockMs).Count;
+
+    /// <summary>About how many records <see cref="Count"/> would look at now. Any number above <paramref name="stepsMax"/> only means "too many".</summary>
+    public long PredictSteps(LayerStack layers, int table, long clockMs, int stepsMax)
+    {
+        var flushing = layers.IsFlushed ? null : layers.Flushing;
+        var known = FindStart(layers, flushing, table, clockMs);
+        long steps = known.Buffer.HasKeysOf(table) ? known.Buffer.Changes - known.Changes : 0;
+        if (!ReferenceEquals(known.Buffer, layers.Top) && layers.Top.HasKeysOf(table))
+        {
+            steps += layers.Top.Changes;
+        }
+
+        var ranges = layers.RangesBetween(known.Sequence, layers.Sequence);
+        for (var i = 0; i < ranges.Count; i++)
+        {
+            steps += ranges[i].Table == table ? ranges[i].Keys : 0;
+        }
+
+        if (steps > stepsMax || !MayExpireBetween(known, clockMs))
+        {
+            return steps;
+        }
+
+        var (afterMs, upToMs) = (Math.Min(known.ClockMs, clockMs), Math.Max(known.ClockMs, clockMs));
+        foreach (var buffer in (ReadOnlySpan<WriteBuffer?>)[layers.Top, flushing])
+        {
+            steps += buffer is null || known.Sequence <= buffer.FirstSequence ? 0 : buffer.Expiries.Count(afterMs, upToMs);
+        }
+
+        using var index = layers.Disk.OpenCursor(Tables.Expiry);
+        var more = index.SeekAtOrAfter(ExpiryKey.StartOf(afterMs + 1));
+        while (more && steps <= stepsMax && ExpiryKey.ExpireAt(index.Key) <= upToMs)
+        {
+            steps++;
+            more = index.MoveNext();
+        }
+
+        return steps;
     }
 
     /// <summary>The writer takes back its writes after a sequence number, and with them what it counted since.</summary>
@@ -90,11 +116,46 @@ internal sealed class KeyCounter(bool isOfTimed)
     private static bool HasWritten(WriteBuffer? buffer, int table, ReadOnlySpan<byte> key, ulong sequence) =>
         buffer is not null && sequence > buffer.FirstSequence && buffer.LastWrite(sequence, table, key, KeyHash.Of(table, key)) != 0;
 
+    /// <summary>The newest count whose moment these layers show.</summary>
+    private Known FindStart(LayerStack layers, WriteBuffer? flushing, int table, long clockMs)
+    {
+        Known known;
+        lock (_gate)
+        {
+            known = _known[table];
+        }
+
+        if (!layers.IsPublished && _ofWriter[table].Sequence >= known.Sequence)
+        {
+            known = _ofWriter[table];
+        }
+
+        if (Fits(known, layers, flushing, clockMs))
+        {
+            return known;
+        }
+
+        var oldest = flushing ?? layers.Top;
+        var onDisk = isOfTimed ? TimedIndex.ReadCounts(layers.Disk, table) : layers.Disk.CountKeys(table);
+        return new Known(oldest, 0, oldest.FirstSequence, ClockMs: 0, onDisk);
+    }
+
+    /// <summary>False: the count of the same writes is the same at this time.</summary>
+    private bool MayExpireBetween(in Known known, long clockMs) =>
+        clockMs < known.ClockMs || (clockMs > known.ClockMs && (isOfTimed ? known.Count.Keys : known.Count.Expiring) != 0);
+
     /// <summary>The count of the same writes at another time.</summary>
-    private KeyCounts MoveClock(in Known known, LayerStack layers, WriteBuffer? flushing, int table, long clockMs) =>
-        clockMs < known.ClockMs ? known.Count + CountExpired(layers, flushing, table, known.Sequence, clockMs, known.ClockMs)
-        : clockMs == known.ClockMs || (isOfTimed ? known.Count.Keys : known.Count.Expiring) == 0 ? known.Count
-        : known.Count - CountExpired(layers, flushing, table, known.Sequence, known.ClockMs, clockMs);
+    private KeyCounts MoveClock(in Known known, LayerStack layers, WriteBuffer? flushing, int table, long clockMs)
+    {
+        if (!MayExpireBetween(known, clockMs))
+        {
+            return known.Count;
+        }
+
+        return clockMs < known.ClockMs
+            ? known.Count + CountExpired(layers, flushing, table, known.Sequence, clockMs, known.ClockMs)
+            : known.Count - CountExpired(layers, flushing, table, known.Sequence, known.ClockMs, clockMs);
+    }
 
     /// <summary>The keys of a sequence number that expire after one time and up to another. Each counts in the newest layer that has it.</summary>
     private KeyCounts CountExpired(LayerStack layers, WriteBuffer? flushing, int table, ulong sequence, long afterMs, long upToMs)

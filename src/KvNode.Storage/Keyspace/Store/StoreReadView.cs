@@ -69,7 +69,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         }
     }
 
-    private protected override StoreNotes Notes => _store.Notes;
+    internal override StoreNotes Notes => _store.Notes;
 
     /// <summary>Some key expires by this time that is still there. It may be true without need after keys of a write buffer have
     /// expired.</summary>

@@ -113,7 +113,7 @@ public abstract class KeyspaceView
     /// <summary>The id of the last collection in which a member was looked up since <see cref="FetchExpected"/>, or 0. It is a hint.</summary>
     internal ulong SearchedCollection { get; set; }
 
-    private protected abstract StoreNotes Notes { get; }
+    internal abstract StoreNotes Notes { get; }
 
     /// <summary>The state's own clock: milliseconds since 1970.</summary>
     public long ClockMs { get; private protected set; }

@@ -104,7 +104,7 @@ public sealed class WriteView : KeyspaceView
     /// <summary>The memory of the keys and values in the write buffer. Nodes differ in this.</summary>
     public long BufferedBytes => Layers.Top.RecordBytes;
 
-    private protected override StoreNotes Notes => _notes;
+    internal override StoreNotes Notes => _notes;
 
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
