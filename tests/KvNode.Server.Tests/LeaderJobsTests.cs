@@ -13,9 +13,11 @@ public sealed class LeaderJobsTests : IDisposable
     private readonly FakeNode _node = new();
     private readonly Dictionary<string, string> _wanted = new(StringComparer.Ordinal) { ["a"] = "a1", ["b"] = "b1" };
     private readonly List<string> _events = [];
+    private readonly FeatureSwitch _inUse = new() { IsOn = true };
     private readonly LeaderJobs<string, Job> _jobs;
+    private int _polls;
 
-    public LeaderJobsTests() => _jobs = new(_node, _time, Period, () => _wanted, order => new Job(order, _events));
+    public LeaderJobsTests() => _jobs = new(_node, _time, Period, Wanted, order => new Job(order, _events), _inUse);
 
     public void Dispose()
     {
@@ -75,6 +77,41 @@ public sealed class LeaderJobsTests : IDisposable
         _jobs.Stop();
         _wanted["c"] = "c1";
         Assert.Equal("stop a1, stop b1, wait a1, wait b1", Poll());
+    }
+
+    [Fact]
+    public void ThePollsRestAfterTheLastJobUntilTheFeatureIsUsedAgain()
+    {
+        _ = _wanted.Remove("b");
+        Assert.Equal("start a1", Poll());
+        _wanted.Clear();
+        _inUse.IsOn = false;
+        Assert.Equal("stop a1", Poll());
+        _jobs.Find("a")!.IsOver = true;
+        Assert.Equal("stop a1, dispose a1", Poll());
+
+        var polls = _polls;
+        _time.Advance(10 * Period);
+        Assert.Equal(polls, _polls);
+
+        _wanted["c"] = "c1";
+        _inUse.IsOn = true;
+        Assert.Equal("start c1", Poll());
+    }
+
+    [Fact]
+    public void AFeatureThatIsUsedAfterTheEndStartsNothing()
+    {
+        _inUse.IsOn = false;
+        _jobs.Stop();
+        _inUse.IsOn = true;
+        Assert.Equal("", Poll());
+    }
+
+    private Dictionary<string, string> Wanted()
+    {
+        _polls++;
+        return _wanted;
     }
 
     private void SetRole(RaftRole role) => _node.Status = _node.Status with { Role = role };

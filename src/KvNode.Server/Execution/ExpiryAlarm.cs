@@ -24,8 +24,11 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
         _engine = engine;
         _proposer = proposer;
         _channels = channels;
-        _timer = new Timer(NodeWork.Guard(static alarm => ((ExpiryAlarm)alarm!).Poll()), this, IdleMilliseconds, Timeout.Infinite);
+        _timer = new Timer(NodeWork.Guard(static alarm => ((ExpiryAlarm)alarm!).Poll()), this, Timeout.Infinite, Timeout.Infinite);
         store.OnEarlierExpiry(() => WaitFor(0));
+        channels.Events.InUse.TurnedOn += (_, _) => WaitFor(0);
+        channels.Tracking.Begun += () => WaitFor(0);
+        WaitFor(IdleMilliseconds);
     }
 
     /// <summary>The clock has moved. More keys may be due already.</summary>
@@ -35,6 +38,12 @@ internal sealed class ExpiryAlarm : OwnReplies, IDisposable
 
     private void Poll()
     {
+        if (!_channels.Tracking.IsOn && !_channels.Events.IsOn)
+        {
+            // The timer rests until a client caches, or events are switched on.
+            return;
+        }
+
         if (_store.IsClockHeld || (!_channels.Tracking.IsOn && !(_channels.Events.WantsExpired && _engine.Status.Role == RaftRole.Leader)))
         {
             WaitFor(IdleMilliseconds);

@@ -86,11 +86,11 @@ internal sealed class Periodic : IAsyncDisposable
         executor.Channels.Tracking.Limit(executor.Stats.Settings.TrackedKeysMax);
     }
 
-    /// <summary>The first round runs a second later.</summary>
+    /// <summary>The first round runs about a second later.</summary>
     public void Start(NodeControl control)
     {
         _control = control;
-        _ = _timer.Change(Period, Period);
+        _ = _timer.Change(IdleBeat.Round(Period), Period);
     }
 
     /// <summary>Completes when no job runs any more.</summary>

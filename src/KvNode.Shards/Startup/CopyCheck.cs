@@ -83,7 +83,7 @@ internal sealed class CopyCheck : ICopyCheck
         while (true)
         {
             StoreHome();
-            await Task.Delay(ShardLimits.ShardPollMilliseconds, stop);
+            await Task.Delay(IdleBeat.Round(TimeSpan.FromMilliseconds(ShardLimits.ShardPollMilliseconds)), stop);
         }
     }
 

@@ -21,11 +21,18 @@ internal sealed class MirrorChangeTracker : IKeyIndex
 
     public bool IsOn => _mirrors.Length > 0;
 
+    /// <summary>The same as <see cref="IsOn"/>, for any thread.</summary>
+    public FeatureSwitch InUse { get; } = new();
+
     /// <summary>The present command brings what the other site has written.</summary>
     public bool IsTaking { get; set; }
 
     /// <summary>Looks which mirrors there are.</summary>
-    public void Load(KeyspaceView view) => _mirrors = [.. Mirror.All(view).Select(static mirror => new MirrorChanges(mirror.Prefix))];
+    public void Load(KeyspaceView view)
+    {
+        _mirrors = [.. Mirror.All(view).Select(static mirror => new MirrorChanges(mirror.Prefix))];
+        InUse.IsOn = IsOn;
+    }
 
     /// <summary>The cluster has a new leader. The offsets of further changes get another mark.</summary>
     public void BeginTerm(WriteView view)

@@ -45,7 +45,8 @@ internal sealed class MirrorsFeature : IFeature, ITies
         Tracker.Load(view);
     }
 
-    public void Start(IFeatureHost host, TimeProvider time) => _links = new(host, time, PollPeriod, () => Wanted(host), mirror => MirrorLink.Start(host, mirror));
+    public void Start(IFeatureHost host, TimeProvider time) =>
+        _links = new(host, time, PollPeriod, () => Wanted(host), mirror => MirrorLink.Start(host, mirror), Tracker.InUse);
 
     public void Stop() => _links?.Stop();
 

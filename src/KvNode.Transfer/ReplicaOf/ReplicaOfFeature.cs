@@ -65,7 +65,7 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
         {
             _followed = order.Address;
             return new SourceLink(host, time, order, _directory);
-        });
+        }, State.InUse);
 
     public void Poll(IFeatureHost host)
     {

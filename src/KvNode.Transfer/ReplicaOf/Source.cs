@@ -105,6 +105,9 @@ internal sealed class SourceState
     /// <summary>Null: the cluster has its own data.</summary>
     public Source? Current => _current;
 
+    /// <summary>It is on while the cluster has a source.</summary>
+    public FeatureSwitch InUse { get; } = new();
+
     /// <summary>How often somebody has told the cluster whom to follow, or nobody, as far as this node knows. Any thread.</summary>
     public int Orders => _orders;
 
@@ -139,6 +142,7 @@ internal sealed class SourceState
         using var system = new SystemDatabase(view);
         _current = view.TryGetRecord(Key, out var text) && view.TryGetInfo(Key, out var info) ? Source.Parse(text, info.Revision) : null;
         _cluster.Primary = _current?.Address;
+        InUse.IsOn = _current is not null;
     }
 
     /// <param name="text">See <see cref="Source.Text"/>; empty: there is no source any more.</param>

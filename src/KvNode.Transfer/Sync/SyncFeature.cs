@@ -13,8 +13,15 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(250);
 
+    private readonly FeatureSwitch _inUse = new();
     private LeaderJobs<WantedSync, SyncRun>? _runs;
     private string _directory = "";
+
+    public void Load(KeyspaceView view) => TakeSettings(ClusterSettings.In(view));
+
+    public void Undo(WriteView view) => Load(view);
+
+    public void TakeSettings(ClusterSettings settings) => _inUse.IsOn = settings.SyncPairs.Length > 0;
 
     public void BeginCluster(WriteView view, NewCluster cluster)
     {
@@ -31,13 +38,14 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
         }
 
         (settings with { SyncPairs = "", SyncOrders = SyncOrders.None }).Save(view);
+        _inUse.IsOn = false;
     }
 
     public void Open(string dataDirectory) => _directory = dataDirectory;
 
     public void Start(IFeatureHost host, TimeProvider time) => _runs = new(
         host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [],
-        sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text)));
+        sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text)), _inUse);
 
     public void Stop() => _runs?.Stop();
 

@@ -32,8 +32,15 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public KeyEventKinds Kinds
     {
         get => _kinds;
-        set => _kinds = (value & (KeyEventKinds.ByKey | KeyEventKinds.ByEvent)) == KeyEventKinds.None ? KeyEventKinds.None : value;
+        set
+        {
+            _kinds = (value & (KeyEventKinds.ByKey | KeyEventKinds.ByEvent)) == KeyEventKinds.None ? KeyEventKinds.None : value;
+            InUse.IsOn = IsOn;
+        }
     }
+
+    /// <summary>The same as <see cref="IsOn"/>, for a timer.</summary>
+    public FeatureSwitch InUse { get; } = new();
 
     /// <summary>Finds the keys that raise no events, because another shard serves them.</summary>
     public Func<KeyspaceView, ReadOnlySpan<byte>, bool> IsHidden { get; set; } = static (_, _) => false;

@@ -29,15 +29,22 @@ internal sealed class LeaderJobs<TOrder, TJob>
     private readonly IFeatureHost _host;
     private readonly Func<Dictionary<string, TOrder>> _wanted;
     private readonly Func<TOrder, TJob> _start;
+    private readonly FeatureSwitch? _inUse;
+    private readonly TimeSpan _period;
     private readonly ITimer _timer;
     private bool _isStopped;
 
     /// <param name="period">The time between two polls.</param>
     /// <param name="wanted">The orders by name. Only a leader is asked.</param>
-    public LeaderJobs(IFeatureHost host, TimeProvider time, TimeSpan period, Func<Dictionary<string, TOrder>> wanted, Func<TOrder, TJob> start)
+    /// <param name="inUse">It must be on while there are orders, whichever node leads. Null: the polls never rest.</param>
+    public LeaderJobs(
+        IFeatureHost host, TimeProvider time, TimeSpan period, Func<Dictionary<string, TOrder>> wanted, Func<TOrder, TJob> start, FeatureSwitch? inUse = null)
     {
         (_host, _wanted, _start) = (host, wanted, start);
-        _timer = time.CreateTimer(NodeWork.Guard(_ => Poll()), state: null, period, period);
+        (_inUse, _period) = (inUse, period);
+        _timer = time.CreateTimer(NodeWork.Guard(_ => Poll()), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        inUse?.TurnedOn += (_, _) => PollLater();
+        PollLater();
     }
 
     /// <returns>Null: this node has no such job.</returns>
@@ -68,15 +75,18 @@ internal sealed class LeaderJobs<TOrder, TJob>
         }
     }
 
+    private void PollLater() => _ = _timer.Change(_period, Timeout.InfiniteTimeSpan);
+
     private void Poll()
     {
         lock (_lock)
         {
-            if (_isStopped)
+            if (_isStopped || (_inUse is { IsOn: false } && _jobs.Count == 0))
             {
                 return;
             }
 
+            PollLater();
             var wanted = _host.IsLeader ? _wanted() : [];
             foreach (var (name, job) in _jobs.ToArray())
             {

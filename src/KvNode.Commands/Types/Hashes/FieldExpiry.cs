@@ -15,7 +15,7 @@ namespace KvNode.Commands.Types.Hashes;
 internal sealed class FieldExpiry : IFeature
 {
     private readonly Lock _lock = new();
-    private ITimer? _timer;
+    private volatile ITimer? _timer;
 
     public static CommandSpec[] NodeCommands { get; } =
     [
@@ -44,6 +44,7 @@ internal sealed class FieldExpiry : IFeature
     public void Start(IFeatureHost host, TimeProvider time)
     {
         _timer = time.CreateTimer(NodeWork.Guard(_ => _ = RunAsync(host)), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        host.Store.ItemTimesInUse.TurnedOn += (_, _) => WaitFor(CommandLimits.DueFieldsPollMilliseconds);
         WaitFor(CommandLimits.DueFieldsPollMilliseconds);
     }
 
@@ -82,6 +83,12 @@ internal sealed class FieldExpiry : IFeature
     /// <summary>One pass over the due part of the index.</summary>
     private async Task RunAsync(IFeatureHost host)
     {
+        if (!host.Store.HoldsItemTimes)
+        {
+            // The timer rests until the first field gets a time.
+            return;
+        }
+
         var nextMs = long.MaxValue;
         try
         {
@@ -121,7 +128,7 @@ internal sealed class FieldExpiry : IFeature
         // The store is closed after Stop has returned.
         lock (_lock)
         {
-            if (_timer is null || !host.Store.HoldsItemTimes || !host.IsLeader || host.State.IsClockHeld || host.Level < ClusterLevel.Second)
+            if (_timer is null || !host.IsLeader || host.State.IsClockHeld || host.Level < ClusterLevel.Second)
             {
                 return null;
             }
@@ -139,11 +146,6 @@ internal sealed class FieldExpiry : IFeature
     private static byte[] Encode(List<ExpiredKey> keys) =>
         CommandArgs.Encode(["FIELDS.EXPIRE"u8.ToArray(), .. keys.SelectMany(static key => (byte[][])[CommandNumbers.Text(key.Database), key.Key])]);
 
-    private void WaitFor(long milliseconds)
-    {
-        lock (_lock)
-        {
-            _ = _timer?.Change(TimeSpan.FromMilliseconds(milliseconds), Timeout.InfiniteTimeSpan);
-        }
-    }
+    /// <summary>It takes no lock, because the apply thread calls it too. A timer that has been disposed ignores the change.</summary>
+    private void WaitFor(long milliseconds) => _ = _timer?.Change(TimeSpan.FromMilliseconds(milliseconds), Timeout.InfiniteTimeSpan);
 }

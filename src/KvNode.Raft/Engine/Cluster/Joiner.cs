@@ -87,10 +87,13 @@ internal sealed class Joiner(
         {
             _list = options.JoinList.Count > 0 ? new SeedList(options, links, Status) : null;
             SayHowItBegins();
+            var isSettled = false;
             while (!IsRemoved)
             {
-                await Task.Delay(backoff.Next(), end);
-                if (await RunRoundAsync())
+                var pause = backoff.Next();
+                await Task.Delay(isSettled ? IdleBeat.Round(pause) : pause, end);
+                isSettled = await RunRoundAsync();
+                if (isSettled)
                 {
                     backoff = new Backoff(MemberPauseMax / 2, MemberPauseMax);
                 }

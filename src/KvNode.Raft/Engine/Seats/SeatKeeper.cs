@@ -69,7 +69,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
                 }
 
                 await StoreAsync();
-                var pause = IsSettled ? StorePause : backoff.Next();
+                var pause = IsSettled ? IdleBeat.Round(StorePause) : backoff.Next();
                 await PauseAsync(IsEager && pause > EagerPause ? EagerPause : pause);
             }
         }

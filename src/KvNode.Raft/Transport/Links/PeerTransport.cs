@@ -25,6 +25,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     private PeerIdentity _self;
     private IPeerSink? _sink;
+    private bool _isTicking;
 
     // Peers named before there was a sink; under the lock.
     private IReadOnlyDictionary<ulong, string>? _earlyPeers;
@@ -62,7 +63,6 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
             }
         }
 
-        _ = _ticks.Change(_options.PingInterval, _options.PingInterval);
         if (_options.Security.LoopbackOnly)
         {
             _board.Post(new PeerNotice(
@@ -349,6 +349,13 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     {
         Volatile.Write(ref _links, links);
         Volatile.Write(ref _all, [.. links.Values]);
+
+        // A node that has never had a peer has nobody to ping. After the last peer has left, the board may still have notices to give.
+        if (links.Count > 0 && !_isTicking && !_isStopped)
+        {
+            _isTicking = true;
+            _ = _ticks.Change(_options.PingInterval, _options.PingInterval);
+        }
     }
 
     // Under the lock. A stranger's link becomes a member's, with its connections.

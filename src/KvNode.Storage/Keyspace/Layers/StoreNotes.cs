@@ -5,7 +5,6 @@ internal sealed class StoreNotes
 {
     private volatile bool _holdsLongValues;
     private volatile bool _holdsExpiring;
-    private volatile bool _holdsItemTimes;
 
     public KeyCounter Counter { get; } = new(isOfTimed: false);
 
@@ -35,14 +34,17 @@ internal sealed class StoreNotes
     /// <summary>False: no key in any view has <see cref="ItemTimes"/>.</summary>
     public bool HoldsItemTimes
     {
-        get => _holdsItemTimes;
-        set => _holdsItemTimes = value;
+        get => ItemTimesInUse.IsOn;
+        set => ItemTimesInUse.IsOn = value;
     }
+
+    /// <summary>It is on as <see cref="HoldsItemTimes"/> is.</summary>
+    public FeatureSwitch ItemTimesInUse { get; } = new();
 
     /// <summary>False: no key or member in any view ever expires.</summary>
     public bool HoldsExpiring
     {
-        get => _holdsExpiring || _holdsItemTimes;
+        get => _holdsExpiring || HoldsItemTimes;
         set => _holdsExpiring = value;
     }
 }

@@ -120,6 +120,9 @@ public sealed class Store : IDisposable
     /// <inheritdoc cref="StoreNotes.HoldsItemTimes"/>
     public bool HoldsItemTimes => _notes.HoldsItemTimes;
 
+    /// <inheritdoc cref="StoreNotes.ItemTimesInUse"/>
+    public FeatureSwitch ItemTimesInUse => _notes.ItemTimesInUse;
+
     /// <inheritdoc cref="DiskKeyspace.HasColdPages"/>
     public bool HasColdPages => Disk.HasColdPages;
 
