@@ -196,6 +196,9 @@ internal static class Limits
     /// runtime's libraries; the rest is for log segments, a snapshot, and the connections of <see cref="ConnectionsBesideClients"/>.</summary>
     public const int FilesBesideClients = 224;
 
+    /// <summary>A start whose replay takes longer answers clients with <c>-LOADING</c>.</summary>
+    public const int SilentReplayMilliseconds = 1000;
+
     /// <summary>The time between two lines of a restore's progress.</summary>
     public const int RestoreProgressMilliseconds = 2000;
 

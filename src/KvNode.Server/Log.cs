@@ -280,6 +280,9 @@ internal static partial class Log
     [LoggerMessage(2702, LogLevel.Information, "Finished an interrupted conversion of the files of release 0.1.0")]
     public static partial void ConversionFinished(ILogger logger);
 
+    [LoggerMessage(1184, LogLevel.Information, "Replaying the log. Clients get -LOADING meanwhile")]
+    public static partial void Replaying(ILogger logger);
+
     [LoggerMessage(5900, LogLevel.Information, "Loading the keys of a Redis from '{Path}'. Clients get -LOADING meanwhile")]
     public static partial void LoadingRedisFiles(ILogger logger, string path);
 

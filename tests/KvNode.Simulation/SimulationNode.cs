@@ -120,7 +120,7 @@ internal sealed class SimulationNode : IEntryFetcher
             Disk,
             new WalOptions { SegmentBytes = swarm.SegmentBytes, FirstSegmentBytes = 2048, SegmentBytesMin = 1024, Background = false },
             Id,
-            WalRecovery.Inspect(Disk, stored: StoredEntries.Of(Machine)));
+            WalRecovery.InspectBeforeReplay(Disk, StoredEntries.Of(Machine)));
         EngineStart.TellOfSnapshot(log, Machine);
         Log = log;
         Checks.OnRecovered(this, log);

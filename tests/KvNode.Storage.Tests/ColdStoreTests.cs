@@ -188,13 +188,26 @@ public sealed class ColdStoreTests : IDisposable
         _store.BeginReplay();
         for (var batch = 0; batch < 600 && disk.Reads < Leaves; batch++)
         {
-            Write(step: Keys, [1]);
+            _store.BeginBatch().SetString(Key(0), [1]);
 
             // In the place of page faults.
             Thread.Sleep(100);
+            _store.Publish(_store.AppliedIndex + 1, 1, 1);
         }
 
         Assert.InRange(disk.Reads, Leaves, 2 * Leaves);
+    }
+
+    [Theory]
+    [InlineData(900, 100, false)]
+    [InlineData(400, 600, false)]
+    [InlineData(990, 300, true)]
+    public void AReplayReadsTheFileOnlyIfItWaitsWithinItsBatches(int blockedSeconds, int secondsInBatches, bool readsAll)
+    {
+        _availableBytes = long.MaxValue;
+        var disk = new ColdDisk(_store);
+        new ReplayWarmer(_store.Options).Look(_store.Disk, TimeSpan.FromSeconds(1000), TimeSpan.FromSeconds(blockedSeconds), TimeSpan.FromSeconds(secondsInBatches));
+        Assert.Equal(readsAll, disk.Reads >= Leaves);
     }
 
     /// <summary>The kernel's own cache. A file system that keeps all in memory has nothing to drop.</summary>

@@ -12,11 +12,11 @@ internal static class EngineStart
     /// <param name="newId">The id of a new node; random.</param>
     /// <exception cref="DirectoryNotFoundException">The node has an identity and no log.</exception>
     /// <exception cref="LogCorruptException">The log is damaged or another node's; nothing was changed. Whether it continues the
-    /// machine's state shows in <see cref="Replay"/>.</exception>
+    /// machine's state, and whether its older committed entries are sound, shows in <see cref="Replay"/>.</exception>
     public static WriteAheadLog OpenOwnLog(
         IDisk disk, WalOptions options, IReplicatedStateMachine machine, NodeIdentity? identity, ulong newId)
     {
-        var image = WalRecovery.Inspect(disk, stored: StoredEntries.Of(machine));
+        var image = WalRecovery.InspectBeforeReplay(disk, StoredEntries.Of(machine));
         OwnLog.Check(image, disk.Location, identity?.NodeId, machine.Durable.Index);
         var log = WriteAheadLog.Open(disk, options, newId, image);
         if (image.Used.Count == 0)

@@ -180,8 +180,9 @@ internal sealed class Node : IAsyncDisposable
         await NodeWork.BlockAsync(() => node = Open(options, security, users, fatal, log));
         try
         {
-            await node.RecoverAsync();
-            await node.ListenAsync(requestStop);
+            await using var loading = new ReplayListener(options, security.Tls, node._engine, log);
+            await node.RecoverAsync(loading);
+            await node.ListenAsync(loading, requestStop);
             node._scope.ThrowIfFailed();
             return node;
         }
@@ -415,13 +416,13 @@ internal sealed class Node : IAsyncDisposable
         return "to start again as a new node";
     }
 
-    private async Task RecoverAsync()
+    private async Task RecoverAsync(ReplayListener loading)
     {
         var report = new RecoveryReport(_store, _log);
         WithState(() => SkippedEntryNote.Check(_options, report.DurableIndex, _log));
         WithState(_admission.Prepare);
         _store.BeginReplay();
-        await _repair.StartEngineAsync();
+        await loading.AnswerDuringAsync(_repair.StartEngineAsync(), report.DurableIndex);
         _store.EndReplay();
 
         // A node that can be a shard keeps its last space in a file, for a move of slots or for deletions (Shards/Moves/Room).
@@ -441,7 +442,7 @@ internal sealed class Node : IAsyncDisposable
         WithState(() => report.Write(_options, _engine, _stats, _machine.HasData));
     }
 
-    private async Task ListenAsync(Action requestStop)
+    private async Task ListenAsync(ReplayListener loading, Action requestStop)
     {
         var clientsMax = OpenFiles.ClientsAllowed(_options.MaxClients, OpenFiles.Max(), _options.Threads);
         if (clientsMax < _options.MaxClients)
@@ -456,19 +457,25 @@ internal sealed class Node : IAsyncDisposable
         var services = NewServices(proposer, _control, clientsMax);
         if (_repair.IsRepairing)
         {
-            await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+            await TakePortsAsync();
             _admission.OnListeningWithoutState();
         }
         else
         {
             _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
             await _admission.BeginAsync(proposer, _control);
-            await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+            await TakePortsAsync();
             _admission.OnListening(_machine);
         }
 
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _periodic.Start(_control);
+
+        async Task TakePortsAsync()
+        {
+            await loading.DisposeAsync();
+            await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+        }
     }
 
     private Proposer NewProposer()

@@ -176,7 +176,7 @@ public sealed class DriverFollowerTests : IDisposable
     [Fact]
     public async Task ANodeThatStartsFarBehindForwardsNothingAndRefusesAfterTheWait()
     {
-        _readIndex = Position.Index + 100;
+        _readIndex = Position.Index + 20;
         var (write, read) = (Propose(1), Propose([]));
         for (var part = 0; part < 10; part++)
         {
@@ -190,7 +190,7 @@ public sealed class DriverFollowerTests : IDisposable
 
         // It has what it lacked at its start, but the leader has gone on meanwhile.
         _readIndex += 10;
-        Append(entries: 90);
+        Append(entries: 10);
         write = Propose(2);
         Turn();
         Assert.Equal(ProposalStatus.Behind, (await Answered(write)).Status);
@@ -223,6 +223,31 @@ public sealed class DriverFollowerTests : IDisposable
             _informed,
             static line => Assert.Contains("clients get -LOADING", line, StringComparison.Ordinal),
             static line => Assert.Contains("has caught up", line, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(1000, true)]
+    [InlineData(100, false)]
+    public async Task ANodeRefusesAtOnceIfItsPaceCannotEndTheCatchingUpInTime(ulong entriesBehind, bool refuses)
+    {
+        _readIndex = Position.Index + entriesBehind;
+        var (write, read) = (Propose(1), Propose([]));
+
+        // The time before the first entry says nothing about the pace.
+        Pass(Options.LeaderWait / 2);
+        for (var part = 0; part < 3; part++)
+        {
+            Assert.False(write.Outcome.IsCompleted || read.Outcome.IsCompleted);
+            Append(entries: 5);
+            Pass(Options.LeaderWait / 25);
+        }
+
+        Assert.Equal(refuses, _informed.Count > 0);
+        if (refuses)
+        {
+            Assert.Equal(ProposalStatus.Behind, (await Answered(write)).Status);
+            Assert.Equal(ProposalStatus.Behind, (await Answered(read)).Status);
+        }
     }
 
     [Fact]

@@ -41,7 +41,44 @@ public sealed class WalStoredSegmentTests
     }
 
     [Fact]
-    public void TheLogIsTheSameAsAfterAWholeInspectionThroughElectionsCutsAndSnapshots()
+    public void AStartReadsItsCommittedSegmentsOnce()
+    {
+        const int Entries = 1000;
+        var disk = LogOf(Entries);
+        var before = disk.BytesRead;
+        using var log = OpenBeforeReplay(disk);
+        Assert.Equal(Enumerable.Range(1, Entries).Select(static index => (byte)index), Replay(log));
+
+        // The inspection reads the first one for its election, and the last three.
+        Assert.InRange(disk.BytesRead - before, Entries * EntryBytes, (Entries * EntryBytes) + (6 * SegmentBytes));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(WalFormat.SectorBytes)]
+    [InlineData(SegmentBytes / 2)]
+    public void TheReplayFindsDamageInASegmentThatTheInspectionLeftOut(int zeroedBytes)
+    {
+        var disk = LogOf(entries: 300);
+        disk.Raw(WalFormat.SegmentName(2)).AsSpan(SegmentBytes / 2, zeroedBytes).Clear();
+        _ = Assert.Throws<LogCorruptException>(() => WalRecovery.Inspect(disk));
+        using var log = OpenBeforeReplay(disk);
+        var failure = Assert.Throws<LogCorruptException>(() => Replay(log));
+        Assert.Matches($"^the log is damaged: .*{WalFormat.SegmentName(2)} at byte [0-9]+: .", failure.Message);
+    }
+
+    [Fact]
+    public void TheInspectionReadsTheSegmentsThatAreNotCommitted()
+    {
+        var disk = LogOf(entries: 300, commitMax: 60);
+        disk.Raw(WalFormat.SegmentName(3))[SegmentBytes / 2] ^= 1;
+        _ = Assert.Throws<LogCorruptException>(() => OpenBeforeReplay(disk));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void TheLogIsTheSameAsAfterAWholeInspectionThroughElectionsCutsAndSnapshots(bool isReplayed)
     {
         var skipped = 0L;
         for (var seed = 0; seed < 150; seed++)
@@ -50,7 +87,8 @@ public sealed class WalStoredSegmentTests
             var disk = new SimDisk();
             var stored = WriteAsFollower(disk, random);
             using var whole = WriteAheadLog.Open(disk.Clone(), WalRig.SmallSegments, newLogId: 1);
-            using var quick = WriteAheadLog.Open(disk, WalRig.SmallSegments, newLogId: 1, WalRecovery.Inspect(disk, stored: stored));
+            var image = isReplayed ? WalRecovery.InspectBeforeReplay(disk, stored with { Durable = stored.Installed }) : WalRecovery.Inspect(disk, stored: stored);
+            using var quick = WriteAheadLog.Open(disk, WalRig.SmallSegments, newLogId: 1, image);
             skipped += whole.Image.Frames - quick.Image.Frames;
             Assert.Equal(whole.Image.Used, quick.Image.Used);
             Assert.Equal((whole.Image.State, whole.Image.Marker, whole.BeforeFirst), (quick.Image.State, quick.Image.Marker, quick.BeforeFirst));
@@ -98,7 +136,23 @@ public sealed class WalStoredSegmentTests
 
     private static WriteAheadLog Open(SimDisk disk, StoredEntries stored) => WriteAheadLog.Open(disk, Options, newLogId: 1, WalRecovery.Inspect(disk, stored: stored));
 
-    private static SimDisk LogOf(ulong entries)
+    private static WriteAheadLog OpenBeforeReplay(SimDisk disk) => WriteAheadLog.Open(disk, Options, newLogId: 1, WalRecovery.InspectBeforeReplay(disk, stored: default));
+
+    /// <returns>The first byte of each entry.</returns>
+    private static List<byte> Replay(WriteAheadLog log)
+    {
+        var found = new List<byte>();
+        log.Replay(after: default, ulong.MaxValue, entries =>
+        {
+            foreach (var entry in entries)
+            {
+                found.Add(entry.Payload.Span[0]);
+            }
+        });
+        return found;
+    }
+
+    private static SimDisk LogOf(ulong entries, ulong commitMax = ulong.MaxValue)
     {
         var disk = new SimDisk();
         using var log = WriteAheadLog.Open(disk, Options, newLogId: 1);
@@ -107,7 +161,7 @@ public sealed class WalStoredSegmentTests
         for (var index = 1UL; index <= entries; index++)
         {
             Array.Fill(payload, (byte)index);
-            log.Append([WalRecord.Entry(new EntryId(1, index), EntryKind.Normal, payload), WalRecord.Commit(index - 1)]);
+            log.Append([WalRecord.Entry(new EntryId(1, index), EntryKind.Normal, payload), WalRecord.Commit(Math.Min(index - 1, commitMax))]);
             log.Sync();
         }
 

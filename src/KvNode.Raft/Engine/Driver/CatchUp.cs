@@ -9,7 +9,15 @@ namespace KvNode.Raft.Engine;
 /// <param name="inform">Gets lines for the log.</param>
 internal sealed class CatchUp(DriverOptions options, Action<string> inform)
 {
+    // The pace of a round counts after so many entries, and after this part of the time that a proposal may wait.
+    private const int PaceEntriesMin = 4;
+    private const int PacesInWait = 10;
+
     private (ulong Index, long HeardAt)? _goal;
+
+    // The first look of this round that found new entries applied. The time before it goes to the leader's probes, or to a snapshot.
+    private (ulong Index, long At)? _paceFrom;
+    private ulong? _lastApplied;
     private long _loadingFrom = long.MaxValue;
     private long _lastRoundNs = long.MaxValue;
     private bool _hasInformed;
@@ -18,13 +26,13 @@ internal sealed class CatchUp(DriverOptions options, Action<string> inform)
 
     public bool WantsGoal => !IsDone && _goal is null;
 
-    /// <summary>It has taken longer than a proposal may wait. Any thread.</summary>
+    /// <summary>It has taken longer than a proposal may wait, or its pace shows that it will. Any thread.</summary>
     public bool IsLoading(long now) => now >= Volatile.Read(ref _loadingFrom);
 
     public void Hear(ulong commit, long now) => _goal ??= (commit, now);
 
     /// <summary>After a power loss with weak durability, the next leader may have a shorter log.</summary>
-    public void ForgetGoal() => _goal = null;
+    public void ForgetGoal() => (_goal, _paceFrom) = (null, null);
 
     /// <summary>In each turn with a leader, until it is done.</summary>
     public void Look(ulong applied, bool isLeader, long now)
@@ -32,12 +40,19 @@ internal sealed class CatchUp(DriverOptions options, Action<string> inform)
         IsDone = isLeader;
         if (_goal is { } goal && applied >= goal.Index)
         {
-            _goal = null;
+            ForgetGoal();
             IsDone |= IsShort(now - goal.HeardAt, now);
             _lastRoundNs = now - goal.HeardAt;
         }
 
-        Volatile.Write(ref _loadingFrom, IsDone ? long.MaxValue : Math.Min(_loadingFrom, now + (long)options.LeaderWait.TotalNanoseconds));
+        if (_goal is not null && applied > _lastApplied)
+        {
+            _paceFrom ??= (applied, now);
+        }
+
+        _lastApplied = applied;
+        var patienceNs = IsHopeless(applied, now) ? 0 : (long)options.LeaderWait.TotalNanoseconds;
+        Volatile.Write(ref _loadingFrom, IsDone ? long.MaxValue : Math.Min(_loadingFrom, now + patienceNs));
         if (IsLoading(now) && !_hasInformed)
         {
             _hasInformed = true;
@@ -47,6 +62,20 @@ internal sealed class CatchUp(DriverOptions options, Action<string> inform)
         {
             inform($"this node has caught up at entry {applied}, and serves clients");
         }
+    }
+
+    /// <summary>At its pace so far, the rest of the round takes more than twice as long as a proposal may wait. Clients are better off at another
+    /// node at once. The margin is wide because entries differ in size.</summary>
+    private bool IsHopeless(ulong applied, long now)
+    {
+        var waitNs = options.LeaderWait.TotalNanoseconds;
+        if (_goal is not { } goal || _paceFrom is not { } from || applied < from.Index + PaceEntriesMin || now - from.At < waitNs / PacesInWait)
+        {
+            return false;
+        }
+
+        var entryNs = (double)(now - from.At) / (applied - from.Index);
+        return (goal.Index - applied) * entryNs > 2 * waitNs;
     }
 
     /// <summary>A node that has sent its clients away takes them back when they need not wait, or when its lag does not shrink any more.</summary>

@@ -27,6 +27,9 @@ internal sealed class PieceReader(IDiskFile file, ulong logId, LogPiece piece, b
     /// <summary>The reader's position, for messages.</summary>
     public long Offset => _reader.Offset;
 
+    /// <summary>The fault at <see cref="Offset"/>, for the message of a caller that has met one.</summary>
+    public string Reason => _reader.Reason.Length > 0 ? _reader.Reason : "an entry that the next segment builds on is missing";
+
     /// <summary>The position of the last entry's frame.</summary>
     public long FrameOffset => (long)_reader.Header.Place * WalFormat.SectorBytes;
 

@@ -40,6 +40,12 @@ internal sealed class WalRecovery
         return recovery._image;
     }
 
+    /// <summary>The same for a caller that replays all committed entries next. It leaves their segments to that replay too, which checks each frame
+    /// that it reads. Otherwise a start would read a long log twice, and both times from the disk if the page cache cannot hold it.</summary>
+    /// <exception cref="LogCorruptException">The log is damaged.</exception>
+    public static WalImage InspectBeforeReplay(IDisk disk, StoredEntries stored) =>
+        Inspect(disk, stored: stored with { Durable = Math.Max(stored.Durable, FindCommitOfHeaders(disk)) });
+
     /// <summary>Inspects a log that a node may be writing. The image has all frames written before the call, and serves only for reading entries.</summary>
     /// <remarks>
     /// A busy writer appends behind the end that a pass has found, which looks like damage to every pass. Real damage stays in its place,
@@ -75,6 +81,27 @@ internal sealed class WalRecovery
     {
         var bytes = (int)Math.Clamp(WalFormat.RoundUpToSector(fileBytes), WalFormat.SectorBytes, WindowBytes);
         return bytes <= present.Length ? present : GC.AllocateUninitializedArray<byte>(bytes);
+    }
+
+    /// <summary>The commit index with which the newest segment began. No later record cuts an entry up to it. The inspection reports a broken header.</summary>
+    private static ulong FindCommitOfHeaders(IDisk disk)
+    {
+        Span<byte> sector = stackalloc byte[WalFormat.SectorBytes];
+        foreach (var name in disk.List().OrderDescending(StringComparer.Ordinal))
+        {
+            if (!WalFormat.TryParseName(name, WalFormat.SegmentSuffix, out _))
+            {
+                continue;
+            }
+
+            using var file = disk.Open(name, readOnly: true);
+            if (file.Read(0, sector) == sector.Length && SegmentHeader.TryDecode(sector, out var header, out _))
+            {
+                return header.Before.Commit;
+            }
+        }
+
+        return 0;
     }
 
     private void InspectAll()

@@ -11,7 +11,7 @@ internal static class WalReplay
     /// <summary>
     /// Calls the sink for all entries above one index and up to another. Entries that were made void never reach it.
     /// </summary>
-    /// <exception cref="LogCorruptException">The log is not as it was when the map was made.</exception>
+    /// <exception cref="LogCorruptException">The log is damaged in a segment that the inspection left out, or has changed since.</exception>
     public static void Run(IDisk disk, ulong logId, LogMap map, ulong after, ulong through, ReplaySink sink)
     {
         byte[] window = [];
@@ -21,7 +21,12 @@ internal static class WalReplay
         {
             using var file = disk.Open(WalFormat.SegmentName(piece.Start.Segment), readOnly: true);
             window = WalRecovery.WindowFor(file.Length - piece.Start.Offset, window);
-            ReplayPiece(new PieceReader(file, logId, piece, window), piece, first, sink, entries);
+            var reader = new PieceReader(file, logId, piece, window);
+            if (!TryReplayPiece(reader, map, first, sink, entries))
+            {
+                throw new LogCorruptException(
+                    $"the log is damaged: {Path.Combine(disk.Location, WalFormat.SegmentName(piece.Start.Segment))} at byte {reader.Offset}: {reader.Reason}");
+            }
         }
     }
 
@@ -54,8 +59,8 @@ internal static class WalReplay
         }
     }
 
-    private static void ReplayPiece(
-        PieceReader reader, LogPiece piece, ulong first, ReplaySink sink, CommittedEntry[] entries)
+    /// <returns>False: the segment does not have what the map says.</returns>
+    private static bool TryReplayPiece(PieceReader reader, LogMap map, ulong first, ReplaySink sink, CommittedEntry[] entries)
     {
         var count = 0;
         while (true)
@@ -64,7 +69,7 @@ internal static class WalReplay
             {
                 case PieceStatus.Entry when record.Id.Index < first:
                     break;
-                case PieceStatus.Entry:
+                case PieceStatus.Entry when map.Contains(record.Id):
                     entries[count++] = new CommittedEntry(record.Id, record.EntryKind, record.Payload, Proposal: null);
                     if (count == entries.Length)
                     {
@@ -78,11 +83,9 @@ internal static class WalReplay
                     break;
                 case PieceStatus.Done:
                     Flush(entries, ref count, sink);
-                    return;
+                    return true;
                 default:
-                    throw new LogCorruptException(
-                        $"the log changed while it was read: {WalFormat.SegmentName(piece.Start.Segment)} "
-                        + $"at byte {reader.Offset}");
+                    return false;
             }
         }
     }

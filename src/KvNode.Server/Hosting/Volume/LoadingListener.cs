@@ -4,28 +4,28 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
+using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace KvNode.Server.Hosting;
 
+internal sealed record LoadProgress(long Bytes, long BytesInAll);
+
 /// <summary>Answers clients with <c>-LOADING</c> at the node's addresses, while there is no node yet. <c>INFO</c> has the progress.</summary>
 /// <remarks>It closes its connections at the end. So no client goes on after a refused AUTH or SELECT.</remarks>
-internal sealed class LoadingListener : IAsyncDisposable
+internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDisposable
 {
     private const int CommandBytesMax = 64 * 1024;
 
     private readonly CancellationTokenSource _stop = new();
     private KestrelServer _server = null!;
 
-    public long Bytes { get; set; }
-
-    public long BytesInAll { get; set; }
-
     // Client libraries know Redis's words.
     private static ReadOnlySpan<byte> Loading => "LOADING Redis is loading the dataset in memory"u8;
 
-    public static async Task<LoadingListener> StartAsync(NodeOptions options, TlsMaterial? material, ILogger log)
+    /// <param name="progress">Any thread may call it.</param>
+    public static async Task<LoadingListener> StartAsync(NodeOptions options, TlsMaterial? material, Func<LoadProgress> progress, ILogger log)
     {
         List<EndPoint> endPoints = [.. await Listeners.FurtherEndPointsAsync(options)];
         if (options.HasTcp)
@@ -40,7 +40,7 @@ internal sealed class LoadingListener : IAsyncDisposable
 
         var tls = material is null ? null : new TlsConnections(material, log, peers: null) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         var room = new ConnectionLimiter(OpenFiles.ClientsAllowed(options.MaxClients, OpenFiles.Max(), options.Threads));
-        var listener = new LoadingListener();
+        var listener = new LoadingListener(progress);
         listener._server = await Listener.StartServerAsync([.. endPoints], listener.ServeAsync, new SocketTransport(room, loops: 1, options.UnixSocketMode), tls);
         return listener;
     }
@@ -62,7 +62,8 @@ internal sealed class LoadingListener : IAsyncDisposable
         using var replies = new RespWriter();
         try
         {
-            for (var isOpen = true; isOpen; replies.Reset())
+            // Another member would take a reply for a broken handshake. Without one, it calls again as it does at a closed port.
+            for (var isOpen = !await PeerSniffer.IsPeerAsync(input, CancellationToken.None); isOpen; replies.Reset())
             {
                 var received = await input.ReadAsync(CancellationToken.None);
                 foreach (var piece in received.Buffer)
@@ -94,9 +95,10 @@ internal sealed class LoadingListener : IAsyncDisposable
             bytes = bytes[taken..];
             if (Ascii.EqualsIgnoreCase(args[0], "INFO"u8))
             {
-                var percent = 100.0 * Bytes / Math.Max(1, BytesInAll);
+                var (loaded, total) = progress();
+                var percent = 100.0 * loaded / Math.Max(1, total);
                 replies.Bulk(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture,
-                    $"# Persistence\r\nloading:1\r\nloading_total_bytes:{BytesInAll}\r\nloading_loaded_bytes:{Bytes}\r\nloading_loaded_perc:{percent:F2}\r\n")));
+                    $"# Persistence\r\nloading:1\r\nloading_total_bytes:{total}\r\nloading_loaded_bytes:{loaded}\r\nloading_loaded_perc:{percent:F2}\r\n")));
             }
             else
             {

@@ -82,7 +82,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     /// <exception cref="LoadStoppedException">It has completed.</exception>
     public async Task LoadAsync(string path, bool isAppendOnly, TlsMaterial? tls, Task? stop)
     {
-        await using var listener = await LoadingListener.StartAsync(options, tls, log);
+        var progress = new LoadProgress(Bytes: 0, BytesInAll: 0);
+        await using var listener = await LoadingListener.StartAsync(options, tls, () => Volatile.Read(ref progress), log);
         Log.LoadingRedisFiles(log, path);
         var level = options.LevelHold == 0 ? ClusterLevel.OfThisProgram : Math.Min(options.LevelHold, ClusterLevel.OfThisProgram);
         var nextLineMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
@@ -112,7 +113,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
                 throw new LoadStoppedException();
             }
 
-            (listener.Bytes, listener.BytesInAll) = (bytes, bytesInAll);
+            Volatile.Write(ref progress, new LoadProgress(bytes, bytesInAll));
             if (Environment.TickCount64 >= nextLineMs)
             {
                 nextLineMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;

@@ -262,8 +262,8 @@ public sealed class Store : IDisposable
     /// </summary>
     public WriteView BeginBatch()
     {
-        _replayWarmer?.Look(Disk);
         Flusher.WaitForRoom();
+        _replayWarmer?.BeginBatch(Disk);
         _scope.ThrowIfFailed();
         _batchLock.Enter();
         _isBatchOpen = true;
@@ -309,6 +309,7 @@ public sealed class Store : IDisposable
         _writer.End();
         _published.Publish(state, engineState);
         active.Items.Sweep(state.Sequence);
+        _replayWarmer?.EndBatch();
         Flusher.NoteBatch(active, active.RecordBytes - _bytesBeforeBatch);
         _isBatchOpen = false;
         _batchLock.Exit();

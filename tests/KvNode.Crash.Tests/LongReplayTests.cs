@@ -1,0 +1,56 @@
+using System.Net.Sockets;
+using KvNode.Raft.Transport;
+using KvNode.Testing;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary>A start whose replay takes long. A slow sync of the log stands for a long one.</summary>
+public sealed class LongReplayTests : IDisposable
+{
+    private readonly TempDirectory _directory = new("replay");
+
+    public LongReplayTests()
+    {
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = Data });
+        using var client = node.Connect();
+        Assert.Equal("+OK", client.Text("SET", "key", "kept"));
+        node.Kill9();
+    }
+
+    private string Data => _directory.Sub("data");
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public void ClientsGetLoadingMeanwhileAndMembersGetNoReply()
+    {
+        using var node = StartSlowly(new FaultControl(_directory, Data, "raft"), syncMs: 600_000);
+        using var client = node.Connect();
+        Assert.Equal("-LOADING Redis is loading the dataset in memory", client.Text("SET", "key", "never"));
+        Assert.Contains("loading:1", client.Text("INFO"), StringComparison.Ordinal);
+
+        using var member = new TcpClient("127.0.0.1", node.Port);
+        member.GetStream().Write(PeerMagic.Value);
+        Assert.Equal(-1, member.GetStream().ReadByte());
+        node.Kill9();
+    }
+
+    [Fact]
+    public void TheNodeTakesItsPortOverAtTheEnd()
+    {
+        var faults = new FaultControl(_directory, Data, "raft");
+        using var node = StartSlowly(faults, syncMs: 2000);
+        faults.Set("");
+        node.WaitUntilReady(TimeSpan.FromMinutes(1));
+        using var client = node.Connect();
+        Assert.Equal("kept", client.Call("GET", "key").Text);
+    }
+
+    private NodeProcess StartSlowly(FaultControl faults, int syncMs)
+    {
+        faults.Set($"fsync=delay:{syncMs}");
+        var node = NodeProcess.Spawn(new NodeOptions { DataDirectory = Data, Environment = faults.Environment }, Ports.Free());
+        _ = node.LogWith("Replaying the log");
+        return node;
+    }
+}
