@@ -13,7 +13,7 @@ namespace KvNode.Storage.Snapshots;
 /// this object's own, which alone writes to the new files. The store may be read and written meanwhile, but no batch may
 /// be in progress during <see cref="Commit"/>.</para>
 /// <para>Memory: about 65 MiB and twice the largest value or member, whatever the snapshot's size. Disk: the new state beside the
-/// old one.</para>
+/// old one, and until its end a second copy of the indexes of expiry.</para>
 /// <para>An <see cref="IOException"/> (damaged, not as the manifest says, disk full) ends this install; the store is as
 /// before and another install may be begun. A <see cref="Native.SyncFailedException"/> must end the process.</para>
 /// </remarks>
@@ -22,9 +22,8 @@ public sealed class StoreInstall : IDisposable
     private const long MapBytesFloor = 1L << 30;
     private const int ValueBytesFirst = 64 * 1024;
 
-    // Memory for keys that expire; each is an object of its own.
-    private const long ExpiringBytesMax = 32L * 1024 * 1024;
-    private const int ObjectBytes = 40;
+    // Memory for the records of each of the two indexes of expiry.
+    private const int SorterBytes = 16 * 1024 * 1024;
 
     // Both ends block a thread of their own, so neither needs the thread pool to go on.
     private static readonly PipeOptions s_pipeOptions = new(
@@ -47,10 +46,9 @@ public sealed class StoreInstall : IDisposable
     // Null: all values stay as they come.
     private ValueCompressor? _compressor;
 
-    // Keys for the index of expiry, and their memory.
-    private readonly List<byte[]> _expiring = [];
-    private readonly List<byte[]> _timed = [];
-    private long _expiringBytes;
+    // The records for the index of keys that expire, and for that of members. They go into the store last.
+    private readonly RecordSorter _expiring;
+    private readonly RecordSorter _timed;
 
     // The new tables so far.
     private DatabaseTables _databases = DatabaseTables.First;
@@ -75,6 +73,8 @@ public sealed class StoreInstall : IDisposable
         _store = store;
         _manifest = manifest;
         _directory = directory;
+        _expiring = new RecordSorter(directory, SorterBytes);
+        _timed = new RecordSorter(directory, SorterBytes);
         _diskOptions = store.Options.OfDisk() with
         {
             MapBytesFloor = Math.Min(store.Options.MapBytes, MapBytesFloor),
@@ -193,6 +193,8 @@ public sealed class StoreInstall : IDisposable
         finally
         {
             _pipe.Reader.Complete();
+            _expiring.Dispose();
+            _timed.Dispose();
             _value = _itemName = [];
         }
     }
@@ -210,7 +212,8 @@ public sealed class StoreInstall : IDisposable
             LoadKey(reader, writer);
         }
 
-        WriteExpiring(writer);
+        WriteIndex(writer, Tables.Expiry, _expiring);
+        WriteIndex(writer, Tables.Items, _timed);
 
         // The snapshot is verified to its end. Only now does the new state say what it is.
         writer.Defer(last => WriteState(last, reader.Header));
@@ -271,12 +274,12 @@ public sealed class StoreInstall : IDisposable
         var info = reader.Info with { EndMs = times.EndMs };
         if (info.AbsentAtMs != 0)
         {
-            AddExpiring(writer, _expiring, ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, reader.Key)], info.AbsentAtMs, table, reader.Key).ToArray());
+            _expiring.Add(ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, reader.Key)], info.AbsentAtMs, table, reader.Key).ToArray());
         }
 
         if (times.IndexedMs(info.ExpireAtMs) is not 0 and var indexedMs)
         {
-            AddExpiring(writer, _timed, TimedIndex.NameEntry(indexedMs, table, reader.Key));
+            _timed.Add(TimedIndex.NameEntry(indexedMs, table, reader.Key));
         }
 
         if (isUserKey)
@@ -295,32 +298,12 @@ public sealed class StoreInstall : IDisposable
         }
     }
 
-    private void AddExpiring(InstallWriter writer, List<byte[]> records, byte[] record)
+    private static void WriteIndex(InstallWriter writer, int table, RecordSorter records)
     {
-        records.Add(record);
-        _expiringBytes += ObjectBytes + record.Length;
-        if (_expiringBytes > ExpiringBytesMax)
+        foreach (var record in records.Sort())
         {
-            WriteExpiring(writer);
+            writer.PutIndexed(table, record.Span);
         }
-    }
-
-    /// <summary>Puts keys into the indexes of expiry. Keys that come together expire at any time: a commit for each few of them would write most
-    /// pages of the index again.</summary>
-    private void WriteExpiring(InstallWriter writer)
-    {
-        foreach (var (table, records) in new[] { (Tables.Expiry, _expiring), (Tables.Items, _timed) })
-        {
-            records.Sort(KeyComparer.Instance);
-            foreach (var key in records)
-            {
-                writer.PutIndexed(table, key);
-            }
-
-            records.Clear();
-        }
-
-        _expiringBytes = 0;
     }
 
     /// <summary>A string goes into chunks if it is long, or if its zeros would take room that they do not take at the sender.</summary>

@@ -40,7 +40,7 @@ public sealed class StoreInstallMemoryTests : IDisposable
         Assert.True(view.Exists(CountedSource.KeyAt(Keys - 1)));
     }
 
-    /// <summary>Keys that come together expire at any time: each commit used to write most of the index of expiry again.</summary>
+    /// <summary>Keys that come together expire at any time, so each batch of them would write most of the index of expiry again.</summary>
     [Fact]
     public void KeysThatExpireAreNotWrittenManyTimes()
     {
@@ -51,7 +51,9 @@ public sealed class StoreInstallMemoryTests : IDisposable
         using var install = StoreInstall.Begin(store, NamedState.Manifest(header));
         var before = WrittenBytes();
         Install(stream, install);
-        Assert.InRange(WrittenBytes() - before, 0, 2 * store.Status.FileBytes);
+        Assert.InRange(WrittenBytes() - before, 0, store.LiveBytes * 13 / 10);
+        using var view = store.OpenView();
+        Assert.Equal((ulong)Keys, (ulong)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries);
     }
 
     private static void Install(SnapshotStream stream, StoreInstall install)
