@@ -19,6 +19,7 @@ public sealed class WriteBack(SafeFileHandle file)
 
     private readonly StepSize _size = new();
     private long _dirtyBytes;
+    private bool? _isOnOverlay;
     private TimeSpan _lastStep;
 
     /// <inheritdoc cref="DiskShare.Step" path="/param[@name='urgency']"/>
@@ -78,6 +79,13 @@ public sealed class WriteBack(SafeFileHandle file)
     {
         var began = Stopwatch.GetTimestamp();
         var error = PageCache.WriteDirtyPages(file);
+
+        // An overlay's file has no pages of its own, so that call finds nothing to write, and succeeds. The overlay passes only a sync on to the real file.
+        if (error == 0 && (_isOnOverlay ??= FileSystemStatus.Of(file).IsOverlay))
+        {
+            Libc.SyncData(file, Name);
+        }
+
         _lastStep = Stopwatch.GetElapsedTime(began);
         return error;
     }

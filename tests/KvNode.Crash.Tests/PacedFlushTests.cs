@@ -47,6 +47,27 @@ public sealed class PacedFlushTests : IDisposable
             }
         });
 
+    /// <summary>The flush's first sync fails, so the file shows how much the flush had written by then.</summary>
+    [Fact]
+    public void OnAnOverlayEachStepIsASync()
+    {
+        var data = _directory.Sub("data");
+        var faults = new FaultControl(_directory, data, "kv-flush");
+        faults.Set("fs=overlay fsync=EIO");
+        using (var node = NodeProcess.Start(Options(data) with { Environment = faults.Environment }))
+        {
+            using var client = node.Connect(TimeSpan.FromSeconds(60));
+            Assert.Equal(":1", client.Text("EVAL", $"for i = 1, {2 * Keys} do redis.call('SET', 'k' .. i, ARGV[1]) end return 1", "0", new string('v', ValueBytes)));
+            client.Send("RAFTSHRINKLOG");
+            Assert.Equal(ExitCodes.SyncFailed, node.WaitForExit());
+        }
+
+        Assert.InRange(new FileInfo(Path.Combine(data, "lmdb", "data.mdb")).Length, 0, 2 * Keys * ValueBytes * 3 / 4);
+        using var again = NodeProcess.Start(Options(data));
+        using var reader = again.Connect();
+        Assert.Equal($":{2 * Keys}", reader.Text("DBSIZE"));
+    }
+
     private static NodeOptions Options(string data) => new() { DataDirectory = data, Arguments = ["--wal-segment-size", "1mb", "--compression", "false"] };
 
     private static void FlushUnderJournal(string data, string journal)

@@ -15,6 +15,7 @@
  *   meta=ENOSPC                  only writes through a descriptor with O_DSYNC fail, as LMDB writes its meta page
  *   bridge=EIO, ENOSPC or short  as write=, only for a pwrite whose first page the file holds already
  *   writeback=EIO                sync_file_range fails
+ *   fs=overlay                   fstatfs names overlayfs
  *   allocate=ENOSPC              fallocate and posix_fallocate fail
  *   ftruncate=EIO                ftruncate fails
  *   open=EMFILE                  open fails
@@ -31,11 +32,13 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -173,6 +176,15 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
 {
     REAL(int, "sync_file_range", int, off64_t, off64_t, unsigned);
     return decide_for(fd, "writeback=", "sync_file_range") == FAIL ? -1 : real(fd, offset, count, flags);
+}
+
+int fstatfs(int fd, struct statfs *status)
+{
+    REAL(int, "fstatfs", int, struct statfs *);
+    int is_overlay = strstr(read_control(), "fs=overlay") && fd_is_ours(fd);
+    int result = real(fd, status);
+    if (result == 0 && is_overlay) status->f_type = OVERLAYFS_SUPER_MAGIC;
+    return result;
 }
 
 static int is_bridge(int fd, const void *data, size_t count, off_t offset)

@@ -11,6 +11,9 @@ public readonly unsafe record struct FileSystemStatus(long Type, long TotalBytes
     /// <summary>It is known to write a block of a file where the block is. A copy-on-write file system does not, and an overlay may hide one.</summary>
     public bool WritesInPlace => Type is EXT4_SUPER_MAGIC or XFS_SUPER_MAGIC;
 
+    /// <summary>The pages of its files belong to another file system below it, as in a container's own file system.</summary>
+    public bool IsOverlay => Type == OVERLAYFS_SUPER_MAGIC;
+
     /// <returns>After an error: an unknown type without space.</returns>
     public static FileSystemStatus Of(SafeFileHandle file)
     {

@@ -116,6 +116,7 @@ public static class Linux
     public const int offsetof_statfs__f_bavail = 32;
     public const int offsetof_statfs__f_frsize = 72;
     public const long EXT4_SUPER_MAGIC = 0xEF53;
+    public const long OVERLAYFS_SUPER_MAGIC = 0x794C7630;
     public const long XFS_SUPER_MAGIC = 0x58465342;
 
     public const int EFD_CLOEXEC = 0x80000;
