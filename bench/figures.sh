@@ -3,7 +3,7 @@
 #
 # It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values cost counts feed search vectors latency large etcd cache shards failover disk restart compression zones
+# With names, it measures and writes only these parts: values cost counts feed search vectors latency large etcd cache shards failover disk restart waits compression zones
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
@@ -13,7 +13,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values cost counts feed search vectors latency large etcd cache shards failover disk restart compression zones"
+all_parts="values cost counts feed search vectors latency large etcd cache shards failover disk restart waits compression zones"
 parts=${*:-$all_parts}
 
 measure() { # part [variable=value...] command...
@@ -39,6 +39,7 @@ measure_all() {
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
     measure disk bench/disk.sh "${DISK_ROWS:-full 128mb 10m-100b 10m-1kb 10m-128mb setex zadd hset three}"
     measure restart bench/disk.sh restart restart-1gb empty
+    measure waits BASELINE= bench/waits.sh
     measure compression bench/compression.sh
     measure zones BASELINE= bench/zones.sh
 }
@@ -81,7 +82,7 @@ write_part() { # part
             ;;
         cost) table cost 1 | place cpu ;;
         counts) table counts 1 "" "ZADD|ZRANGE" | place counts ;;
-        search | vectors | disk | zones) table "$1" 1 | place "$1" ;;
+        search | vectors | disk | waits | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
         latency) table latency 2 "1 2 3 5 7" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
