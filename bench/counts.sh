@@ -29,8 +29,8 @@ ROWS=${ROWS:-node leader}
 CLIENTS=${CLIENTS:-50}
 REQUESTS=${REQUESTS:-8000}
 PROFILES=${PROFILES:-}
-loads=${*:-get-1 set-1 get-16 set-16 zadd-16 zrange-16 evalsha-16}
-rows+=$further_rows
+loads=${*:-get-1 set-1 get-16 set-16 zadd-16 zrange-16 evalsha-16 brpop-1 xreadgroup-1 connect-1 set_outside-16}
+rows+=$further_rows$counted_rows
 perf_events=instructions:u,raw_syscalls:sys_enter
 export LOCKSTEP=$work/lockstep
 
@@ -155,15 +155,32 @@ add_subscribers() { # channel, whose digits are their number
     await "the subscriptions" grep -q ready "$work/listeners.log"
 }
 
+# Valkey has no feeds, so it counts a plain SET.
+prepare_load() { # server load command...
+    case $2 in
+        publish_to_*) add_subscribers "$4" ;;
+        xreadgroup-*) ask "$leader" xgroup create events workers 0 mkstream >/dev/null ;;
+        set_outside-*) ! is_kvnode "$1" || ask "$leader" feed create feed other: values >/dev/null ;;
+    esac
+}
+
+end_load() { # server load
+    case $2 in
+        publish_to_*) stop listeners TERM ;;
+        xreadgroup-*) ask "$leader" del events >/dev/null ;;
+        set_outside-*) ! is_kvnode "$1" || ask "$leader" feed drop feed >/dev/null ;;
+    esac
+}
+
 count_loads() { # server [counter]
     local counter=${2:-} load row is_counted
     for load in $loads; do
         read -ra row < <(row_of "$load")
         is_counted=false
-        [[ $load != publish_to_* ]] || add_subscribers "${row[5]}"
+        prepare_load "$1" "$load" "${row[@]:4}"
         for _ in 1 2 3; do $is_counted || count_load "$1" "${row[@]}"; done
         $is_counted || give_up "each try of $load met a garbage collection: lower REQUESTS"
-        [[ $load != publish_to_* ]] || stop listeners TERM
+        end_load "$1" "$load"
     done
 }
 

@@ -33,6 +33,14 @@ PUBLISH      400000 16 1 PUBLISH channel $value
 PUBLISH_to_100 40000 16 1 PUBLISH channel100 $value
 "
 
+# Only counts.sh runs these, because they need steps (native/rounds.c) or a feed. A request is one pass through all steps.
+counted_rows="
+BRPOP       0  1 1 BRPOP jobs 600 & LPUSH jobs $value
+XREADGROUP  0  1 1 XREADGROUP GROUP workers __client_n__ COUNT 1 BLOCK 600000 STREAMS events > & XADD events __round_no__-* job $value ; XACK events workers __round_no__-__client_n__
+connect     0  1 $KEYS RECONNECT ; AUTH default password ; GET key:__rand_int__
+SET_outside 0 16 $KEYS SET key:__rand_int__ $value
+"
+
 load_names() { awk 'NF {print tolower($1) "-" $3}' <<<"$rows" | xargs; }
 
 row_of() { awk -v wanted="$1" 'tolower($1) "-" $3 == wanted' <<<"$rows"; } # one of load_names

@@ -5,17 +5,22 @@
 // In a round, each client sends one pipeline. The next round begins when all replies are there, and all threads of the processes sleep.
 // A number below KEYS replaces each __rand_int__. LAST is an inline command that follows the last round.
 //
+// COMMAND may have several steps, each of which is sent as a round is. The word ";" ends a step. "&" ends one that blocks: further connections send
+// it, and get their replies after the next step. The step RECONNECT closes each connection and opens another.
+// __round_no__ becomes a number that grows with each round, and __client_n__ the number of the client.
+//
 // It warms up, prints "ready", and waits for a line of input. After the load it prints "GATE_CALLS GATE_SLEEPS MALLOC_BYTES", and waits for another line.
 #include "load.h"
 #include "lockstep.h"
 #include <glob.h>
 #include <limits.h>
 
-enum { PATIENCE_SECONDS = 120, WARM_ROUNDS = 2, NUMBER_DIGITS = 12 };
+enum { PATIENCE_SECONDS = 120, WARM_ROUNDS = 2, NUMBER_DIGITS = 12, LOAD_ROUNDS_MAX = 1000000 };
 
 static struct lockstep *shared;
-static struct connection *connections;
-static long clients, pipeline, keys;
+static struct connection *connections, *waiters;
+static long clients, pipeline, keys, round_number;
+static int port;
 static char *processes, **command;
 static int command_words;
 
@@ -80,30 +85,84 @@ static void expect_replies(struct connection *c, long count) {
     if (at != end) fail("there are more replies than requests");
 }
 
-static void put_command(struct connection *c) {
-    char *at = c->out + c->out_bytes, number[32];
-    c->out_bytes += sprintf(at, "*%d\r\n", command_words);
-    for (int i = 0; i < command_words; i++) {
-        if (c->out_bytes + strlen(command[i]) + FRAME_BYTES > BUFFER_BYTES) fail("the pipeline is too long");
-        c->out_bytes += sprintf(c->out + c->out_bytes, "$%zu\r\n%s\r\n", strlen(command[i]), command[i]);
-    }
-    while ((at = strstr(at, "__rand_int__"))) {
-        sprintf(number, "%0*lu", NUMBER_DIGITS, draw() % keys);
-        memcpy(at, number, NUMBER_DIGITS);
+static void fill_in(char *at, const char *mark, long number) {
+    char digits[32];
+    while ((at = strstr(at, mark))) {
+        sprintf(digits, "%0*lu", NUMBER_DIGITS, number < 0 ? draw() % keys : number);
+        memcpy(at, digits, NUMBER_DIGITS);
     }
 }
 
-static void run_round(void) {
+static void put_command(struct connection *c, long client, char **words, int count) {
+    char *at = c->out + c->out_bytes;
+    c->out_bytes += sprintf(at, "*%d\r\n", count);
+    for (int i = 0; i < count; i++) {
+        if (c->out_bytes + strlen(words[i]) + FRAME_BYTES > BUFFER_BYTES) fail("the pipeline is too long");
+        c->out_bytes += sprintf(c->out + c->out_bytes, "$%zu\r\n%s\r\n", strlen(words[i]), words[i]);
+    }
+    fill_in(at, "__rand_int__", -1);
+    fill_in(at, "__round_no__", round_number);
+    fill_in(at, "__client_n__", client);
+}
+
+static struct connection *connect_patiently(void) {
+    int poller = epoll_create1(0);
+    struct connection *all = connect_all(port, clients, poller);
+    for (long i = 0; i < clients; i++) setsockopt(all[i].socket, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){PATIENCE_SECONDS, 0}, sizeof(struct timeval));
+    close(poller);
+    return all;
+}
+
+static void open_gate(void) {
+    shared->is_sending = 0;
+    syscall(SYS_futex, &shared->is_sending, FUTEX_WAKE, INT_MAX);
+}
+
+static void reconnect(void) {
     shared->is_sending = 1;
     for (struct connection *c = connections; c < connections + clients; c++) {
-        for (long i = 0; i < pipeline; i++) put_command(c);
+        close(c->socket);
+        free(c->in);
+        free(c->out);
+    }
+    free(connections);
+    connections = connect_patiently();
+    open_gate();
+}
+
+static void send_step(struct connection *senders, char **words, int count) {
+    shared->is_sending = 1;
+    for (struct connection *c = senders; c < senders + clients; c++) {
+        for (long i = 0; i < pipeline; i++) put_command(c, c - senders, words, count);
         send_out(c, MSG_DONTWAIT);
         if (c->out_bytes) fail("a socket did not take its whole pipeline");
     }
-    shared->is_sending = 0;
-    syscall(SYS_futex, &shared->is_sending, FUTEX_WAKE, INT_MAX);
-    for (long i = 0; i < clients; i++) expect_replies(connections + i, pipeline);
+    open_gate();
+}
+
+static int is_word(int at, const char *word) { return at >= 0 && at < command_words && !strcmp(command[at], word); }
+
+static void run_step(int first, int end) {
+    if (is_word(first, "RECONNECT")) {
+        reconnect();
+    } else if (is_word(end, "&")) {
+        waiters = waiters ?: connect_patiently();
+        send_step(waiters, command + first, end - first);
+    } else {
+        send_step(connections, command + first, end - first);
+        for (long i = 0; i < clients; i++) expect_replies(connections + i, pipeline);
+        for (long i = 0; i < clients && is_word(first - 1, "&"); i++) expect_replies(waiters + i, pipeline);
+    }
     wait_for_sleep();
+}
+
+static void run_round(void) {
+    round_number++;
+    for (int first = 0, end = 0; end <= command_words; end++) {
+        if (end < command_words && !is_word(end, ";") && !is_word(end, "&")) continue;
+        run_step(first, end);
+        first = end + 1;
+    }
 }
 
 static void run_inline(const char *line) {
@@ -140,8 +199,9 @@ int main(int argc, char **argv) {
 
     shared = map_lockstep();
     random_state = shared->loads++;
-    connections = connect_all(atoi(argv[1]), clients, epoll_create1(0));
-    for (long i = 0; i < clients; i++) setsockopt(connections[i].socket, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){PATIENCE_SECONDS, 0}, sizeof(struct timeval));
+    round_number = shared->loads * LOAD_ROUNDS_MAX;
+    port = atoi(argv[1]);
+    connections = connect_patiently();
     step_clocks();
     for (int i = 0; i < WARM_ROUNDS; i++) run_round();
     run_inline(last);
