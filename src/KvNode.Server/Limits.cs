@@ -84,6 +84,12 @@ internal static class Limits
     /// <summary>Each of them counts at least so much.</summary>
     public const int WokenCommandBytesMin = 4096;
 
+    /// <summary>A socket loop chooses among the waiting clients while they and their keys are at most so many. Beyond that the thread pool does.</summary>
+    public const int LoopLookItemsMax = 1024;
+
+    /// <summary>A woken write with a longer reply goes on with the thread pool. Up to this length, it has counted as much in its wave.</summary>
+    public const int LoopReplyBytesMax = WokenCommandBytesMin;
+
     /// <summary>A node looks for pushes only in batches up to this size, so a blocked client does not slow down bulk writes.</summary>
     public const int PreviewedBytesMax = 64 * KiB;
 

@@ -112,7 +112,12 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             return null;
         }
 
-        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog, Connection = connection };
+        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count)
+        {
+            Input = connection.Backlog,
+            Connection = connection,
+            Loop = connection.Socket?.Loop,
+        };
         waiter.Sink = new WaitingReply(services, connection, reader, waiter) { Login = connection.Login };
         waiter.Refusal = () => EndIfClientLeft(waiter) ?? (client.Login.IsUnrestricted ? null : RefusalOf(command));
         return waiter;
@@ -203,7 +208,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         using var wait = new ClientWait(client.Info, () => !waiter.HasMissed);
         using var ended = wait.Ended.UnsafeRegister(_ => services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
         client.EndForbiddenWait();
-        var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
+        var hasLooked = isFresh || waiter.IsOver ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
             : new Timer(NodeWork.Guard(_ => _ = TimeOutAsync(waiter, hasLooked)), state: null, milliseconds, Timeout.Infinite);
         var reply = await waiter.Reply;

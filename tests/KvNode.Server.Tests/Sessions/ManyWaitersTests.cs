@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -12,6 +13,7 @@ public sealed class ManyWaitersTests : IDisposable
     private readonly LoneNode _node = new();
     private int _looks;
     private int _proposed;
+    private volatile bool _hasProposedOnLoop;
 
     public void Dispose() => _node.Dispose();
 
@@ -63,14 +65,32 @@ public sealed class ManyWaitersTests : IDisposable
         Assert.All(replies, static reply => Assert.True(reply.Length > EntryBytes));
     }
 
-    private Waiter Block(string command, int keyAt)
+    /// <summary>A hop to the pool costs a job more than its commands. But a loop serves other clients too, so it takes only short work.</summary>
+    [Theory]
+    [InlineData(3, 100, true, true)]
+    [InlineData(3, Limits.LoopReplyBytesMax, true, false)]
+    [InlineData(Limits.LoopLookItemsMax, 100, false, true)]
+    public async Task OnlyAShortLookAndAShortReplyRunOnTheLoop(int clients, int jobBytes, bool looksOnLoop, bool repliesOnLoop)
+    {
+        using var client = _node.Connect();
+        var waiters = Enumerable.Range(0, clients).Select(_ => Block("BLPOP list 0", keyAt: 1, SocketLoop.At(0))).ToList();
+        Assert.True(SpinWait.SpinUntil(() => waiters.TrueForAll(static waiter => waiter.IsBlocked) && !_node.Services.Waiting.IsLooking, TimeSpan.FromMinutes(1)));
+        var isReplyOnLoop = waiters[0].Reply.ContinueWith(
+            static _ => SocketLoop.CurrentIndex == 0, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        _ = client.Run($"RPUSH list {new string('v', jobBytes)}");
+        Assert.Equal(repliesOnLoop, await isReplyOnLoop.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken));
+        Assert.Equal(looksOnLoop, _hasProposedOnLoop);
+    }
+
+    private Waiter Block(string command, int keyAt, SocketLoop? loop = null)
     {
         byte[][] args = [.. command.Split(' ').Select(Wire.Bytes)];
         Assert.True(CommandTable.Default.TryFind(args[0], out var spec));
-        var waiter = new Waiter(spec, Counting(spec.Wait!), args, keyAt, keys: 1) { IsFresh = true };
+        var waiter = new Waiter(spec, Counting(spec.Wait!), args, keyAt, keys: 1) { IsFresh = true, Loop = loop };
         waiter.Sink = new WaiterReplies(_node.Services.Waiting, waiter);
         waiter.Refusal = () =>
         {
+            _hasProposedOnLoop = SocketLoop.CurrentIndex >= 0;
             _ = Interlocked.Increment(ref _proposed);
             return null;
         };

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Server.Execution;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
 
@@ -7,7 +8,8 @@ namespace KvNode.Server.Sessions;
 /// <param name="firstKey">The first of its keys among the arguments.</param>
 internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int firstKey, int keys)
 {
-    private readonly TaskCompletionSource<byte[]> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    // The session goes on within the call that completes it, so End leaves that call to another stack.
+    private readonly TaskCompletionSource<byte[]> _ended = new();
 
     public CommandSpec Spec { get; } = spec;
 
@@ -87,13 +89,16 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>It reserves the memory of a long reply.</summary>
     public ClientConnection? Connection { get; init; }
 
+    /// <summary>The loop of its connection; null: it has no socket.</summary>
+    public SocketLoop? Loop { get; init; }
+
     /// <summary>The answer if the command that runs finds nothing; null: it goes on waiting.</summary>
     public byte[]? LastWord { get; set; }
 
     public bool IsOver { get; private set; }
 
-    /// <summary>The client's reply.</summary>
-    public Task<byte[]> Reply => _reply.Task;
+    /// <summary>The client's reply. It completes a moment after <see cref="IsOver"/>.</summary>
+    public Task<byte[]> Reply => _ended.Task;
 
     /// <summary>The command for one key alone. The other keys must not matter meanwhile.</summary>
     public byte[][] ArgsFor(WaitedKey key)
@@ -107,9 +112,18 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
         return words;
     }
 
+    /// <summary>A worker that has got a short job goes on with its loop, which sends the reply and will receive its next command anyway. All other
+    /// waits end on the pool. One event can end thousands of them, and <see cref="WaiterRuns"/> queues its next wave behind the long replies there.</summary>
     public void End(byte[] reply)
     {
         IsOver = true;
-        _reply.SetResult(reply);
+        if (Loop is not null && Spec is WriteCommand && reply.Length <= Limits.LoopReplyBytesMax && WaitingClients.IsFound(reply))
+        {
+            Loop.Post(new LoopWork(bytes => _ended.SetResult((byte[])bytes!), reply));
+        }
+        else
+        {
+            NodeWork.Queue(_ended.SetResult, reply);
+        }
     }
 }

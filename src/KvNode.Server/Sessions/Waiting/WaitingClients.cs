@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
+using KvNode.Sockets;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -40,6 +41,9 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     private long _lastNumber;
     private volatile int _count;
     private bool _isRunning;
+
+    // The loop of the client that came last.
+    private volatile SocketLoop? _loop;
 
     // A bit for the length, modulo 64, of each key that has had dependents since the last idle moment. Most writes of strings need no lock so.
     private ulong _dependedLengths;
@@ -89,6 +93,7 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
         lock (_lock)
         {
             _ = Interlocked.Increment(ref _count);
+            _loop = waiter.Loop;
             var group = waiter.Rule.Queue?.Invoke(waiter.Args);
             for (var i = 0; i < waiter.Keys.Length; i++)
             {
@@ -349,7 +354,7 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
         }
 
         // This thread may be a socket loop, and the writes may never pause.
-        NodeWork.Queue(this);
+        LookLater();
     }
 
     /// <summary>Everything but "there was nothing": a null at the top of the reply.</summary>
@@ -482,7 +487,29 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
             _isRunning = true;
         }
 
-        NodeWork.Queue(this);
+        LookLater();
+    }
+
+    /// <summary>A short look runs in a loop's next pass. That wakes no thread of the pool, and the chosen pops share a log entry and its sync with the
+    /// pushes of that pass. A look at many clients, or one that may wait for the disk, would hold up the loop's other connections.</summary>
+    private void LookLater()
+    {
+        if (_loop is { } loop && IsLookShort())
+        {
+            loop.Post(new LoopWork(static waiting => ((INodeWorkItem)waiting!).Run(), this));
+        }
+        else
+        {
+            NodeWork.Queue(this);
+        }
+    }
+
+    private bool IsLookShort()
+    {
+        lock (_lock)
+        {
+            return _count + _keys.Count <= Limits.LoopLookItemsMax && !_store.HasColdPages;
+        }
     }
 
     // Under the lock.
