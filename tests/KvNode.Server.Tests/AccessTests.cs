@@ -1,4 +1,5 @@
 using System.Net;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Server.Sessions;
@@ -326,7 +327,7 @@ public sealed class AccessTests
         using var installed = target.Store.OpenView();
         var users = new UserDirectory();
         users.Load(installed);
-        Assert.True(users.Find("ann"u8)!.Rights.Accepts("pw"u8));
+        Assert.True(users.Find("ann"u8)!.Rights.Accepts(PasswordHash.Of("pw"u8)));
         Assert.Equal(2, users.All.Count());
         Assert.Equal(live.Bytes, users.Bytes);
         Assert.Equal(0, installed.Count);

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
@@ -31,7 +32,7 @@ public sealed class AclFileTests : IDisposable
             File.WriteAllBytes(FilePath, encoding.GetBytes(text));
             var users = AclFile.Read(FilePath);
             Assert.Equal(["default", "b"], users.Select(static user => user.Name));
-            Assert.True(users[0].Rights.Accepts("pä"u8));
+            Assert.True(users[0].Rights.Accepts(PasswordHash.Of("pä"u8)));
             Assert.True(users[0].Rights is { IsUnrestricted: true, IsOpen: false });
         }
     }
@@ -40,7 +41,7 @@ public sealed class AclFileTests : IDisposable
     public void APasswordKeepsItsBytes()
     {
         File.WriteAllText(FilePath, "user a on >\"pä#\"\n", Encoding.Latin1);
-        Assert.True(AclFile.Read(FilePath)[0].Rights.Accepts(Encoding.Latin1.GetBytes("\"pä#\"")));
+        Assert.True(AclFile.Read(FilePath)[0].Rights.Accepts(PasswordHash.Of(Encoding.Latin1.GetBytes("\"pä#\""))));
     }
 
     [Theory]

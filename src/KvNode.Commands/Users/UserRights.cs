@@ -142,9 +142,10 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     public static bool HasBlanks(string text) => text.AsSpan().ContainsAny(Blanks);
 
     /// <summary>Takes as long for each password.</summary>
-    public bool Accepts(ReadOnlySpan<byte> password)
+    /// <param name="passwordHash">See <see cref="PasswordHash.Of(ReadOnlySpan{byte})"/>.</param>
+    public bool Accepts(string passwordHash)
     {
-        var hash = Encoding.ASCII.GetBytes(PasswordHash.Of(password));
+        var hash = Encoding.ASCII.GetBytes(passwordHash);
         var isKnown = HasNoPassword;
         foreach (var own in _passwords)
         {

@@ -75,12 +75,13 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
     {
         var user = Users.Find(name) ?? User.Nobody;
-        if (Users.IsPending || !user.Rights.Accepts(password))
+        var hash = PasswordHash.Of(password);
+        if (Users.IsPending || !user.Rights.Accepts(hash))
         {
             return false;
         }
 
-        Become(user, PasswordHash.Of(password));
+        Become(user, hash);
         if (Info.IsMonitor || IsSubscriber)
         {
             // No later change of the former user reaches this connection.
