@@ -266,7 +266,7 @@ internal static class Limits
     /// <summary>The first pooled array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass.</summary>
     public const int SocketSendBytesMin = 16 * KiB;
 
-    /// <summary>Each further array, and so the most that is sent at a time.</summary>
+    /// <summary>Each further array. A reply of this length or more goes to the socket without a copy, as far as that takes it.</summary>
     public const int SocketSendBytesMax = 64 * KiB;
 
     /// <summary>How long the handshake of TLS may take, in milliseconds.</summary>

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using KvNode.Testing;
 using Microsoft.AspNetCore.Connections;
@@ -83,6 +84,36 @@ public sealed class SocketConnectionTests : IDisposable
         await _connection!.DisposeAsync().AsTask().WaitAsync(Patience);
         var received = await receiving.WaitAsync(Patience);
         Assert.True(sent.AsSpan().SequenceEqual(received));
+    }
+
+    [Fact]
+    public async Task ADirectSendPassesNoEarlierByte()
+    {
+        Connect(loops: 1);
+        var direct = (IDirectOutput)Output;
+        Assert.Equal(1, direct.SendDirectly("a"u8));
+        Output.Write("b"u8);
+        Assert.Equal(0, direct.SendDirectly("x"u8));
+
+        // Bytes that are flushed within a pass wait for its end.
+        var sent = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Loop.Post(new LoopWork(
+            _ =>
+            {
+                _ = Output.FlushAsync().AsTask();
+                sent.SetResult(direct.SendDirectly("y"u8));
+            },
+            State: null));
+        Assert.Equal(0, await sent.Task.WaitAsync(Patience));
+        await _connection!.DisposeAsync().AsTask().WaitAsync(Patience);
+        Assert.Equal("ab"u8.ToArray(), await ReceiveToEndAsync().WaitAsync(Patience));
+    }
+
+    [Fact]
+    public void AnotherThreadSendsNothingDirectlyWithSeveralLoops()
+    {
+        Connect(loops: 3);
+        Assert.Equal(0, ((IDirectOutput)Output).SendDirectly("a"u8));
     }
 
     /// <summary>As in BLPOP: the session holds its bytes, and does not read. More is behind them than the socket's own buffer takes.</summary>

@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using KvNode.Server.Sessions;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Hosting;
@@ -8,7 +9,7 @@ namespace KvNode.Server.Hosting;
 /// completed, and the bytes are dropped.</remarks>
 /// <param name="sendsOnLoop">Other threads leave their sends to the socket's loop. False: they send themselves.</param>
 /// <param name="onStalled">Told, under the writer's lock, when <see cref="IsStalled"/> has become true.</param>
-internal sealed class SocketWriter(PolledSocket socket, bool sendsOnLoop, Action onStalled) : PipeWriter
+internal sealed class SocketWriter(PolledSocket socket, bool sendsOnLoop, Action onStalled) : PipeWriter, IDirectOutput
 {
     private readonly Lock _lock = new();
     private readonly ByteQueue _unsent = new();
@@ -58,6 +59,28 @@ internal sealed class SocketWriter(PolledSocket socket, bool sendsOnLoop, Action
             }
 
             return _unsent.Due < Limits.SocketOutputBytesMax || _isCancelled ? new(TakeResult()) : _wait.Begin(cancellationToken);
+        }
+    }
+
+    public int SendDirectly(ReadOnlySpan<byte> bytes)
+    {
+        lock (_lock)
+        {
+            if (_unsent.Due + _unsent.Unflushed > 0 || _isCompleted || _isBroken || (sendsOnLoop && !socket.Loop.IsCurrent))
+            {
+                return 0;
+            }
+
+            try
+            {
+                return socket.TrySend(bytes);
+            }
+            catch (IOException)
+            {
+                // The next flush drops the bytes, and closes the socket.
+                _isBroken = true;
+                return 0;
+            }
         }
     }
 
