@@ -184,6 +184,12 @@ internal static class Limits
     /// <summary>With room for fewer connections than this, those that have not said who they are have to go, oldest first.</summary>
     public const int AcceptRoomMin = 8;
 
+    /// <summary>The first loop accepts so many connections of one end point in a row. Its other sockets come next.</summary>
+    public const int AcceptsPerPassMax = 32;
+
+    /// <summary>A node that stops waits so long for the connections that it has aborted.</summary>
+    public static readonly TimeSpan AbortPatience = TimeSpan.FromSeconds(1);
+
     /// <summary>With no room at all, another of them has to go each time so many milliseconds have passed.</summary>
     public const int AcceptPauseMilliseconds = 10;
 

@@ -15,7 +15,7 @@ public interface ISocketEvents
 }
 
 /// <summary>
-/// A connected socket that never blocks. It takes and gives what it can at once, and says when it can again, on the thread of its
+/// A socket that never blocks. It takes and gives what it can at once, and says when it can again, on the thread of its
 /// <see cref="SocketLoop"/>.
 /// </summary>
 /// <remarks>One thread at a time receives, one at a time sends, any thread closes. When the connection is broken or closed, every
@@ -182,8 +182,12 @@ public sealed class PolledSocket
 
         _socket.Dispose();
 
-        // Not here: the caller may hold what the waiting code needs.
-        NodeWork.Queue(Loop.Scope, static socket => socket.Tell(isWritable: true, isReadable: true), this);
+        // Not here: the caller may hold what the waiting code needs. The end of the loop's pass spares a thread of the pool.
+        var tell = new LoopWork(static socket => ((PolledSocket)socket!).Tell(isWritable: true, isReadable: true), this);
+        if (!Loop.IsCurrent || !SocketLoop.TrySendWithPass(tell))
+        {
+            NodeWork.Queue(Loop.Scope, static work => work.Run(), tell);
+        }
     }
 
     internal void OnEvents(Epoll.Events events)

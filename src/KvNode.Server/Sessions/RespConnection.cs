@@ -13,7 +13,7 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>Kestrel hands over each accepted connection here; all error policy of connections is here too.</summary>
+/// <summary>The listener hands over each accepted connection here; all error policy of connections is here too.</summary>
 /// <param name="peers">Takes over the connections of other nodes; null when there are none, and all are clients'.</param>
 internal sealed class RespConnection(SessionServices services, ClientList clients, ILogger log, IPeerAcceptor? peers = null)
     : ConnectionHandler
@@ -128,7 +128,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     {
         var channel = new AcceptedPeer(connection);
         KeepAlive(connection.Features.Get<IConnectionSocketFeature>()?.Socket, PeerKeepAliveSeconds, interval: 1, PeerProbes);
-        var stopping = connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? default;
+        var stopping = connection.Features.Get<ListenerStop>()?.Token ?? default;
         await using var registration = stopping.UnsafeRegister(static channel => ((AcceptedPeer)channel!).Close(), channel);
         try
         {

@@ -8,7 +8,7 @@ namespace KvNode.Server.Hosting;
 /// has to go, so that accepting never stops and another node gets in whatever else connects.
 /// </summary>
 /// <remarks>
-/// A limit on clients alone is not enough: Kestrel accepts faster than connections over the limit are told so and closed,
+/// A limit on clients alone is not enough: a listener accepts faster than connections over the limit are told so and closed,
 /// and a burst of them takes every file descriptor. Without descriptors accepting fails, files cannot be opened, and the
 /// .NET runtime ends the process.
 /// </remarks>

@@ -2,24 +2,17 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands;
 using KvNode.Server.Sessions;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Hosting.Server.Features;
-using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Options;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Kestrel as a listener for RESP connections, without the rest of a web server.</summary>
+/// <summary>The end points at which one handler serves RESP connections.</summary>
 internal sealed class Listener : IAsyncDisposable
 {
-    private readonly KestrelServer _server;
+    private readonly ConnectionServer _server;
     private readonly ClientList _clients;
     private readonly CarriedConnections _carried;
 
-    private Listener(KestrelServer server, ClientList clients, ConnectionLimiter room, CarriedConnections carried)
+    private Listener(ConnectionServer server, ClientList clients, ConnectionLimiter room, CarriedConnections carried)
     {
         _carried = carried;
         _server = server;
@@ -34,9 +27,7 @@ internal sealed class Listener : IAsyncDisposable
     public string Address => Addresses[0];
 
     /// <summary>All of them; a Unix socket by its path.</summary>
-    public IReadOnlyList<string> Addresses =>
-        [.. _server.Features.Get<IServerAddressesFeature>()!.Addresses
-            .Select(static address => address.Replace("http://", "", StringComparison.Ordinal).Replace("unix:", "", StringComparison.Ordinal))];
+    public IReadOnlyList<string> Addresses => _server.Addresses;
 
     /// <summary>Before anything is made on disk: a node that nobody can reach must not begin a cluster.</summary>
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
@@ -45,7 +36,7 @@ internal sealed class Listener : IAsyncDisposable
         using var socket = new Socket(endPoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         if (endPoint.AddressFamily == AddressFamily.InterNetworkV6)
         {
-            // As Kestrel does.
+            // As the listening socket will have it.
             socket.DualMode = true;
         }
 
@@ -141,7 +132,7 @@ internal sealed class Listener : IAsyncDisposable
         var stopping = _server.StopAsync(grace.Token);
         while (!stopping.IsCompleted)
         {
-            // Kestrel goes on waiting for them, and without the timer it never aborts them.
+            // The server goes on waiting for them, and without the timer it never aborts them.
             if (_carried.Count > 0 && Room.Taken == _carried.Count && !grace.IsCancellationRequested)
             {
                 return;
@@ -151,7 +142,6 @@ internal sealed class Listener : IAsyncDisposable
         }
 
         await stopping;
-        _server.Dispose();
     }
 
     public async ValueTask DisposeAsync() => await StopAsync();
@@ -159,30 +149,8 @@ internal sealed class Listener : IAsyncDisposable
     private static async Task<Listener> ListenAsync(
         EndPoint[] endPoints, RespConnection connections, ClientList clients, ConnectionLimiter room, TlsConnections? tls, UnixFileMode socketMode)
     {
-        var server = await StartServerAsync(endPoints, connections.OnConnectedAsync, new SocketTransport(room, connections.Loops, socketMode), tls);
+        var server = await ConnectionServer.StartAsync(endPoints, connections.OnConnectedAsync, new SocketTransport(room, connections.Loops, socketMode), tls);
         return new Listener(server, clients, room, connections.Carried);
-    }
-
-    public static async Task<KestrelServer> StartServerAsync(EndPoint[] endPoints, Func<ConnectionContext, Task> serve, SocketTransport transport, TlsConnections? tls)
-    {
-        var options = new KestrelServerOptions();
-        foreach (var endPoint in endPoints)
-        {
-            options.Listen(endPoint, listen =>
-            {
-                _ = listen.Use(SocketTransport.KeepScope);
-                if (tls is not null && endPoint is not UnixDomainSocketEndPoint)
-                {
-                    _ = listen.Use(next => connection => tls.OnConnectedAsync(connection, next));
-                }
-
-                listen.Run(serve);
-            });
-        }
-
-        var server = new KestrelServer(Options.Create(options), transport, NullLoggerFactory.Instance);
-        await server.StartAsync(new NoRequests(), CancellationToken.None);
-        return server;
     }
 
     /// <summary>Listens at the address, or says which one could not be listened on.</summary>
@@ -196,18 +164,6 @@ internal sealed class Listener : IAsyncDisposable
         catch (Exception e) when (e is IOException or SocketException)
         {
             throw new ListenException(address.ToString(), e);
-        }
-    }
-
-    /// <summary>Kestrel wants somebody for HTTP requests. None gets so far.</summary>
-    private sealed class NoRequests : IHttpApplication<object>
-    {
-        public object CreateContext(IFeatureCollection contextFeatures) => this;
-
-        public Task ProcessRequestAsync(object context) => Task.CompletedTask;
-
-        public void DisposeContext(object context, Exception? exception)
-        {
         }
     }
 }

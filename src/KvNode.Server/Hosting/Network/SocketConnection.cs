@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>An accepted socket as Kestrel sees it: a <see cref="SocketReader"/>, a <see cref="SocketWriter"/>, and the end of both.</summary>
+/// <summary>An accepted socket: a <see cref="SocketReader"/>, a <see cref="SocketWriter"/>, and the end of both.</summary>
 internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSocketFeature, ISocketEvents
 {
     private readonly ConnectionLimiter _room;
@@ -20,6 +20,7 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
     /// <param name="loops">The number of the node's loops.</param>
     /// <exception cref="IOException">The socket cannot be polled; it is closed.</exception>
     public SocketConnection(Socket socket, ConnectionLimiter room, int loops)
+        : base(id: "") // Nobody reads the id, and a random one costs a system call.
     {
         _room = room;
         Socket = socket;
@@ -47,7 +48,7 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         _output.Abort();
     }
 
-    /// <summary>Sends what is unsent, closes, and makes room for another connection. Kestrel calls it once.</summary>
+    /// <summary>Sends what is unsent, closes, and makes room for another connection. Its server calls it once.</summary>
     public override async ValueTask DisposeAsync()
     {
         _socket.Loop.Scope.Enter();
@@ -55,11 +56,11 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         {
             await _input.CompleteAsync();
             await _output.CompleteAsync();
+            if (!_output.Ended.IsCompleted)
+            {
+                await AwaitLastRepliesAsync();
+            }
 
-            // The session is over, so nobody else cuts off a client that does not take its last replies.
-            await using var patience = new Timer(
-                NodeWork.Guard(static socket => ((PolledSocket)socket!).Close()), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
-            await _output.Ended;
             await _receiving;
             _closed.Dispose();
             await base.DisposeAsync();
@@ -73,6 +74,14 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
     void ISocketEvents.OnReadable() => _input.Receive();
 
     void ISocketEvents.OnWritable() => _output.OnWritable();
+
+    /// <summary>The session is over, so nobody else cuts off a client that does not take its last replies.</summary>
+    private async Task AwaitLastRepliesAsync()
+    {
+        await using var patience = new Timer(
+            NodeWork.Guard(static socket => ((PolledSocket)socket!).Close()), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
+        await _output.Ended;
+    }
 
     private async Task TellEndAsync()
     {

@@ -1,7 +1,7 @@
 namespace KvNode.Server.Hosting;
 
 /// <summary>
-/// How .NET polls the sockets that are left to it: those that listen, and those to servers other than nodes.
+/// How .NET polls the sockets that are left to it: those to servers other than nodes.
 /// The switches are read once, when the first socket of the process is made, so <see cref="Prepare"/> is the first line of the program.
 /// </summary>
 internal static class SocketEngine
@@ -9,7 +9,7 @@ internal static class SocketEngine
     private const string InlineCompletions = "DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS";
     private const string ThreadCount = "DOTNET_SYSTEM_NET_SOCKETS_THREAD_COUNT";
 
-    /// <summary>The AWS SDK renews the credentials of a machine or a container with blocking calls on the pool, which also accepts connections.</summary>
+    /// <summary>The AWS SDK renews the credentials of a machine or a container with blocking calls on the pool, which also runs handshakes and timers.</summary>
     private const int SparePoolThreads = 2;
 
     public static void Prepare()

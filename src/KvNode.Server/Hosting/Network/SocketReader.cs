@@ -17,7 +17,9 @@ internal sealed class SocketReader(PolledSocket socket, Func<bool> isOutputStall
 
     private readonly Lock _lock = new();
     private readonly PipeWait<ReadResult> _wait = new();
-    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The close of the connection goes on within the call that completes it, so that call is never under the lock.
+    private readonly TaskCompletionSource _ended = new();
 
     // Invariant: _start <= _start + _examined <= _end.
     private byte[] _bytes = [];
@@ -242,8 +244,12 @@ internal sealed class SocketReader(PolledSocket socket, Func<bool> isOutputStall
         room.Add(_backlog.Unflushed);
         _backlog.Flush();
 
-        // The socket tells of its end again when the backlog is taken, and only then the reader hears of it.
-        _ = received == 0 && _ended.TrySetResult();
+        if (received == 0 && !_ended.Task.IsCompleted)
+        {
+            // The socket tells of its end again when the backlog is taken, and only then the reader hears of it.
+            socket.Loop.Post(new LoopWork(static ended => ((TaskCompletionSource)ended!).TrySetResult(), _ended));
+        }
+
         return received > 0 && socket.HasMore;
     }
 

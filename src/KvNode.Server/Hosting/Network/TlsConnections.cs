@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Security.Authentication;
 using KvNode.Raft.Transport;
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
 
 namespace KvNode.Server.Hosting;
@@ -25,6 +26,8 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
 
     public async Task OnConnectedAsync(ConnectionContext connection, ConnectionDelegate next)
     {
+        // The loop that has accepted the connection serves other clients, and the options of a handshake copy certificates.
+        await SocketLoop.LeaveAsync();
         var plain = connection.Transport;
         var carrier = new DuplexStream(plain);
         await using var stream = new SslStream(carrier);

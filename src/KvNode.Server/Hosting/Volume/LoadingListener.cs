@@ -6,7 +6,6 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
 using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace KvNode.Server.Hosting;
 
@@ -19,7 +18,7 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
     private const int CommandBytesMax = 64 * 1024;
 
     private readonly CancellationTokenSource _stop = new();
-    private KestrelServer _server = null!;
+    private ConnectionServer _server = null!;
 
     // Client libraries know Redis's words.
     private static ReadOnlySpan<byte> Loading => "LOADING Redis is loading the dataset in memory"u8;
@@ -41,7 +40,7 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
         var tls = material is null ? null : new TlsConnections(material, log, peers: null) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         var room = new ConnectionLimiter(OpenFiles.ClientsAllowed(options.MaxClients, OpenFiles.Max(), options.Threads));
         var listener = new LoadingListener(progress);
-        listener._server = await Listener.StartServerAsync([.. endPoints], listener.ServeAsync, new SocketTransport(room, loops: 1, options.UnixSocketMode), tls);
+        listener._server = await ConnectionServer.StartAsync([.. endPoints], listener.ServeAsync, new SocketTransport(room, loops: 1, options.UnixSocketMode), tls);
         return listener;
     }
 
@@ -50,7 +49,6 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
         await _stop.CancelAsync();
         using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
         await _server.StopAsync(grace.Token);
-        _server.Dispose();
         _stop.Dispose();
     }
 
