@@ -10,6 +10,7 @@
 #   PERCENT=100               of each load's requests
 #   PROFILES=...              a directory that gets perf's profile of each load and server
 set -euo pipefail
+# shellcheck source=bench/common.sh
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 KEYS=1000
 COLLECTIONS=0
