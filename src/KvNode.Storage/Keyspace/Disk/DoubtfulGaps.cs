@@ -70,7 +70,16 @@ internal sealed class DoubtfulGaps
         return null;
     }
 
-    public byte[] Encode() => [.. _gaps.SelectMany(static gap => (byte[])[(byte)gap.Tree, .. Encode(gap.Name), .. Encode(gap.Lower), .. Encode(gap.Upper)])];
+    public byte[] Encode()
+    {
+        byte[] bytes = [];
+        foreach (var gap in _gaps)
+        {
+            bytes = [.. bytes, (byte)gap.Tree, .. Encode(gap.Name), .. Encode(gap.Lower), .. Encode(gap.Upper)];
+        }
+
+        return bytes;
+    }
 
     private static byte[] Encode(byte[] name) => [.. ShortNumber.Write(stackalloc byte[ShortNumber.BytesMax], name.Length), .. name];
 
