@@ -396,6 +396,24 @@ public sealed class FlippedBitTests : IDisposable
         ExpectReport(Flip(separator.At + 4, 0), store => Flush(store, StartMs, view => view.SetString([.. separator.Key, (byte)'+'], "1"u8)));
     }
 
+    /// <summary>LMDB's cursor moves to the next leaf after the deletion of a leaf's last record. The branch leads to a value's page there.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ADeletionLeavesNoCursorOnAPageThatIsNoLeaf(bool isCold)
+    {
+        var data = _sound.ToArray();
+        var child = _places.Last(static place => place.Kind == "d branch child" && place.Key.Length == 6);
+        var last = _places.Last(place => place.Kind == "d leaf key" && place.Key.AsSpan().SequenceCompareTo(child.Key) < 0);
+        data.AsSpan(Find("d pointer to own pages", "key002").At, sizeof(int)).CopyTo(data.AsSpan(child.At));
+        ExpectReport(data, store =>
+        {
+            _ = Read(store, static view => $"{view.Exists("key002"u8)}");
+            _ = isCold ? new ColdDisk(store) : null;
+            return Flush(store, StartMs, view => view.Discard(last.Key));
+        });
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(7)]

@@ -1,3 +1,5 @@
+using LightningDB;
+
 namespace KvNode.Storage.Lmdb;
 
 /// <summary>Verifies the pages of one tree that LMDB is about to search or change. It lives as long as the write transaction.</summary>
@@ -93,12 +95,23 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
     public void VerifyDeletion(ReadOnlySpan<byte> key)
     {
         VerifyPlace(key);
+        if (_leaf.IsMissing)
+        {
+            return;
+        }
+
         var needed = _keptBytes * FillDivisor < reader.File.PageBytes ? Siblings.Read : Siblings.CachedOnesRead;
-        if (!_leaf.IsMissing && _siblings < needed)
+        if (_siblings < needed)
         {
             _siblings = needed;
-            ReadSibling(-1);
-            ReadSibling(1);
+            ReadSibling(-1, evenIfCold: needed == Siblings.Read);
+            ReadSibling(1, evenIfCold: needed == Siblings.Read);
+        }
+
+        // After the last record of a leaf, LMDB's cursor moves to the next leaf, and its next search begins there.
+        if (_siblings < Siblings.Read && NameOrder.Compare(key, _leaf[_leaf.Count - 1].Key) >= 0)
+        {
+            ReadSibling(1, evenIfCold: true);
         }
     }
 
@@ -141,18 +154,13 @@ internal sealed class ChangeVerifier(TreeReader reader, GapVerifier gaps, int tr
         }
     }
 
-    /// <summary>The reader checks a page when it reads it first.</summary>
-    private void ReadSibling(int direction)
+    /// <summary>The reader checks a page when it reads it first. One that it has checked may still be no leaf, but the first page of a value.</summary>
+    private void ReadSibling(int direction, bool evenIfCold)
     {
         _sibling.CopyFrom(_path);
-        if (_sibling.Step(direction) != Lookup.Found || reader.File.Checked.Contains(_sibling.Child))
+        if (_sibling.Step(direction) == Lookup.Found && (evenIfCold || reader.IsCached(_sibling.Child)) && !reader.TryRead(_sibling.Child, _sibling.Depth).IsLeaf)
         {
-            return;
-        }
-
-        if (_siblings == Siblings.Read || reader.IsCached(_sibling.Child))
-        {
-            _ = reader.TryRead(_sibling.Child, _sibling.Depth);
+            reader.ThrowDamaged(MDBResultCode.Corrupted);
         }
     }
 }
