@@ -37,18 +37,25 @@ public sealed class RefusedWriteTests : IDisposable
         }
 
         _data.Rot();
-        using (var damaged = restarts ? _data.Start() : _data.Start("--backup-to", Archive))
-        {
-            WriteAroundRefusals(damaged);
-            Assert.Equal(ExitCodes.Success, damaged.Terminate());
-        }
-
         if (restarts)
         {
-            using var later = _data.Start("--backup-to", Archive);
-            using var client = later.Connect();
+            using var unarchived = _data.Start();
+            WriteAroundRefusals(unarchived);
+            Assert.Equal(ExitCodes.Success, unarchived.Terminate());
+        }
+
+        using (var damaged = _data.Start("--backup-to", Archive))
+        {
+            if (!restarts)
+            {
+                WriteAroundRefusals(damaged);
+            }
+
+            // Each start has another port, so the node uploads only once it knows that it is no copy.
+            using var client = damaged.Connect();
             Assert.Equal("+OK", client.Ask("SET the-end 1"));
             Waiting.Until(() => Tool.RunOk(Repository.NodeBinary, ["log", Archive]).Text.Contains("the-end", StringComparison.Ordinal), "the log is not archived", pauseMs: 200);
+            Assert.Equal(ExitCodes.Success, damaged.Terminate());
         }
 
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", Archive, "--data", _data.Sub("restored")]);
