@@ -89,6 +89,7 @@ public sealed class ServiceTests : IDisposable
         _stage.Until("both nodes vote", () => first.Ask("INFO", "raft").Split("voter=1").Length == 3 && File.Exists(second.PathOf("data/position")));
         Assert.Equal("+OK", first.Ask("SET", "key", "value"));
         second.Stop();
+        Assert.True(File.Exists(second.PathOf("data/seats")), "a member that stops right after its join has not stored its seat");
         using (var file = File.OpenHandle(second.PathOf("data/lmdb/data.mdb"), FileMode.Open, FileAccess.Write))
         {
             RandomAccess.Write(file, new byte[8192], 0);

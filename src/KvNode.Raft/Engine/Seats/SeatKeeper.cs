@@ -88,6 +88,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     {
         if (book.IsSeated && host.Members().Addresses.Count > 1)
         {
+            // A member that has joined a moment ago would otherwise have to claim its seat at its next start.
+            StoreOwnSeat();
             StoreHeld(host.Held.Encode());
         }
     }
@@ -115,12 +117,17 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
             return;
         }
 
+        StoreOwnSeat();
+        StoreHeld(await host.AskCoreAsync(core => host.Held.Update(core).Encode()));
+    }
+
+    private void StoreOwnSeat()
+    {
         _ = TryStore(() => book.TryChange(state =>
         {
             var isStored = state.Own.Address == book.Address && state.Directory == book.Directory && !state.IsVouchedFor;
             return isStored ? null : state with { Own = state.Own with { Address = book.Address }, Directory = book.Directory, IsVouchedFor = false };
         }));
-        StoreHeld(await host.AskCoreAsync(core => host.Held.Update(core).Encode()));
     }
 
     /// <summary>A node with a full disk must run on. The next round tries again.</summary>
