@@ -21,7 +21,7 @@ internal readonly ref struct RefusedWrite
 
     public required Exception Damage { get; init; }
 
-    /// <summary>It came from the server that the cluster replicates. The refusal has ordered a full sync.</summary>
+    /// <summary>The write came from the server that the cluster replicates. The refusal has ordered a full sync.</summary>
     public required bool IsOfPrimary { get; init; }
 }
 

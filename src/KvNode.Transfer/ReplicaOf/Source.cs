@@ -105,7 +105,7 @@ internal sealed class SourceState
     /// <summary>Null: the cluster has its own data.</summary>
     public Source? Current => _current;
 
-    /// <summary>It is on while the cluster has a source.</summary>
+    /// <summary>This switch is on while the cluster has a source.</summary>
     public FeatureSwitch InUse { get; } = new();
 
     /// <summary>How often somebody has told the cluster whom to follow, or nobody, as far as this node knows. Any thread.</summary>

@@ -146,6 +146,6 @@ internal sealed class FieldExpiry : IFeature
     private static byte[] Encode(List<ExpiredKey> keys) =>
         CommandArgs.Encode(["FIELDS.EXPIRE"u8.ToArray(), .. keys.SelectMany(static key => (byte[][])[CommandNumbers.Text(key.Database), key.Key])]);
 
-    /// <summary>It takes no lock, because the apply thread calls it too. A timer that has been disposed ignores the change.</summary>
+    /// <summary>Sets the timer without a lock, because the apply thread calls this too. A timer that has been disposed ignores the change.</summary>
     private void WaitFor(long milliseconds) => _ = _timer?.Change(TimeSpan.FromMilliseconds(milliseconds), Timeout.InfiniteTimeSpan);
 }

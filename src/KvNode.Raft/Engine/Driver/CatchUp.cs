@@ -26,7 +26,7 @@ internal sealed class CatchUp(DriverOptions options, Action<string> inform)
 
     public bool WantsGoal => !IsDone && _goal is null;
 
-    /// <summary>It has taken longer than a proposal may wait, or its pace shows that it will. Any thread.</summary>
+    /// <summary>Catching up has taken longer than a proposal may wait, or its pace shows that it will. Any thread.</summary>
     public bool IsLoading(long now) => now >= Volatile.Read(ref _loadingFrom);
 
     public void Hear(ulong commit, long now) => _goal ??= (commit, now);

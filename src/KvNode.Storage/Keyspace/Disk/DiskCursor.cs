@@ -39,7 +39,7 @@ internal sealed class DiskCursor(DiskReader reader, int table) : IDisposable
     /// <summary>A walk for a thread that others wait for ends after so many links: 2 MiB of names.</summary>
     public const int PromptLinksMax = 4096;
 
-    // Such a walk also ends where it would read a longer value only to verify the name, because it may meet hundreds of these values.
+    // A walk that others wait for also ends where it would read a longer value only to verify the name, because it may meet hundreds of these values.
     private const int PromptValueBytesMax = 32 * 1024;
 
     private readonly DiskReader _reader = reader;

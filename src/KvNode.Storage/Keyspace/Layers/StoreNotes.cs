@@ -38,7 +38,7 @@ internal sealed class StoreNotes
         set => ItemTimesInUse.IsOn = value;
     }
 
-    /// <summary>It is on as <see cref="HoldsItemTimes"/> is.</summary>
+    /// <summary>The switch behind <see cref="HoldsItemTimes"/>. It starts the timer that removes expired fields.</summary>
     public FeatureSwitch ItemTimesInUse { get; } = new();
 
     /// <summary>False: no key or member in any view ever expires.</summary>
