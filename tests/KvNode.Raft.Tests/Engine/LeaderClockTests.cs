@@ -252,6 +252,30 @@ public sealed class LeaderClockTests
         Assert.InRange(_clock.Read(_now) - _clock.OffsetMs - Start - Elapsed, -1, 1);
     }
 
+    /// <summary>Ticks come at any fraction of a millisecond, and some turns read the clock late.</summary>
+    [Fact]
+    public void TheTimeOfASingleNodeIsNeverAheadOfItsClockAndSoonCloseToIt()
+    {
+        const long FractionNs = 300_000;
+        var random = new Random(1);
+        var behind = 0;
+        BeginWithOffsets(voters: 1);
+        for (var tick = 0; tick < 10_000; tick++)
+        {
+            _now += TickNs + random.Next(1_000_000);
+            var lateNs = tick % 100 == 0 ? 3_000_000 : 0;
+            _clock.Hear(1, WallMs(_now + lateNs), _now, _round, lateNs);
+            _ = _clock.Correct(Voters(1), _now);
+            var readAt = _now + random.Next(1_000_000);
+            Assert.InRange(_clock.Read(readAt) - WallMs(readAt), -1, 0);
+            behind += _clock.Read(readAt) < WallMs(readAt) ? 1 : 0;
+        }
+
+        Assert.InRange(behind, 0, 100);
+
+        static long WallMs(long nowNs) => Start + ((nowNs - 5_000_000_000 + FractionNs) / 1_000_000);
+    }
+
     [Fact]
     public void AWallTimeHasTwoMomentsAfterAStepBackAndOneIfItWasSkipped()
     {

@@ -10,6 +10,7 @@ namespace KvNode.Raft.Engine;
 /// </summary>
 /// <remarks>Within a turn.</remarks>
 /// <param name="clockMs">See <see cref="DriverParts.ClockMs"/>.</param>
+/// <param name="now">See <see cref="DriverParts.Now"/>.</param>
 /// <param name="warn">Gets a warning for the log.</param>
 internal sealed class ClusterTime(
     RaftCore core,
@@ -21,6 +22,7 @@ internal sealed class ClusterTime(
     ApplyStage apply,
     IReplicatedStateMachine machine,
     Func<long> clockMs,
+    Func<long>? now,
     Action<string> warn)
 {
     /// <summary>The leader moves the time of an idle log at most this often.</summary>
@@ -84,7 +86,7 @@ internal sealed class ClusterTime(
         // Nobody may have written for long: then the log is behind the time that the last leader told.
         var isRunning = view.ClockOffsetMs != 0;
         var toldMs = isRunning ? view.ClockOffsetMs + (time.Now / 1_000_000) : 0;
-        _clock.Hear(core.NodeId, clockMs(), time.Now);
+        HearOwnClock(round: 0);
         _clock.Begin(Math.Max(loggedMs, toldMs), isRunning, steps, cluster.Membership, time.Now);
         (_loggedOffsetMs, _lastStep) = (steps.OffsetMs, default);
         PollClocks();
@@ -96,7 +98,7 @@ internal sealed class ClusterTime(
     /// <summary>At each tick.</summary>
     public void Correct()
     {
-        _clock.Hear(core.NodeId, clockMs(), time.Now, round: ulong.MaxValue);
+        HearOwnClock(round: ulong.MaxValue);
         if (!core.IsLeader)
         {
             return;
@@ -164,6 +166,13 @@ internal sealed class ClusterTime(
         {
             _clock.BeginPoll(core.AskPeers(), time.Now);
         }
+    }
+
+    /// <summary>The turn may have begun a while ago. By that moment the clock would seem ahead, and draw the time beyond itself.</summary>
+    private void HearOwnClock(ulong round)
+    {
+        var wallMs = clockMs();
+        _clock.Hear(core.NodeId, wallMs, time.Now, round, lateNs: (now?.Invoke() ?? time.Now) - time.Now);
     }
 
     private void ShowClock() => view.ClockOffsetMs = _clock.Read(time.Now) - (time.Now / 1_000_000);

@@ -66,14 +66,15 @@ internal sealed class LeaderClock
 
     /// <summary>A node told its clock.</summary>
     /// <param name="round">The node read its clock after it had got this round of this leader. 0: the message may have any age.</param>
-    public void Hear(ulong node, long clockMs, long nowNs, ulong round = 0)
+    /// <param name="lateNs">The clock was read up to so long after <paramref name="nowNs"/>.</param>
+    public void Hear(ulong node, long clockMs, long nowNs, ulong round = 0, long lateNs = 0)
     {
         if (clockMs <= 0)
         {
             return;
         }
 
-        var reading = new Reading(clockMs - (nowNs / NsPerMs), nowNs);
+        var reading = new Reading((Math.Min(clockMs, long.MaxValue / NsPerMs) * NsPerMs) - nowNs - lateNs, nowNs);
         _heard[node] = reading;
 
         // A pause within a turn makes each clock of that turn seem ahead. So only a later turn can confirm the doubt.
@@ -98,7 +99,7 @@ internal sealed class LeaderClock
     public void Begin(long knownMs, bool isRunning, ClockSteps steps, Membership members, long nowNs)
     {
         OffsetMs = steps.OffsetMs;
-        var gapMs = Math.Max(0, ErrorMs(_heard, knownMs, members, nowNs, HeardMsMax));
+        var gapMs = Math.Max(0, ErrorNs(_heard, knownMs * NsPerMs, members, nowNs, HeardMsMax) / NsPerMs);
         if (gapMs >= StepMs && members.Level >= ClockSteps.Level)
         {
             var correctionMs = steps.CorrectionIn(gapMs);
@@ -113,7 +114,7 @@ internal sealed class LeaderClock
     }
 
     /// <summary>The time now.</summary>
-    public long Read(long nowNs) => (_timeNs + (nowNs - _atNs)) / NsPerMs;
+    public long Read(long nowNs) => TimeNs(nowNs) / NsPerMs;
 
     /// <summary>A pause of this process earns no correction and no step: the clocks in the messages that have waited seem to be behind by all of it.</summary>
     public void SkipPause(long nowNs)
@@ -128,7 +129,7 @@ internal sealed class LeaderClock
     {
         var elapsedNs = nowNs - _atNs;
         (_timeNs, _atNs) = (_timeNs + elapsedNs, nowNs);
-        var errorMs = NoteError(members, nowNs);
+        var errorNs = NoteError(members, nowNs);
         var hasOffset = members.Level >= ClockSteps.Level;
         var stepMs = hasOffset ? PolledStep(members, nowNs) : LastingStep(members, nowNs);
         IsLeftAhead = !hasOffset && (stepMs < 0 || (IsLeftAhead && _far.Sign < 0));
@@ -145,9 +146,11 @@ internal sealed class LeaderClock
             _timeNs += stepMs * NsPerMs;
             _far = default;
         }
-        else if (!hasOffset || _far.Sign == 0)
+        else if ((!hasOffset || _far.Sign == 0) && errorNs is > 0 or <= -NsPerMs)
         {
-            _timeNs += Math.Clamp(Math.Clamp(errorMs, -StepMs, StepMs) * NsPerMs, -elapsedNs / CorrectionParts, elapsedNs / CorrectionParts);
+            // A clock tells whole milliseconds, so it may be up to one later than it says. The time approaches it from below. A time that
+            // is ahead by a fraction would give stream IDs from the future, and a Redis replica would replace such a time of delivery.
+            _timeNs += Math.Clamp(errorNs, -elapsedNs / CorrectionParts, elapsedNs / CorrectionParts);
         }
 
         NoteDoubt(members, nowNs);
@@ -156,13 +159,17 @@ internal sealed class LeaderClock
 
     private static int FarSign(long errorMs) => Math.Abs(errorMs) < StepMs ? 0 : Math.Sign(errorMs);
 
+    private long TimeNs(long nowNs) => _timeNs + (nowNs - _atNs);
+
     /// <summary>Measures the error by all that was heard, and ends a poll that is too old or was about another error.</summary>
+    /// <returns>The error in nanoseconds.</returns>
     private long NoteError(Membership members, long nowNs)
     {
-        var errorMs = ErrorMs(_heard, Read(nowNs), members, nowNs, HeardMsMax);
-        if (FarSign(errorMs) != _far.Sign)
+        var errorNs = ErrorNs(_heard, TimeNs(nowNs), members, nowNs, HeardMsMax);
+        var sign = FarSign(errorNs / NsPerMs);
+        if (sign != _far.Sign)
         {
-            _far = (FarSign(errorMs), nowNs);
+            _far = (sign, nowNs);
             _poll = null;
         }
 
@@ -171,7 +178,7 @@ internal sealed class LeaderClock
             _poll = null;
         }
 
-        return errorMs;
+        return errorNs;
     }
 
     private void NoteDoubt(Membership members, long nowNs)
@@ -191,12 +198,12 @@ internal sealed class LeaderClock
     /// <summary>Only fresh readings count: a member that went down with a wrong clock must not make a majority with one whose clock goes wrong later.</summary>
     private long ConfirmedError(Dictionary<ulong, Reading> readings, Membership members, long nowNs)
     {
-        var errorMs = ErrorMs(readings, Read(nowNs), members, nowNs, FreshMsMax);
+        var errorMs = ErrorNs(readings, TimeNs(nowNs), members, nowNs, FreshMsMax) / NsPerMs;
         return FarSign(errorMs) == _far.Sign ? errorMs : 0;
     }
 
     /// <summary>How far the clocks of a majority of the voters are ahead of a time's wall time; negative: behind. 0: no majority is on one side.</summary>
-    private long ErrorMs(Dictionary<ulong, Reading> readings, long timeMs, Membership members, long nowNs, long heardMsMax)
+    private long ErrorNs(Dictionary<ulong, Reading> readings, long timeNs, Membership members, long nowNs, long heardMsMax)
     {
         var voters = members.VoterSpan;
         if (_sorted.Length != voters.Length)
@@ -205,16 +212,16 @@ internal sealed class LeaderClock
         }
 
         // A clock that was not heard counts as one that agrees.
-        var lead = timeMs - OffsetMs - (nowNs / NsPerMs);
+        var leadNs = timeNs - (OffsetMs * NsPerMs) - nowNs;
         for (var i = 0; i < voters.Length; i++)
         {
-            _sorted[i] = readings.TryGetValue(voters[i], out var heard) && nowNs - heard.HeardAtNs <= heardMsMax * NsPerMs ? heard.Lead - lead : 0;
+            _sorted[i] = readings.TryGetValue(voters[i], out var heard) && nowNs - heard.HeardAtNs <= heardMsMax * NsPerMs ? heard.LeadNs - leadNs : 0;
         }
 
         Array.Sort(_sorted);
         return voters.Length == 0 ? 0 : Math.Clamp(0, _sorted[(voters.Length - 1) / 2], _sorted[voters.Length / 2]);
     }
 
-    /// <param name="Lead">A node's clock minus the monotonic clock, in milliseconds.</param>
-    private readonly record struct Reading(long Lead, long HeardAtNs);
+    /// <param name="LeadNs">A node's clock minus the monotonic clock.</param>
+    private readonly record struct Reading(long LeadNs, long HeardAtNs);
 }

@@ -65,7 +65,7 @@ internal sealed class RaftDriver
         Commits = new CommitWatch(options, pending);
         _time = new TurnTime(options, View, now);
         _cluster = new OwnCluster(_core, _links, parts.AddressOf);
-        _clock = new ClusterTime(_core, _cluster, _time, View, _arena, _persist, parts.Apply, machine, parts.ClockMs, parts.Warn);
+        _clock = new ClusterTime(_core, _cluster, _time, View, _arena, _persist, parts.Apply, machine, parts.ClockMs, parts.Now, parts.Warn);
         _applier = new ApplyScheduler(options, parts.Apply, machine, _mailbox, pending);
         _retention = new LogRetention(options, _core, _cluster, View, parts.Log, _arena, _persist, machine, _links, parts.Snapshots);
         _handover = new LeaderHandover(options, _core, _cluster, _time, _persist, machine, _links, parts.Warn, parts.Inform);
