@@ -98,21 +98,16 @@ counters() { # pid
     cat "/proc/$1"/task/*/status 2>/dev/null | awk '/^voluntary_ctxt_switches:/ {sum += $2} END {print sum}'
 }
 
-# perf gives up if a thread ends while it attaches. That costs only this turn's profile.
-stop_perf() {
-    if kill -0 "${pid[perf]}" 2>/dev/null; then stop perf INT; else unset 'pid[perf]'; fi
-}
-
 # A load that writes pays for its flush.
 measure_load() { # load server requests turn
     local before after
     aim_at "$2"
-    [ -z "$PROFILES" ] || launch perf perf record -q -e cpu-clock -g -p "${pid[$leader]}" -o "$PROFILES/$2-$1"
+    start_perf "$leader" "$2-$1"
     read -ra before < <(counters "${pid[$leader]}")
     run_load "$1" "${port[$leader]}" "$3" "$4" || give_up "the load $1 failed at $2"
     uses_tls "$1" || flush "$2"
     read -ra after < <(counters "${pid[$leader]}")
-    [ -z "$PROFILES" ] || stop_perf
+    stop_perf
     [ "$4" = 0 ] || echo "$2,$1,$3,$((after[0] - before[0])),$((after[1] - before[1]))" >>"$results"
 }
 

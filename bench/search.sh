@@ -33,8 +33,6 @@ record() { # row figure
     say "  $server: $1: $2"
 }
 
-release_stores() { [ -z "${pid[cache]:-}" ] || { stop cache TERM && rm "$work/cache.log"; }; }
-
 start_empty() {
     release_stores
     stop_server "$server"

@@ -235,6 +235,18 @@ hold_stores() { # [server]
     grep -q held "$work/cache.log" || { say "bench: the stores are not locked in the page cache: $(<"$work/cache.log")"; unset 'pid[cache]'; }
 }
 
+release_stores() { [ -z "${pid[cache]:-}" ] || { stop cache TERM && rm "$work/cache.log"; }; }
+
+# Only with PROFILES, the directory for the file.
+start_perf() { # node file
+    [ -z "${PROFILES:-}" ] || launch perf perf record -q -e cpu-clock -g -p "${pid[$1]}" -o "$PROFILES/$2"
+}
+
+# perf gives up if a thread ends while it attaches. That costs only this profile.
+stop_perf() {
+    if kill -0 "${pid[perf]:-none}" 2>/dev/null; then stop perf INT; else unset 'pid[perf]'; fi
+}
+
 take_snapshot() {
     ask "$leader" raftsnapshot >/dev/null
     await "the end of the snapshot" info_is "$leader" persistence rdb_bgsave_in_progress 0

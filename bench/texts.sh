@@ -1,0 +1,117 @@
+#!/usr/bin/env bash
+# Queries among texts of 100 words: CPU time beside Lucene.Net, and beside a SINTERCARD of Valkey on two sets with a member for each text.
+#
+#   KVNODE=... BASELINE=...   the programs; without KVNODE, that of ./build.sh release
+#   SERVERS="kvnode valkey"   and baseline, if BASELINE is set
+#   LUCENE=...                the program of bench/LucenePeer, which the script builds otherwise; "no" leaves it out
+#   TEXTS=16000
+#   PROFILES=...              a directory that gets perf's profile of each row and server
+set -euo pipefail
+# shellcheck source=bench/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+KEYS=${TEXTS:-16000}
+COLLECTIONS=0
+. bench/stores.sh
+. bench/workloads.sh
+
+SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline }valkey}
+LUCENE=${LUCENE:-}
+PROFILES=${PROFILES:-}
+baseline_files=baseline
+export KVNODE_SCRUB_INTERVAL=0
+
+table="
+write   HSET of a text, a tag and a number
+both    two common words
+phrase  the same as a phrase
+newest  the newest ten of all
+tag     the newest ten of a tag that half have
+any     any of three common words
+sets    SINTERCARD of two sets
+"
+
+cpu_ns() { "$work/threadtime" "${pid[$server]}" | awk 'NR == 1 {print $2}'; }
+
+# The command sets "requests".
+measure() { # row matches command...
+    local before
+    start_perf "$server" "$server-$1"
+    before=$(cpu_ns)
+    "${@:3}" >/dev/null || give_up "the load $1 failed at $server"
+    echo "$server $1 $((($(cpu_ns) - before) / requests / 1000)) $2" >>"$results"
+    stop_perf
+}
+
+# The leader's steps and the flush are a part of a write's cost.
+add_texts() {
+    local commit=''
+    requests=$KEYS
+    "$work/documents" post 0 "$KEYS" | ask "$server" --pipe --pipe-timeout 0
+    until info_is "$server" raft raft_commit_index "$commit"; do
+        commit=$(info "$server" raft raft_commit_index)
+        sleep 1.5
+    done
+    flush "$server"
+}
+
+# The batches grow until two seconds have passed.
+repeat() { # command...
+    local end=$((SECONDS + 2)) batch=1
+    for ((requests = 0; SECONDS <= end; requests += batch)); do
+        batch=$((requests / 2 + 1))
+        ask "$server" -r $batch "$@"
+    done
+}
+
+query() { measure "$1" "$(ask "$server" "${@:2}" | sed -n 1p)" repeat "${@:2}"; } # row command...
+
+measure_node() {
+    ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
+    measure write "$KEYS" add_texts
+    hold_stores
+    query both ft.search docs 'word1 word2' nocontent
+    query phrase ft.search docs '"word1 word2"' nocontent
+    query newest ft.search docs '*' sortby created desc nocontent
+    query tag ft.search docs '@color:{c1}' sortby created desc nocontent
+    query any ft.search docs 'word1|word2|word3' nocontent
+    release_stores
+}
+
+measure_sets() {
+    awk -v n="$KEYS" 'BEGIN {for (i = 0; i < n; i++) printf "sadd a doc:%d\r\nsadd b doc:%d\r\n", i, i}' | ask "$server" --pipe >/dev/null
+    query sets sintercard 2 a b
+}
+
+# Each cell has the CPU time. A program that finds other matches than the first one ends the run.
+print_table() {
+    awk -v servers="$SERVERS $([ "$LUCENE" = no ] || echo lucene)" '
+        NR == FNR { if (NF) { rows[++count] = $1; $1 = ""; titles[count] = substr($0, 2) } next }
+        $2 in matches && matches[$2] != $4 { print "bench: " $1 " has other matches for " $2 >"/dev/stderr"; failed = 1 }
+        { cells[$2, $1] = $3; matches[$2] = $4 }
+        END { columns = split(servers, names, " "); head = "| request | matches |"; rule = "| --- | --- |"
+              for (s = 1; s <= columns; s++) { head = head " " names[s] ", CPU µs |"; rule = rule " --- |" }
+              print head; print rule
+              for (r = 1; r <= count; r++) {
+                  line = "| " titles[r] " | " matches[rows[r]] " |"
+                  for (s = 1; s <= columns; s++) line = line " " cells[rows[r], names[s]] " |"
+                  print line }
+              exit failed }' - "$results" <<<"$table"
+}
+
+check_words "kvnode baseline valkey" "$SERVERS"
+[ -z "$PROFILES" ] || mkdir -p "$PROFILES"
+if [ -z "$LUCENE" ]; then
+    dotnet build bench/LucenePeer -c Release -nodeReuse:false -p:UseSharedCompilation=false >&2
+    LUCENE=artifacts/bin/LucenePeer/release/lucene-peer
+fi
+need_release_program
+program[kvnode]=$KVNODE
+set_up documents holdcache threadtime
+for server in $SERVERS; do
+    start_server "$server"
+    if is_kvnode "$server"; then measure_node; else measure_sets; fi
+    stop_server "$server"
+    rm -rf "$(directory "$server")"
+done
+[ "$LUCENE" = no ] || "$work/documents" post 0 "$KEYS" | "$LUCENE" "$data/lucene" | sed 's/^/lucene /' >>"$results"
+print_table
