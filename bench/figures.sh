@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Measures the release program, and writes docs/ratios.svg and all tables of docs/reference/performance.md: bench/figures.sh [part...]
 #
-# It takes about 90 minutes, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
+# It takes about two hours, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values cost counts feed search vectors latency large etcd cache shards failover disk restart waits compression zones
+# With names, it measures and writes only these parts: values cost counts feed search texts million vectors latency large etcd cache shards failover disk restart waits compression zones
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
@@ -13,7 +13,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values cost counts feed search vectors latency large etcd cache shards failover disk restart waits compression zones"
+all_parts="values cost counts feed search texts million vectors latency large etcd cache shards failover disk restart waits compression zones"
 parts=${*:-$all_parts}
 
 measure() { # part [variable=value...] command...
@@ -30,6 +30,8 @@ measure_all() {
     measure counts bench/counts.sh
     measure feed REPS=5 ROW_SECONDS=1 bench/feed.sh
     measure search bench/search.sh
+    measure texts BASELINE= bench/texts.sh
+    measure million BASELINE= TEXTS=1000000 bench/texts.sh
     measure vectors BASELINE= bench/vectors.sh
     measure latency SERVERS="redis valkey kvnode cluster" RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf restart
@@ -82,7 +84,7 @@ write_part() { # part
             ;;
         cost) table cost 1 | place cpu ;;
         counts) table counts 1 "" "ZADD|ZRANGE" | place counts ;;
-        search | vectors | disk | waits | zones) table "$1" 1 | place "$1" ;;
+        search | texts | million | vectors | disk | waits | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
         latency) table latency 2 "1 2 3 5 7" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;

@@ -4,6 +4,7 @@
 s/kvnode/KvNode/g
 s/kvrocks/Kvrocks/g
 s/valkey/Valkey/g
+s/lucene/Lucene.Net/g
 s/redis/Redis/g
 s/[|] cluster [|]/| three nodes |/
 
@@ -17,7 +18,7 @@ s/,? -c ([0-9]+)/, \1 connections/g
 s/(one|[0-9]) loop/\1 I\/O thread/g
 s/ -P 16/, pipelined/g
 s/ -P 1\b//g
-s/([0-9])000000 (keys|vectors|documents)/\1 million \2/
+s/([0-9])000000 (keys|vectors|documents|texts)/\1 million \2/
 
 /the share of the busiest/d
 /^[|] [GS]ET of 3 KB|one owner's 10|for a tag in pipelines|nearest of 100000 vectors/d

@@ -97,7 +97,6 @@ measure_index() {
     is_kvnode "$server" || return 0
     measure_writes text "100 distinct words"
     repeat "FT.SEARCH for a word that 1 % of the documents have" 2048 1 ft.search docs word1200
-    repeat "FT.SEARCH for any of three words that nearly all documents have" 128 1 ft.search docs 'word1|word2|word3'
     measure_ranking
     measure_writes vector "768 floats"
     start_empty

@@ -4,7 +4,7 @@
 #   KVNODE=... BASELINE=...   the programs; without KVNODE, that of ./build.sh release
 #   SERVERS="kvnode valkey"   and baseline, if BASELINE is set
 #   LUCENE=...                the program of bench/LucenePeer, which the script builds otherwise; "no" leaves it out
-#   TEXTS=16000
+#   TEXTS=16000 REPS=3        the queries take so many turns; the table has the mean
 #   PROFILES=...              a directory that gets perf's profile of each row and server
 set -euo pipefail
 # shellcheck source=bench/common.sh
@@ -38,7 +38,7 @@ measure() { # row matches command...
     start_perf "$server" "$server-$1"
     before=$(cpu_ns)
     "${@:3}" >/dev/null || give_up "the load $1 failed at $server"
-    echo "$server $1 $((($(cpu_ns) - before) / requests / 1000)) $2" >>"$results"
+    echo "$server $1 $((($(cpu_ns) - before) / 1000)) $requests $2" >>"$results"
     stop_perf
 }
 
@@ -54,46 +54,53 @@ add_texts() {
     flush "$server"
 }
 
-# The batches grow until two seconds have passed.
+# The batches grow until half a second has passed.
 repeat() { # command...
-    local end=$((SECONDS + 2)) batch=1
-    for ((requests = 0; SECONDS <= end; requests += batch)); do
-        batch=$((requests / 2 + 1))
+    local end=$((${EPOCHREALTIME/./} + 500000)) batch
+    for ((requests = 0; ${EPOCHREALTIME/./} < end; requests += batch)); do
+        batch=$((requests + 4))
         ask "$server" -r $batch "$@"
     done
 }
 
 query() { measure "$1" "$(ask "$server" "${@:2}" | sed -n 1p)" repeat "${@:2}"; } # row command...
 
-measure_node() {
-    ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
-    measure write "$KEYS" add_texts
-    hold_stores
-    query both ft.search docs 'word1 word2' nocontent
-    query phrase ft.search docs '"word1 word2"' nocontent
-    query newest ft.search docs '*' sortby created desc nocontent
-    query tag ft.search docs '@color:{c1}' sortby created desc nocontent
-    query any ft.search docs 'word1|word2|word3' nocontent
-    release_stores
+add_data() {
+    start_server "$server"
+    if is_kvnode "$server"; then
+        ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
+        measure write "$KEYS" add_texts
+    else
+        awk -v n="$KEYS" 'BEGIN {for (i = 0; i < n; i++) printf "sadd a doc:%d\r\nsadd b doc:%d\r\n", i, i}' | ask "$server" --pipe >/dev/null
+    fi
 }
 
-measure_sets() {
-    awk -v n="$KEYS" 'BEGIN {for (i = 0; i < n; i++) printf "sadd a doc:%d\r\nsadd b doc:%d\r\n", i, i}' | ask "$server" --pipe >/dev/null
-    query sets sintercard 2 a b
+take_turn() {
+    if is_kvnode "$server"; then
+        query newest ft.search docs '*' sortby created desc nocontent
+        query tag ft.search docs '@color:{c1}' sortby created desc nocontent
+        query both ft.search docs 'word1 word2' nocontent
+        query phrase ft.search docs '"word1 word2"' nocontent
+        query any ft.search docs 'word1|word2|word3' nocontent
+    else
+        query sets sintercard 2 a b
+    fi
 }
 
 # Each cell has the CPU time. A program that finds other matches than the first one ends the run.
 print_table() {
-    awk -v servers="$SERVERS $([ "$LUCENE" = no ] || echo lucene)" '
+    awk -v texts="$KEYS" -v servers="$SERVERS $([ "$LUCENE" = no ] || echo lucene)" '
         NR == FNR { if (NF) { rows[++count] = $1; $1 = ""; titles[count] = substr($0, 2) } next }
-        $2 in matches && matches[$2] != $4 { print "bench: " $1 " has other matches for " $2 >"/dev/stderr"; failed = 1 }
-        { cells[$2, $1] = $3; matches[$2] = $4 }
-        END { columns = split(servers, names, " "); head = "| request | matches |"; rule = "| --- | --- |"
-              for (s = 1; s <= columns; s++) { head = head " " names[s] ", CPU µs |"; rule = rule " --- |" }
+        $2 in matches && matches[$2] != $5 { print "bench: " $1 " has other matches for " $2 >"/dev/stderr"; failed = 1 }
+        { spent[$2, $1] += $3; requests[$2, $1] += $4; matches[$2] = $5 }
+        END { columns = split(servers, names, " "); head = "| CPU µs among " texts " texts | matches |"; rule = "| --- | --- |"
+              for (s = 1; s <= columns; s++) { head = head " " names[s] " |"; rule = rule " --- |" }
               print head; print rule
               for (r = 1; r <= count; r++) {
                   line = "| " titles[r] " | " matches[rows[r]] " |"
-                  for (s = 1; s <= columns; s++) line = line " " cells[rows[r], names[s]] " |"
+                  for (s = 1; s <= columns; s++) {
+                      key = rows[r] SUBSEP names[s]
+                      line = line (requests[key] ? sprintf(" %.0f |", spent[key] / requests[key]) : " |") }
                   print line }
               exit failed }' - "$results" <<<"$table"
 }
@@ -107,11 +114,14 @@ fi
 need_release_program
 program[kvnode]=$KVNODE
 set_up documents holdcache threadtime
-for server in $SERVERS; do
-    start_server "$server"
-    if is_kvnode "$server"; then measure_node; else measure_sets; fi
-    stop_server "$server"
-    rm -rf "$(directory "$server")"
+for server in $SERVERS; do add_data; done
+# shellcheck disable=SC2119
+hold_stores
+for _ in $(seq "$REPS"); do
+    for server in $SERVERS; do take_turn; done
 done
+release_stores
+for server in $SERVERS; do stop_server "$server"; done
+rm -rf "${data:?}"/*
 [ "$LUCENE" = no ] || "$work/documents" post 0 "$KEYS" | "$LUCENE" "$data/lucene" | sed 's/^/lucene /' >>"$results"
 print_table

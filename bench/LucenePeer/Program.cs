@@ -10,7 +10,7 @@ using Lucene.Net.Util;
 
 namespace KvNode.Bench.LucenePeer;
 
-/// <summary>Indexes the output of <c>documents post</c> in a directory, and prints each row of texts.sh with its CPU µs and its matches.</summary>
+/// <summary>Indexes the output of <c>documents post</c> in a directory, and prints each row of texts.sh with its CPU µs, requests and matches.</summary>
 internal static class Program
 {
     private const int Results = 10;
@@ -94,6 +94,6 @@ internal static class Program
     private static void Print(string row, TimeSpan began, int requests, int matches)
     {
         var spent = Environment.CpuUsage.TotalTime - began;
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{row} {spent.TotalMicroseconds / requests:F0} {matches}"));
+        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{row} {spent.TotalMicroseconds:F0} {requests} {matches}"));
     }
 }

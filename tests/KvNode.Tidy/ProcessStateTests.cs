@@ -42,6 +42,7 @@ public sealed class ProcessStateTests
         ["Crc32C.t_joined"] = Scratch,
         ["IndexWriter.t_name"] = Scratch,
         ["IndexWriter.t_statistics"] = Scratch,
+        ["IndexWriter.t_texts"] = Scratch,
         ["ListedMembers.s_spare"] = Scratch,
         ["Pass.t_lacked"] = Scratch,
         ["PromptQuota.t_quota"] = Scratch,

@@ -5,6 +5,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Search.Records;
 using KvNode.Search.Records.Statistics;
+using KvNode.Search.Records.Texts;
 using KvNode.Search.Records.Vectors;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
@@ -37,6 +38,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
     private (long Revision, long StepAtMs) _lastLook = (-1, 0);
     private bool _needsUpgrade;
     private long _codeAtMs;
+    private long _packAtMs;
 
     public Schema Schema => schema;
 
@@ -195,14 +197,14 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
             _needsUpgrade = StatisticsWriter.HasGap(schema, items);
             _lastLook = (view.Revision, isWalking ? 0 : _times.FirstTimeMs(view));
             _codeAtMs = VectorCoder.NextStepMs(view, schema);
+            _packAtMs = SegmentPacker.NextStepMs(view, schema);
         }
 
-        if (search.MayUpgrade && _codeAtMs <= Math.Max(nowMs, view.ClockMs))
-        {
-            return true;
-        }
-
-        return _lastLook.StepAtMs <= Math.Max(nowMs, view.ClockMs) || (_needsUpgrade && search.MayUpgrade);
+        var timeMs = Math.Max(nowMs, view.ClockMs);
+        var level = search.NextLevel;
+        return _lastLook.StepAtMs <= timeMs
+            || (level >= ClusterLevel.Fourth && (_needsUpgrade || _codeAtMs <= timeMs))
+            || (level >= ClusterLevel.Fifth && _packAtMs <= timeMs);
     }
 
     public void Step(scoped in WriteContext cx)
@@ -231,6 +233,11 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         if (search.KeepsFields)
         {
             VectorCoder.Step(view, schema);
+        }
+
+        if (search.HasTextRecords)
+        {
+            SegmentPacker.Step(view, schema, search.Document);
         }
 
         _removalWork = 0;
@@ -307,9 +314,9 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         }
         else if (hasValue || _removalWork < SearchLimits.StepWorkMax)
         {
-            writer.Update(schema, key, document);
+            writer.Update(schema, key, document, search.HasTextRecords);
             _ = _times.SetTime(view, key, timeMs);
-            _removalWork += hasValue ? 0 : view.Meter.Work - work + writer.StatisticsWork;
+            _removalWork += hasValue ? 0 : view.Meter.Work - work + writer.FreeWork;
             Wake();
         }
         else
@@ -319,7 +326,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
 
         // The stamp is free, so a write that fits the budget at level 3 fits it at level 4.
         var free = search.KeepsFields ? Items.StampBytes : 0;
-        return new UpdateCost(view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), hasValue, writer.StatisticsWork);
+        return new UpdateCost(view.Meter.Work - work - free, Math.Max(0, view.Meter.WrittenBytes - bytes - free), hasValue, writer.FreeWork);
     }
 
     /// <param name="from">Null: no key is left.</param>

@@ -38,8 +38,11 @@ internal sealed class SearchFeature : IFeature
     /// <summary>The present entry indexes only the fields that it changes. Below cluster level 4 the charge for all fields decides outcomes.</summary>
     public bool KeepsFields => _state.EntryLevel >= ClusterLevel.Fourth;
 
-    /// <summary>A step that the leader logs now will have cluster level 4 or more, also if no entry has had that yet. Any thread.</summary>
-    public bool MayUpgrade => (_host?.Level ?? _state.EntryLevel) >= ClusterLevel.Fourth;
+    /// <summary>The present entry stores the positions of words, and blocks of postings.</summary>
+    public bool HasTextRecords => _state.EntryLevel >= ClusterLevel.Fifth;
+
+    /// <summary>A step that the leader logs now will have this cluster level or more, also if no entry has had it yet. Any thread.</summary>
+    public int NextLevel => _host?.Level ?? _state.EntryLevel;
 
     public Cursors Cursors { get; } = new();
 

@@ -1,4 +1,3 @@
-using System.Numerics;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Search.Queries;
@@ -71,11 +70,19 @@ internal abstract class Clause
             highest = Math.Max(highest, number);
         }
 
-        if (!isAscending)
+        if (isAscending)
         {
-            CollectionsMarshal.SetCount(numbers, highest / 64 < all.Length ? SortByBits(all, highest) : SortByComparing(all));
+            return numbers;
         }
 
+        if (NumberSet.Suits(all.Length, highest))
+        {
+            var set = new NumberSet(highest);
+            set.Add(numbers);
+            return set.CopyTo(numbers);
+        }
+
+        CollectionsMarshal.SetCount(numbers, SortByComparing(all));
         return numbers;
     }
 
@@ -89,27 +96,6 @@ internal abstract class Clause
             if (count == 0 || number != numbers[count - 1])
             {
                 numbers[count++] = number;
-            }
-        }
-
-        return count;
-    }
-
-    /// <inheritdoc cref="SortByComparing"/>
-    private static int SortByBits(Span<long> numbers, long highest)
-    {
-        var bits = new ulong[(highest / 64) + 1];
-        foreach (var number in numbers)
-        {
-            bits[number >> 6] |= 1UL << (int)number;
-        }
-
-        var count = 0;
-        for (var i = 0; i < bits.Length; i++)
-        {
-            for (var rest = bits[i]; rest != 0; rest &= rest - 1)
-            {
-                numbers[count++] = (64L * i) + BitOperations.TrailingZeroCount(rest);
             }
         }
 
@@ -212,10 +198,11 @@ internal sealed class Union(List<Clause> parts) : Clause
 
     private List<long>? Join(IndexView index, Func<Clause, List<long>?> find)
     {
-        var all = new List<long>();
+        var few = new List<long>();
+        NumberSet? many = null;
         foreach (var part in parts)
         {
-            var heldBytes = (long)all.Capacity * sizeof(long);
+            var heldBytes = ((long)few.Capacity * sizeof(long)) + (many?.Bytes ?? 0);
             index.Budget.Hold(heldBytes);
             var found = find(part);
             index.Budget.Hold(-heldBytes);
@@ -225,14 +212,28 @@ internal sealed class Union(List<Clause> parts) : Clause
             }
 
             index.Budget.Spend(found.Count);
-            index.Budget.Fit(3L * sizeof(long) * (all.Count + found.Count));
-            all.AddRange(found);
-            if (all.Count > 2 * index.State.Documents)
+            index.Budget.Fit(3L * sizeof(long) * (few.Count + found.Count));
+            if (many is not null || NumberSet.Suits(few.Count + found.Count, index.State.LastNumber))
             {
-                _ = SortDistinct(all);
+                many ??= new NumberSet(index.State.LastNumber);
+                many.Value.Add(found);
+                continue;
+            }
+
+            few.AddRange(found);
+            if (few.Count > 2 * index.State.Documents)
+            {
+                _ = SortDistinct(few);
             }
         }
 
-        return SortDistinct(all);
+        if (many is not { } all)
+        {
+            return SortDistinct(few);
+        }
+
+        all.Add(few);
+        index.Budget.Fit(all.Bytes + (sizeof(long) * all.Count));
+        return all.CopyTo([]);
     }
 }

@@ -59,13 +59,7 @@ internal sealed class CountedWords
     private void Walk(CountedTerm word, TermHits hits)
     {
         _index.Budget.Expect(word.Documents);
-        hits.BeginTerm(word.Name, int.CreateSaturating(word.Documents));
-        using var postings = _index.Scan(word.Name, Items.EndOf(word.Name));
-        while (postings.MoveNext())
-        {
-            _index.Budget.Spend(1);
-            _ = hits.Add(Items.NumberOf(postings.Name), postings.Value);
-        }
+        new WordWalk(_index, word.Name, hits).Run(word.Documents);
     }
 
     private void LookUp(CountedTerm word, List<long> candidates, TermHits hits)

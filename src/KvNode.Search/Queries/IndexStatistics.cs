@@ -78,17 +78,39 @@ internal sealed class IndexStatistics(IndexView index)
             return norms;
         }
 
+        if (numbers.Count > 1 && numbers[^1] - numbers[0] < (long)numbers.Count * Norms.BlockDocuments)
+        {
+            // Most blocks are wanted, so a walk costs less than their lookups.
+            using var blocks = index.Scan([Items.Norms], numbers[0] / Norms.BlockDocuments, (numbers[^1] / Norms.BlockDocuments) + 1);
+            while (blocks.MoveNext())
+            {
+                index.Budget.Spend(2);
+                at = CopyNorms(Items.NumberOf(blocks.Name), blocks.Value, numbers, at, norms, isLength);
+            }
+
+            return norms;
+        }
+
         foreach (var blockNumber in index.Ahead.Records([Items.Norms], BlocksOf(numbers)))
         {
-            var block = index.Get([Items.Norms], blockNumber);
-            for (; at < norms.Length && numbers[at] / Norms.BlockDocuments == blockNumber; at++)
-            {
-                var both = Norms.Read(block, numbers[at]);
-                norms[at] = isLength ? both.Length : both.FrequencyMax;
-            }
+            at = CopyNorms(blockNumber, index.Get([Items.Norms], blockNumber), numbers, at, norms, isLength);
         }
 
         return norms;
+    }
+
+    /// <summary>Goes on from a position up to the end of a block. The documents before that block keep their 0.</summary>
+    /// <returns>The position behind it.</returns>
+    private static int CopyNorms(long blockNumber, ReadOnlySpan<byte> block, List<long> numbers, int at, uint[] norms, bool isLength)
+    {
+        var first = blockNumber * Norms.BlockDocuments;
+        for (; at < norms.Length && numbers[at] < first + Norms.BlockDocuments; at++)
+        {
+            var both = numbers[at] < first ? default : Norms.Read(block, numbers[at]);
+            norms[at] = isLength ? both.Length : both.FrequencyMax;
+        }
+
+        return at;
     }
 
     private static IEnumerable<long> BlocksOf(List<long> numbers)

@@ -70,6 +70,9 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         return new IndexCursor(_items.Scan(start, end, isDescending), _patch?.Scan(start.ToArray(), end.ToArray(), isDescending), isDescending);
     }
 
+    /// <summary>Walks the records whose names are this and a number, from the first number on and below the end.</summary>
+    public IndexCursor Scan(scoped ReadOnlySpan<byte> start, long first, long end) => Scan(_name.Numbered(start, first).ToArray(), _name.Numbered(start, end).ToArray());
+
     /// <summary>Empty: there is no such record.</summary>
     public ReadOnlySpan<byte> Get(ReadOnlySpan<byte> name)
     {
@@ -80,6 +83,14 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     /// <inheritdoc cref="Get(ReadOnlySpan{byte})"/>
     public ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> start, long number) => Get(_name.Numbered(start, number));
+
+    /// <summary>For a posting without a value.</summary>
+    public bool Contains(ReadOnlySpan<byte> start, long number)
+    {
+        var name = _name.Numbered(start, number);
+        budget.Spend(SearchLimits.LookupSteps);
+        return _patch?.Contains(name) ?? _items.Contains(name);
+    }
 
     public ReadOnlySpan<byte> KeyOf(long number) => new Packed(Get([Items.Row], number)).String();
 

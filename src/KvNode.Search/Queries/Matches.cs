@@ -1,15 +1,27 @@
+using KvNode.Search.Records;
+
 namespace KvNode.Search.Queries;
 
 /// <summary>The documents that match a clause, and whose keys exist. All documents of an index need no list.</summary>
+/// <remarks>Neither do those of one tag, if the index has its count: the newest ten of them then cost a few lookups.</remarks>
 internal sealed class Matches
 {
+    // Fewer documents of a tag are listed at once.
+    private const int CountedMin = 64;
+
     private readonly IndexView _index;
     private readonly HashSet<long>? _dead;
+    private List<long>? _listed;
+
+    // The tag whose documents are not listed yet, and the lookups that may still come before that.
+    private PostingRange? _tag;
+    private long _lookupsLeft;
 
     public Matches(IndexView index, List<long> numbers)
     {
         _index = index;
-        Listed = numbers;
+        _listed = numbers;
+        Count = numbers.Count;
     }
 
     public Matches(IndexView index, Clause clause)
@@ -18,31 +30,77 @@ internal sealed class Matches
         _dead = index.FindDead();
         if (_dead is not null && clause.MatchesAll)
         {
-            return;
+            Count = index.State.Documents - _dead.Count;
         }
-
-        Listed = clause.Select(index, long.MaxValue)!;
-        if (_dead is null)
+        else if (_dead is not null && CountedTagOf(clause) is { } tag && tag.CountTag(index) is var count && count >= CountedMin + (_dead.Count * SearchLimits.LookupSteps))
         {
-            Listed = [.. index.Ahead.Documents(Listed).Where(index.IsAlive)];
+            _tag = tag;
+            _lookupsLeft = count / SearchLimits.LookupSteps;
+            Count = count - _dead.Count(number => index.Contains(tag.OnlyTerm, number));
         }
-        else if (_dead.Count > 0)
+        else
         {
-            Listed = Listed.FindAll(number => !_dead.Contains(number));
+            Count = List(clause).Count;
         }
-
-        index.Budget.Hold((long)Listed.Capacity * sizeof(long));
     }
 
     /// <summary>Null: all documents match.</summary>
-    public List<long>? Listed { get; }
+    public List<long>? Listed => _tag is null ? _listed : List(_tag);
 
-    public long Count => Listed?.Count ?? _index.State.Documents - _dead!.Count;
+    public long Count { get; }
 
     /// <summary>A walk over all documents costs less than a lookup for each match.</summary>
     public bool AreDense => Count * 4 >= _index.State.Documents;
 
-    public IEnumerable<long> Numbers => Listed ?? _index.Numbers().Where(Contains);
+    public IEnumerable<long> Numbers
+    {
+        get
+        {
+            if (_listed is not null)
+            {
+                return _listed;
+            }
 
-    public bool Contains(long number) => Listed is null ? !_dead!.Contains(number) : Listed.BinarySearch(number) >= 0;
+            var numbers = _tag?.Walk(_index, long.MaxValue).Select(static posting => Items.NumberOf(posting.Name)) ?? _index.Numbers();
+            return numbers.Where(number => !_dead!.Contains(number));
+        }
+    }
+
+    public bool Contains(long number)
+    {
+        if (_tag is not null && _lookupsLeft-- > 0)
+        {
+            return !_dead!.Contains(number) && _index.Contains(_tag.OnlyTerm, number);
+        }
+
+        return Listed is { } listed ? listed.BinarySearch(number) >= 0 : !_dead!.Contains(number);
+    }
+
+    private PostingRange? CountedTagOf(Clause clause)
+    {
+        while (clause is Intersection { Ranked: [var only] })
+        {
+            clause = only;
+        }
+
+        var hasCounts = !_index.Schema.TextFields.IsEmpty;
+        return hasCounts && clause is PostingRange { Kind: Items.Tag, OnlyTerm: not null } tag && _index.Statistics.AreComplete ? tag : null;
+    }
+
+    private List<long> List(Clause clause)
+    {
+        _tag = null;
+        _listed = clause.Select(_index, long.MaxValue)!;
+        if (_dead is null)
+        {
+            _listed = [.. _index.Ahead.Documents(_listed).Where(_index.IsAlive)];
+        }
+        else if (_dead.Count > 0)
+        {
+            _listed = _listed.FindAll(number => !_dead.Contains(number));
+        }
+
+        _index.Budget.Hold((long)_listed.Capacity * sizeof(long));
+        return _listed;
+    }
 }

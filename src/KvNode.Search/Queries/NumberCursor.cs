@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Search.Queries;
@@ -12,9 +13,17 @@ internal ref struct NumberCursor(List<long> numbers)
     /// <summary>Of the first number that is not below the last one that was sought.</summary>
     public int Position { get; private set; }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TrySeek(long number)
     {
+        // In two dense lists it is mostly the next number.
         var at = Position;
+        if ((uint)(at + 1) < (uint)_numbers.Length && _numbers[at + 1] == number)
+        {
+            Position = at + 1;
+            return true;
+        }
+
         var nearEnd = Math.Min(at + NearPositions, _numbers.Length);
         while (at < nearEnd && _numbers[at] < number)
         {

@@ -3,10 +3,11 @@ using KvNode.Search.Schemas;
 namespace KvNode.Search.Queries;
 
 /// <summary>A word or a phrase with characters of a script without blanks. It counts as one word for SLOP and HIGHLIGHT.</summary>
-/// <remarks>The postings of its pairs give the candidates. Unless it is a single pair, it then reads them.</remarks>
+/// <remarks>The postings of its pairs give the candidates. Unless it is a single pair, it then checks them.</remarks>
 internal sealed class PairedPhrase(Field[] fields, List<PairedPhrase.Part> parts) : Clause
 {
     private readonly Intersection _all = new([.. parts.Where(static part => !part.EndsPair).Select(static part => part.Postings).OfType<Clause>()]);
+    private readonly Field[] _indexed = Array.FindAll(fields, static field => field.IsIndexed);
 
     public override IReadOnlyList<Clause> Ranked => [_all];
 
@@ -43,13 +44,26 @@ internal sealed class PairedPhrase(Field[] fields, List<PairedPhrase.Part> parts
         return word.End;
     }
 
-    private List<long> Check(IndexView index, List<long> numbers) =>
-        parts is [_, { EndsPair: true }] ? numbers : [.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))];
+    private List<long> Check(IndexView index, List<long> numbers)
+    {
+        if (parts is [_, { EndsPair: true }])
+        {
+            return numbers;
+        }
+
+        // The term behind a pair always begins with the pair's second character. Any other pattern, and a stop word, needs the text.
+        if (parts.TrueForAll(static part => part.EndsPair || part.Postings?.OnlyTerm is not null))
+        {
+            return new PhraseCheck(fields, parts.Select(static part => part.EndsPair ? null : part.Term)).Narrow(index, numbers, number => IsIn(index, number));
+        }
+
+        return [.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))];
+    }
 
     private bool IsIn(IndexView index, long number)
     {
         var isThere = false;
-        index.ReadTexts(number, fields, (field, text) =>
+        index.ReadTexts(number, _indexed, (field, text) =>
         {
             var word = new TextWords(text, index);
             while (!isThere && word.MoveNext())

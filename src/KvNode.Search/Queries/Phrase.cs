@@ -3,11 +3,13 @@ using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
 
-/// <summary>Words that follow each other in one value. The index has no positions, so it reads the documents that have all of them.</summary>
+/// <summary>Words that follow each other in one value. The postings give the documents that have all of them.</summary>
 internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 {
     private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.Exact(word)))]);
     private readonly byte[] _joined = [0, .. words.SelectMany(static word => word.Append((byte)0))];
+    private readonly Field[] _indexed = Array.FindAll(fields, static field => field.IsIndexed);
+    private readonly PhraseCheck _check = new(fields, words);
     private readonly List<byte> _text = [];
 
     public override IReadOnlyList<Clause> Ranked => [_all];
@@ -16,12 +18,12 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 
     public override List<long> Narrow(IndexView index, List<long> candidates) => Check(index, _all.Narrow(index, candidates));
 
-    private List<long> Check(IndexView index, List<long> numbers) => [.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))];
+    private List<long> Check(IndexView index, List<long> numbers) => _check.Narrow(index, numbers, number => IsIn(index, number));
 
     private bool IsIn(IndexView index, long number)
     {
         _text.Clear();
-        index.ReadTexts(number, fields, (_, value) => Add(index, value));
+        index.ReadTexts(number, _indexed, (_, value) => Add(index, value));
         index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
         return _text.AsSpan().IndexOf(_joined) >= 0;
     }

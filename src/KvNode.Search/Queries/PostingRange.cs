@@ -35,6 +35,9 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     /// <summary>Its matches differ in their terms or frequencies, so a ranking needs <see cref="HitsOf"/>.</summary>
     public bool HasHits => Kind == Items.Word || (Kind == Items.Tag && !IsOneTerm);
 
+    /// <summary>The name of its postings without a number, if it stands for just one tag or one form of a word.</summary>
+    public byte[]? OnlyTerm => IsOneTerm && Forms is null && (Kind is Items.Tag or Items.Word) ? start : null;
+
     private bool IsOneTerm => test is null && start.Length > termAt && start[^1] == 0;
 
     public static PostingRange OfTag(Field field, TermPattern tag)

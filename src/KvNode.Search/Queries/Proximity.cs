@@ -2,7 +2,7 @@ using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
 
-/// <summary>SLOP and INORDER of an intersection. The index has no positions, so this reads the documents that match otherwise.</summary>
+/// <summary>SLOP and INORDER of an intersection. The stored positions know no stems or patterns, so this reads the documents that match otherwise.</summary>
 /// <param name="Slop">The most words that may stand between its parts, all gaps together. Null: any number.</param>
 internal readonly record struct Proximity(long? Slop, bool IsInOrder)
 {

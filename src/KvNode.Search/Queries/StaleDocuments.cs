@@ -53,7 +53,7 @@ internal static class StaleDocuments
         if (writer.Knows(key) || schema.Filter is not null)
         {
             document.Read(view, schema, key, FieldSet.All);
-            writer.Update(schema, key, document);
+            writer.Update(schema, key, document, hasTextRecords: true);
         }
     }
 }

@@ -1,20 +1,16 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using KvNode.Search.Records;
+using KvNode.Search.Records.Texts;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Queries;
-
-/// <summary>A document has a term.</summary>
-/// <param name="LengthBound">The document has at least so many words.</param>
-/// <param name="Term">Its position in <see cref="TermHits.Documents"/>.</param>
-/// <param name="IsInScope">False: it is only in other fields than the query's.</param>
-internal readonly record struct TermHit(long Number, uint Frequency, uint LengthBound, int Term, bool IsInScope);
 
 /// <summary>Gathers the postings of a <see cref="PostingRange"/>, term by term. After <see cref="End"/> each list is ascending, and has a document once.</summary>
 /// <param name="areScored">Otherwise it keeps only the numbers.</param>
 internal sealed class TermHits(IndexView index, PostingRange range, bool areScored)
 {
-    private const int HitBytes = 24;
+    private const int HitBytes = TermHit.Bytes;
     private const int OverheadBytes = 320;
     private const int StemTerm = 0;
 
@@ -22,6 +18,10 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     private List<TermHit>? _target;
     private bool _isForm;
     private bool _needsStemmedField;
+    private int _term;
+
+    // The postings of one term come in order, and have each document once.
+    private int _terms;
 
     /// <summary>The documents that match.</summary>
     public List<long> Numbers { get; } = [];
@@ -45,9 +45,10 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
         + (HitBytes * ((long)OfWord.Capacity + OfForms.Capacity + OfBareStem.Capacity));
 
     /// <param name="name">Of its postings, without a number.</param>
-    /// <param name="expected">So many of them will follow; 0: that is unknown.</param>
+    /// <param name="expected">So many of them may follow; 0: that is unknown.</param>
     public void BeginTerm(ReadOnlySpan<byte> name, int expected = 0)
     {
+        _terms++;
         _target = OfWord;
         if (range.Forms is { } forms)
         {
@@ -66,6 +67,7 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
             return;
         }
 
+        _term = Documents.Count;
         Documents.Add(0);
         if (_target is not null)
         {
@@ -96,22 +98,57 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
             return isMatch;
         }
 
-        Documents[^1]++;
+        CollectionsMarshal.AsSpan(Documents)[_term]++;
         if (isMatch && _target is not null)
         {
-            Reserve(_target, 1, HitBytes);
-            _target.Add(new TermHit(number, uint.CreateSaturating(posting.Frequency), posting.LengthBound, Documents.Count - 1, IsInScope: true));
+            RoomIn(_target, 1, HitBytes)[0].Set(number, posting.Frequency, posting.LengthBound, _term, isInScope: true);
         }
 
         if (_isForm && posting.StemFrequency > 0)
         {
-            Reserve(OfForms, 1, HitBytes);
-            OfForms.Add(new TermHit(number, uint.CreateSaturating(posting.StemFrequency), posting.LengthBound, StemTerm, posting.IsStemInScope));
+            RoomIn(OfForms, 1, HitBytes)[0].Set(number, posting.StemFrequency, posting.LengthBound, StemTerm, posting.IsStemInScope);
         }
 
         return isMatch;
     }
 
+    /// <summary>As <see cref="Add"/> for each posting of a word's block. It makes room only once, and keeps its counts in registers.</summary>
+    /// <param name="first">The first number of the block's segment.</param>
+    public void AddBlock(long first, ReadOnlySpan<byte> block)
+    {
+        var numbers = RoomIn(Numbers, SegmentMarks.Documents, sizeof(long));
+        var ofTerm = areScored ? RoomIn(_target, SegmentMarks.Documents, HitBytes) : default;
+        var ofForms = areScored && _isForm ? RoomIn(OfForms, SegmentMarks.Documents, HitBytes) : default;
+        var schema = index.Schema;
+        ReadOnlySpan<Field> scope = range.TextFields;
+        var (all, matches, forms) = (0, 0, 0);
+        for (var postings = new Packed(block); postings.HasMore; all++)
+        {
+            var number = first + postings.Byte();
+            var posting = WordPosting.Read(schema, postings.String(), scope);
+            if (_needsStemmedField ? posting.IsStemInScope : posting.IsInScope)
+            {
+                if (!ofTerm.IsEmpty)
+                {
+                    ofTerm[matches].Set(number, posting.Frequency, posting.LengthBound, _term, isInScope: true);
+                }
+
+                numbers[matches++] = number;
+            }
+
+            if (!ofForms.IsEmpty && posting.StemFrequency > 0)
+            {
+                ofForms[forms++].Set(number, posting.StemFrequency, posting.LengthBound, StemTerm, posting.IsStemInScope);
+            }
+        }
+
+        GiveBack(Numbers, numbers, matches);
+        GiveBack(_target, ofTerm, matches);
+        GiveBack(OfForms, ofForms, forms);
+        Documents[_term] += areScored ? all : 0;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void AddMatch(long number)
     {
         Reserve(Numbers, 1, sizeof(long));
@@ -121,12 +158,25 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     /// <param name="stemDocuments">Null: all postings of the forms were added.</param>
     public TermHits End(long? stemDocuments = null)
     {
-        _ = Clause.SortDistinct(Numbers);
-        JoinByDocument(OfWord, addsUp: false);
-        JoinByDocument(OfForms, addsUp: true);
+        if (_terms != 1)
+        {
+            _ = Clause.SortDistinct(Numbers);
+            JoinByDocument(OfWord, addsUp: false);
+            JoinByDocument(OfForms, addsUp: true);
+        }
+
         Documents[StemTerm] = stemDocuments ?? OfForms.Count;
         _ = OfForms.RemoveAll(static hit => !hit.IsInScope);
         return this;
+    }
+
+    /// <summary>Shortens a list by the part of its <see cref="RoomIn"/> that was not used.</summary>
+    private static void GiveBack<T>(List<T>? list, Span<T> room, int used)
+    {
+        if (!room.IsEmpty)
+        {
+            CollectionsMarshal.SetCount(list!, list!.Count - room.Length + used);
+        }
     }
 
     private static int EndOfRun(ReadOnlySpan<TermHit> hits, int start)
@@ -190,21 +240,39 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
             }
             else if (addsUp)
             {
-                var first = hits[count - 1];
-                var frequency = uint.CreateSaturating((long)first.Frequency + hit.Frequency);
-                hits[count - 1] = first with { Frequency = frequency, IsInScope = first.IsInScope || hit.IsInScope };
+                hits[count - 1].Add(hit);
             }
         }
 
         CollectionsMarshal.SetCount(list, count);
     }
 
+    /// <summary>Lengthens a list by so many elements.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private Span<T> RoomIn<T>(List<T>? list, int count, int elementBytes)
+    {
+        if (list is null)
+        {
+            return default;
+        }
+
+        Reserve(list, count, elementBytes);
+        CollectionsMarshal.SetCount(list, list.Count + count);
+        return CollectionsMarshal.AsSpan(list)[^count..];
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Reserve<T>(List<T> list, int further, int elementBytes)
     {
         if (list.Capacity - list.Count < further)
         {
-            index.Budget.Fit(Bytes + (elementBytes * Math.Max(2L * list.Capacity, (long)list.Count + further)));
-            _ = list.EnsureCapacity(list.Count + further);
+            Grow(list, further, elementBytes);
         }
+    }
+
+    private void Grow<T>(List<T> list, int further, int elementBytes)
+    {
+        index.Budget.Fit(Bytes + (elementBytes * Math.Max(2L * list.Capacity, (long)list.Count + further)));
+        _ = list.EnsureCapacity(list.Count + further);
     }
 }

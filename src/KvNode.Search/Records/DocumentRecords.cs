@@ -4,6 +4,7 @@ using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Json;
 using KvNode.Commands.Types.SortedSets.Geo;
 using KvNode.Protocol.Resp;
+using KvNode.Search.Records.Texts;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
 
@@ -23,7 +24,6 @@ internal sealed class DocumentRecords
     private readonly List<byte> _value = [];
     private readonly Comparison<Occurrence> _order;
     private Schema _schema = null!;
-    private FieldSet _changed;
     private long _bytes;
     private long _keptBytes;
     private int _postings;
@@ -51,6 +51,17 @@ internal sealed class DocumentRecords
 
     /// <summary>So many bytes at their end are the words, which have not changed.</summary>
     public int KeptWordBytes { get; private set; }
+
+    /// <summary>The fields that were read.</summary>
+    public FieldSet Changed { get; private set; }
+
+    public bool ChangesText => Changed.Overlaps(_schema.TextFields);
+
+    /// <summary>Some text fields were read, and others have words too.</summary>
+    public bool KeepsSomeWords { get; private set; }
+
+    /// <summary>Of the fields that were read.</summary>
+    public WordSequence Sequence { get; } = new();
 
     public List<byte> Row { get; } = [];
 
@@ -81,7 +92,7 @@ internal sealed class DocumentRecords
         }
 
         // A field expires without a write.
-        _changed = document.Hash.HasDueFields ? FieldSet.All : changed;
+        Changed = document.Hash.HasDueFields ? FieldSet.All : changed;
         Row.AddString(key);
         if (isStamped)
         {
@@ -94,7 +105,7 @@ internal sealed class DocumentRecords
             ApplyFilter(view, key, document);
             if (IsIndexed)
             {
-                Failure = AddFields(document) ?? PackPostings(new Packed(_changed == FieldSet.All ? default : record));
+                Failure = AddFields(document) ?? PackPostings(new Packed(Changed == FieldSet.All ? default : record));
             }
         }
         catch (OverBudgetException)
@@ -112,8 +123,8 @@ internal sealed class DocumentRecords
     /// <summary>The field's words, tags or vector are those that the index has.</summary>
     public bool Keeps(Field field) => field.Kind switch
     {
-        FieldKind.Text => field.IsIndexed && !_changed.Has(field.Number),
-        FieldKind.Tag or FieldKind.Vector => !_changed.Has(field.Number),
+        FieldKind.Text => field.IsIndexed && !Changed.Has(field.Number),
+        FieldKind.Tag or FieldKind.Vector => !Changed.Has(field.Number),
         _ => false,
     };
 
@@ -154,10 +165,12 @@ internal sealed class DocumentRecords
         _occurrences.Clear();
         _occurrences.Capacity = Math.Min(_occurrences.Capacity, KeptBytes);
         Vectors.Clear();
+        Sequence.Clear();
+        KeepsSomeWords = false;
         Words = 0;
         KeptWordBytes = 0;
         _postings = 0;
-        _changed = FieldSet.All;
+        Changed = FieldSet.All;
     }
 
     private void ApplyFilter(KeyspaceView view, ReadOnlySpan<byte> key, in Document document)
@@ -349,13 +362,20 @@ internal sealed class DocumentRecords
     {
         var before = _occurrences.Count;
         var reader = new WordReader(text, _schema.Language);
+        Sequence.BeginValue(field);
         for (var isThere = true; isThere;)
         {
             var at = _names.Count;
             _names.Add(Items.Word);
             isThere = reader.TryRead(_names);
-            var isWord = isThere || (text.IsEmpty && field.IndexesEmpty);
-            EndPosting(field, at, isWanted: isWord && !_schema.IsStopWord(_names.AsSpan()[(at + 1)..]));
+            var word = _names.AsSpan()[(at + 1)..];
+            var isWanted = (isThere || (text.IsEmpty && field.IndexesEmpty)) && !_schema.IsStopWord(word);
+            if (isWanted)
+            {
+                Sequence.Add(word);
+            }
+
+            EndPosting(field, at, isWanted);
         }
 
         Words += _occurrences.Count - before;
@@ -373,7 +393,7 @@ internal sealed class DocumentRecords
         if (isWanted)
         {
             _names.Add(0);
-            _occurrences.Add(new Occurrence(at, _names.Count - at, field.Number));
+            _occurrences.Add(new Occurrence(HeadOf(_names.AsSpan()[at..]), at, _names.Count - at, field.Number));
         }
         else
         {
@@ -384,7 +404,7 @@ internal sealed class DocumentRecords
     private string? PackPostings(Packed before)
     {
         var wordsBefore = before.HasMore ? before.Number() : 0;
-        if (_changed.Overlaps(_schema.TextFields))
+        if (ChangesText)
         {
             AddUnchangedWords(before);
         }
@@ -401,7 +421,7 @@ internal sealed class DocumentRecords
             for (var isSame = true; isSame; rest = rest[1..])
             {
                 count += rest[0].Count;
-                isSame = rest.Length > 1 && NameOf(rest[1]).SequenceEqual(name);
+                isSame = rest.Length > 1 && rest[1].Head == rest[0].Head && NameOf(rest[1]).SequenceEqual(name);
                 if (!isSame || rest[1].Field != rest[0].Field)
                 {
                     _value.AddNumber(rest[0].Field);
@@ -415,7 +435,7 @@ internal sealed class DocumentRecords
         }
 
         KeepTags(ref before, until: [Items.Word]);
-        if (!_changed.Overlaps(_schema.TextFields))
+        if (!ChangesText)
         {
             KeepWords(before, wordsBefore);
         }
@@ -439,11 +459,12 @@ internal sealed class DocumentRecords
             {
                 var field = (int)counts.Number();
                 var count = (int)counts.Number();
-                if (!_changed.Has(field))
+                if (!Changed.Has(field))
                 {
-                    _occurrences.Add(new Occurrence(_names.Count, name.Length, field, count));
+                    _occurrences.Add(new Occurrence(HeadOf(name), _names.Count, name.Length, field, count));
                     _names.AddRange(name);
                     Words += count;
+                    KeepsSomeWords = true;
                 }
             }
         }
@@ -455,7 +476,7 @@ internal sealed class DocumentRecords
         for (var next = before; next.String() is [not Items.Word, ..] name && name.SequenceCompareTo(until) < 0; before = next)
         {
             var value = next.String();
-            if (name[0] == Items.Tag && !_changed.Has(Items.FieldOf(name)))
+            if (name[0] == Items.Tag && !Changed.Has(Items.FieldOf(name)))
             {
                 Postings.AddString(name);
                 Postings.AddString(value);
@@ -479,11 +500,28 @@ internal sealed class DocumentRecords
 
     private int Compare(Occurrence left, Occurrence right)
     {
+        if (left.Head != right.Head)
+        {
+            return left.Head < right.Head ? -1 : 1;
+        }
+
         var order = NameOf(left).SequenceCompareTo(NameOf(right));
         return order != 0 ? order : left.Field - right.Field;
     }
 
     private Span<byte> NameOf(Occurrence occurrence) => _names.AsSpan().Slice(occurrence.At, occurrence.Length);
 
-    private readonly record struct Occurrence(int At, int Length, int Field, int Count = 1);
+    /// <summary>The first eight bytes as a number, which decides most comparisons.</summary>
+    private static ulong HeadOf(ReadOnlySpan<byte> name)
+    {
+        var head = 0UL;
+        for (var i = 0; i < sizeof(ulong); i++)
+        {
+            head = (head << 8) | (i < name.Length ? name[i] : 0UL);
+        }
+
+        return head;
+    }
+
+    private readonly record struct Occurrence(ulong Head, int At, int Length, int Field, int Count = 1);
 }

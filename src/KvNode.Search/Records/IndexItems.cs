@@ -25,6 +25,8 @@ internal readonly struct IndexItems
     /// <summary>Empty: there is no such record.</summary>
     public ReadOnlySpan<byte> Get(ReadOnlySpan<byte> name) => _items.TryGetMember(name, out var value) ? value : default;
 
+    public bool Contains(ReadOnlySpan<byte> name) => _items.TryGetMember(name, out _);
+
     public ItemCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool isDescending = false) =>
         _items.Members(new KeyRange { Start = start, End = end, HasEnd = true, Descending = isDescending });
 }

@@ -18,6 +18,9 @@ internal sealed class IndexPatch(IndexItems stored)
     public ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name) =>
         _changed.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name, out var value) ? value : stored.Get(name.ToArray());
 
+    public bool Contains(ReadOnlySpan<byte> name) =>
+        _changed.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name, out var value) ? value is not null : stored.Contains(name);
+
     /// <param name="value">Null deletes the record.</param>
     public void Set(ReadOnlySpan<byte> name, byte[]? value)
     {

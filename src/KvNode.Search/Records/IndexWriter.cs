@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Search.Records.Statistics;
+using KvNode.Search.Records.Texts;
 using KvNode.Search.Records.Vectors;
 using KvNode.Search.Schemas;
 using KvNode.Storage;
@@ -16,6 +17,9 @@ internal ref struct IndexWriter
 
     [ThreadStatic]
     private static StatisticsWriter? t_statistics;
+
+    [ThreadStatic]
+    private static TextRecords? t_texts;
 
     private readonly SystemDatabase _system;
     private readonly List<byte> _name = t_name ??= [];
@@ -36,8 +40,11 @@ internal ref struct IndexWriter
 
     public readonly IndexState State => IndexState.Read(Get(Items.State));
 
-    /// <summary>The work for counts and norms so far. The meter leaves it out, so a write that fits its budget at level 3 fits it at level 4.</summary>
-    public long StatisticsWork { get; private set; }
+    /// <summary>The work for statistics and <see cref="TextRecords"/> so far. The meter leaves it out, so a write that fits its budget at level 3 fits it later.</summary>
+    public long FreeWork { get; private set; }
+
+    /// <summary>The state's clock; 0 for a patch.</summary>
+    public readonly long ClockMs => _patch is null ? _items.View.ClockMs : 0;
 
     public void SetState(IndexState state) => _ = Set(Items.State, state.Write(_name));
 
@@ -68,7 +75,8 @@ internal ref struct IndexWriter
     }
 
     /// <summary>Writes the difference between the records that a key has and those that it must have.</summary>
-    public void Update(Schema schema, ReadOnlySpan<byte> key, DocumentRecords document)
+    /// <param name="hasTextRecords">The index may have those of cluster level 5.</param>
+    public void Update(Schema schema, ReadOnlySpan<byte> key, DocumentRecords document, bool hasTextRecords)
     {
         var state = State;
         var isIn = document.IsIndexed;
@@ -80,6 +88,10 @@ internal ref struct IndexWriter
             UpdatePostings(schema, document, before.Postings, number);
             _ = Set(_name.Numbered([Items.Row], number), document.Row.AsSpan(), isNew: numberBefore == 0);
             UpdateVectors(schema, document, number, isNew: numberBefore == 0);
+            if (hasTextRecords && !schema.TextFields.IsEmpty)
+            {
+                UpdateTexts(document, number, before);
+            }
         }
 
         var record = new List<byte>(document.Postings.Count + (2 * Items.NumberBytes));
@@ -132,10 +144,10 @@ internal ref struct IndexWriter
         }
     }
 
-    /// <summary>Reads the cold pages of these counts at the same time, so a write does not wait for one after the other.</summary>
-    public readonly void Warm(CountChanges counts)
+    /// <summary>Reads the cold pages of these records at the same time, so a write does not wait for one after the other.</summary>
+    public readonly void Warm(int count, Func<int, ReadOnlySpan<byte>> nameAt)
     {
-        if (_patch is not null || counts.Count < 2 || !_items.View.MayWaitForDisk)
+        if (_patch is not null || count < 2 || !_items.View.MayWaitForDisk)
         {
             return;
         }
@@ -145,9 +157,9 @@ internal ref struct IndexWriter
         for (var round = 0; pages.BeginRound(round); round++)
         {
             var id = view.Warm(_items.Key, out _);
-            for (var i = 0; id != 0 && i < counts.Count; i++)
+            for (var i = 0; id != 0 && i < count; i++)
             {
-                view.WarmMember(id, counts.NameAt(i));
+                view.WarmMember(id, nameAt(i));
             }
         }
 
@@ -198,8 +210,24 @@ internal ref struct IndexWriter
         // Below level 4 not even a lookup may move the end of a step.
         if (document.IsStamped)
         {
-            StatisticsWork += meter.Work - work;
+            FreeWork += meter.Work - work;
         }
+    }
+
+    private void UpdateTexts(DocumentRecords document, long number, scoped KeyRecord before)
+    {
+        t_texts ??= new TextRecords();
+        if (_patch is not null)
+        {
+            t_texts.Update(ref this, document, number, before);
+            return;
+        }
+
+        var meter = _items.Meter;
+        using var exempt = meter.Exempt();
+        var work = meter.Work;
+        t_texts.Update(ref this, document, number, before);
+        FreeWork += meter.Work - work;
     }
 
     private void UpdateVectors(Schema schema, DocumentRecords document, long number, bool isNew)

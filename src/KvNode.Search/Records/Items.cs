@@ -23,6 +23,12 @@ namespace KvNode.Search.Records;
 /// 'c' a posting's name up to its 00  -> the documents that have this tag, or this word that is its own stem
 /// 'f' stem, 00, 'w' word, 00         -> the documents that have this word, which is a form of the stem
 /// 'f' stem, 00                       -> the sum of these, less the documents that have a form in a stemmed field; absent for 0
+/// 'a'                                -> see SegmentState. This and the next five are of cluster level 5
+/// 'x' number 6                       -> see WordSequence
+/// 'z' segment 6                      -> the segment's documents, and the name of each posting that has a block
+/// 'y' 'w' word, 00, segment 6        -> a block: for each posting in order the low byte of its number, its value
+/// 'j' segment 6                      -> see SegmentMarks
+/// 'i' time 6, segment 6              -> '1': the segment has so many marks that a step must pack it again
 /// 't' field 2, tag, 00, number 6     -> nothing
 /// 'n' field 2, score 8, 00, number 6 -> nothing
 /// 'g' field 2, cell 8, 00, number 6  -> nothing
@@ -47,12 +53,19 @@ internal static class Items
     public const byte Norms = (byte)'l';
     public const byte Count = (byte)'c';
     public const byte Forms = (byte)'f';
+    public const byte Sequence = (byte)'x';
+    public const byte Segment = (byte)'z';
+    public const byte PostingBlock = (byte)'y';
+    public const byte SegmentMarks = (byte)'j';
+    public const byte StaleSegment = (byte)'i';
     public const int NumberBytes = 6;
     public const int StampBytes = 3;
 
     public static ReadOnlySpan<byte> State => "s"u8;
 
     public static ReadOnlySpan<byte> Statistics => "u"u8;
+
+    public static ReadOnlySpan<byte> Segments => "a"u8;
 
     public static ReadOnlySpan<byte> Sweep => "p"u8;
 

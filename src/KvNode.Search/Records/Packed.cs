@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Search.Records;
@@ -12,20 +13,30 @@ internal ref struct Packed(ReadOnlySpan<byte> bytes)
     /// <summary>The number of a record that has just one. An absent record stands for 0.</summary>
     public static long NumberOrZero(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : new Packed(record).Number();
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public byte Byte()
+    {
+        var first = Rest[0];
+        Rest = Rest[1..];
+        return first;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long Number()
     {
-        var number = 0L;
-        var at = 0;
-        do
+        long next = Byte();
+        var number = next & 0x7f;
+        for (var shift = 7; next > 0x7f; shift += 7)
         {
-            number |= (long)(Rest[at] & 0x7f) << (7 * at);
+            next = Byte();
+            number |= (next & 0x7f) << shift;
         }
-        while (Rest[at++] > 0x7f);
-        Rest = Rest[at..];
+
         return number;
     }
 
     /// <summary>Empty at the end of the record.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> String()
     {
         var length = HasMore ? (int)Number() : 0;

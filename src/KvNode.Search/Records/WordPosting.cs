@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Search.Schemas;
 
 namespace KvNode.Search.Records;
@@ -14,6 +15,7 @@ internal readonly record struct WordPosting(uint LengthBound, long Frequency, lo
 
     /// <param name="value">Empty: the document lacks the word.</param>
     /// <param name="scope">The fields of a query's word.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static WordPosting Read(Schema schema, ReadOnlySpan<byte> value, ReadOnlySpan<Field> scope = default)
     {
         var counts = new Packed(value);

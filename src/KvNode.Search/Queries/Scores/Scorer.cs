@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace KvNode.Search.Queries.Scores;
 
 internal enum ScorerKind
@@ -60,6 +62,7 @@ internal readonly record struct Scorer(ScorerKind Kind, long TanhFactor)
     }
 
     /// <param name="factor">The term's weight times its IDF.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public double OfTerm(double factor, uint frequency, uint norm, double meanLength)
     {
         if (IsStandard)

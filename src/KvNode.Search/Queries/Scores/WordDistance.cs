@@ -3,7 +3,7 @@ using KvNode.Search.Schemas;
 namespace KvNode.Search.Queries.Scores;
 
 /// <summary>The divisor of TFIDF and of the older BM25: how far apart the outermost parts of a query are in a document.</summary>
-/// <remarks>It is the root of the squared least distances between each part and the next. The index has no positions, so this reads the documents.</remarks>
+/// <remarks>It is the root of the squared least distances between each part and the next. Like <see cref="Proximity"/>, this reads the documents.</remarks>
 internal sealed class WordDistance
 {
     private readonly IndexView _index;

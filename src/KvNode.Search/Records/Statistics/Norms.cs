@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Search.Records.Statistics;
 
@@ -12,6 +13,7 @@ internal readonly record struct Norms(uint Length, uint FrequencyMax)
 
     private const int Bytes = 2 * sizeof(uint);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Norms Read(ReadOnlySpan<byte> block, long number)
     {
         if (block.IsEmpty)

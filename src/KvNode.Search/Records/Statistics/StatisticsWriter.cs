@@ -80,7 +80,7 @@ internal sealed class StatisticsWriter
     private Norms UpdateCounts(ref IndexWriter writer, Schema schema, scoped PostingPairs postings)
     {
         var norms = _changes.Find(schema, postings);
-        writer.Warm(_changes);
+        writer.Warm(_changes.Count, _changes.NameAt);
         for (var i = 0; i < _changes.Count; i++)
         {
             var name = _changes.NameAt(i);
