@@ -97,6 +97,8 @@ internal sealed class ProjectionSet : IFeature, IKeyIndex
     /// <summary>Whether a projection hears of a client's key. Any thread; the answer may be outdated at once.</summary>
     public bool Watches(int database, ReadOnlySpan<byte> key) => database < _byDatabase.Length && _byDatabase[database]?.HasPrefixOf(key) == true;
 
+    public bool Ignores(WriteView view, ReadOnlySpan<byte> key) => !_hasPending && !Watches(view.Database, key) && SlotTable.In(view) == _slots;
+
     public void Wake(IProjection projection)
     {
         _hasPending = true;

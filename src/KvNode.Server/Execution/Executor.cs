@@ -366,6 +366,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var start = new StepStart(rest, _writes.Database);
         var spec = _writes.Next(ref rest, view, out var args);
+        if (view.KeyWatcher is not null && State.Indexes.Ignores(view, spec, args))
+        {
+            view.KeyWatcher = null;
+            ApplyStep(spec, args, ref rest, view, replies, level);
+            view.KeyWatcher = State.Indexes;
+            return;
+        }
+
         if (!WriteStep.IsNeeded(view, spec, args))
         {
             ApplyStep(spec, args, ref rest, view, replies, level);

@@ -43,6 +43,12 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     /// <summary>An index or a feed may hear of a write. The answer does not cover a write with a budget, which is paced anyway.</summary>
     public static bool IsWatched(CommandSpec spec, CommandArgs args, int database, ProjectionSet projections)
     {
+        if (spec is { Keys: { First: 1, Last: 1 }, Cost.IsBlind: not null })
+        {
+            // A short cut for SET.
+            return projections.Watches(database, args[1]);
+        }
+
         var namesKeys = false;
         foreach (var at in new KeyPositions(spec, args))
         {

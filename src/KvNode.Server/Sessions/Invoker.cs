@@ -179,10 +179,13 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 
     public WriteCost CostOf(CommandSpec spec, CommandArgs args, in CallSize size)
     {
-        var isWatched = WriteCost.HasWatchers(services.Store) && WriteCost.IsWatched(spec, args, client.Info.Database, services.Executor.State.Feature<ProjectionSet>());
+        var isWatched = WriteCost.HasWatchers(services.Store) && IsWatched(spec, args);
         var cost = WriteCost.Of((WriteCommand)spec, args, size, isWatched);
         return cost.IsLong ? cost.AtLevel(gate.Level, CommandCost.CopiesKeys(spec)) : cost;
     }
+
+    /// <inheritdoc cref="WriteCost.IsWatched"/>
+    public bool IsWatched(CommandSpec spec, CommandArgs args) => WriteCost.IsWatched(spec, args, client.Info.Database, services.Executor.State.Feature<ProjectionSet>());
 
     /// <summary>Gives a write to the log. The client adds nothing more until it is answered.</summary>
     public void Propose(PendingCommand write, IReplySink sink)

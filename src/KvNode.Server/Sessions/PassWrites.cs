@@ -18,7 +18,7 @@ internal static class PassWrites
             return pass.Defer(spec, args);
         }
 
-        if (spec is WriteCommand { Budget.IsNever: true } && !WriteCost.HasWatchers(pass.Services.Store))
+        if (spec is WriteCommand { Budget.IsNever: true } && !(WriteCost.HasWatchers(pass.Services.Store) && pass.Session.Invoker.IsWatched(spec, args)))
         {
             // The short cut of SET needs no size.
             return Add(ref pass, args.Raw, cost: default);

@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub.Events;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
@@ -8,6 +9,9 @@ internal interface IKeyIndex : IKeyWatcher
 {
     /// <summary>There is something to follow.</summary>
     bool IsOn { get; }
+
+    /// <summary>A step that only writes this key leaves the index with nothing to do, so it need not hear of the step.</summary>
+    bool Ignores(WriteView view, ReadOnlySpan<byte> key) => false;
 
     /// <summary>The state's clock has moved.</summary>
     void TakeExpired(WriteView view)
@@ -53,13 +57,29 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
     private KeyEvents _events = null!;
     private WriteView _view = null!;
 
+    // Null unless exactly one is on.
+    private IKeyIndex? _only;
+
     /// <summary>Sets the view's key watcher: at the beginning of a batch, and when an index or the events have been switched on. It has none
     /// while nobody wants to know.</summary>
     public void Watch(WriteView view, KeyEvents events)
     {
         (_events, _view) = (events, view);
-        view.KeyWatcher = Array.Exists(all, static index => index.IsOn) ? this : events.IsWanted ? events : null;
+        var first = Array.Find(all, static index => index.IsOn);
+        if (first is null)
+        {
+            view.KeyWatcher = events.IsWanted ? events : null;
+            return;
+        }
+
+        _only = Array.FindLast(all, static index => index.IsOn) == first ? first : null;
+        view.KeyWatcher = this;
     }
+
+    /// <summary>The write can run as if the view had no key watcher. A SET outside the prefixes of feeds and indexes then costs what a plain one does.</summary>
+    public bool Ignores(WriteView view, CommandSpec? spec, CommandArgs args) =>
+        view.KeyWatcher == this && spec is WriteCommand { Keys: { First: 1, Last: 1 }, Cost.IsBlind: { } isBlind } && !_events.IsWanted
+            && _only?.Ignores(view, args[1]) == true && isBlind(args);
 
     /// <inheritdoc cref="IKeyIndex.TakeExpired"/>
     public void TakeExpired(WriteView view)
