@@ -332,6 +332,9 @@ internal static class Limits
     /// <summary>The clients of an empty node wait so long for its search for a former cluster, in addition to <c>--leader-wait</c>.</summary>
     public static readonly TimeSpan FirstChecksTimeMax = TimeSpan.FromSeconds(6);
 
+    /// <summary>A single node puts a large write up to this size into its log as any other. It has nobody to send the bytes ahead to, and their copy is quick.</summary>
+    public const int InOrderCommandBytesMax = 1536 * KiB;
+
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>
     public const int HeldReplyBytes = 1 * MiB;
 

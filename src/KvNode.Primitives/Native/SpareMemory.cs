@@ -12,7 +12,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
     private const long MappingBytesMax = 32 << 20;
 
     private readonly Lock _gate = new();
-    private readonly List<(nint Memory, long Bytes)> _spare = [];
+    private readonly List<Mapping> _spare = [];
     private long _spareBytes;
     private long _usedBytes;
     private bool _isClosed;
@@ -29,13 +29,17 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
 
     /// <summary>Zeros, until <see cref="Return"/>.</summary>
     /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>
-    public byte* Take(long bytes)
+    /// <param name="isCleared">False: any bytes will do, because the caller reads only what it has written.</param>
+    public byte* Take(long bytes, bool isCleared = true)
     {
-        var memory = TryTakeSpare(bytes);
-        if (memory is not null)
+        if (TryTakeSpare(bytes) is { } spare)
         {
-            new Span<byte>(memory, (int)bytes).Clear();
-            return memory;
+            if (isCleared && !spare.IsZero)
+            {
+                new Span<byte>((byte*)spare.Memory, (int)bytes).Clear();
+            }
+
+            return (byte*)spare.Memory;
         }
 
         Trim(BytesMax);
@@ -50,21 +54,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
         }
     }
 
-    public void Return(byte* memory, long bytes)
-    {
-        lock (_gate)
-        {
-            _usedBytes -= bytes;
-            if (MayKeep(bytes))
-            {
-                _spare.Add(((nint)memory, bytes));
-                _spareBytes += bytes;
-                return;
-            }
-        }
-
-        Libc.UnmapMemory(memory, (nuint)bytes);
-    }
+    public void Return(byte* memory, long bytes) => Keep(new Mapping((nint)memory, bytes, IsZero: false));
 
     /// <summary>A <see cref="Take"/> of this size may follow soon. If no such mapping is spare, the thread pool takes the page faults of one.</summary>
     public void Prepare(long bytes)
@@ -96,6 +86,22 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
         Clear();
     }
 
+    private void Keep(Mapping mapping)
+    {
+        lock (_gate)
+        {
+            _usedBytes -= mapping.Bytes;
+            if (MayKeep(mapping.Bytes))
+            {
+                _spare.Add(mapping);
+                _spareBytes += mapping.Bytes;
+                return;
+            }
+        }
+
+        Libc.UnmapMemory((byte*)mapping.Memory, (nuint)mapping.Bytes);
+    }
+
     private bool MayKeep(long bytes) =>
         !_isClosed && bytes is >= MappingBytesMin and <= MappingBytesMax && BitOperations.IsPow2(bytes) && _usedBytes + _spareBytes + bytes <= BytesMax;
 
@@ -111,16 +117,16 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
     }
 
     /// <summary>The bytes count as used, also if no mapping was spare.</summary>
-    private byte* TryTakeSpare(long bytes)
+    private Mapping? TryTakeSpare(long bytes)
     {
         lock (_gate)
         {
             _usedBytes += bytes;
-            return IndexOf(bytes) is >= 0 and var at ? (byte*)Remove(at).Memory : null;
+            return IndexOf(bytes) is >= 0 and var at ? Remove(at) : null;
         }
     }
 
-    private (nint Memory, long Bytes) Remove(int at)
+    private Mapping Remove(int at)
     {
         var mapping = _spare[at];
         _spare.RemoveAt(at);
@@ -140,7 +146,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
     {
         while (true)
         {
-            (nint Memory, long Bytes) oldest;
+            Mapping oldest;
             lock (_gate)
             {
                 if (_spare.Count == 0 || _usedBytes + _spareBytes <= totalBytesMax)
@@ -166,7 +172,7 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
                 Volatile.Write(ref memory[offset], 0);
             }
 
-            Return(memory, bytes);
+            Keep(new Mapping((nint)memory, bytes, IsZero: true));
         }
         catch (InsufficientMemoryException)
         {
@@ -174,4 +180,6 @@ public sealed unsafe class SpareMemory(long bytesMax) : IDisposable
             Count(-bytes);
         }
     }
+
+    private readonly record struct Mapping(nint Memory, long Bytes, bool IsZero);
 }

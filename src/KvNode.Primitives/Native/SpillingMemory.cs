@@ -34,14 +34,15 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
 
     /// <summary>Zeros that stay at their address until <see cref="Dispose"/>.</summary>
     /// <exception cref="InsufficientMemoryException">Neither the kernel nor the disk has room.</exception>
-    public byte* Map(long bytes)
+    /// <inheritdoc cref="SpareMemory.Take" path="/param[@name='isCleared']"/>
+    public byte* Map(long bytes, bool isCleared = true)
     {
         var memory = _ownBytes + bytes > spill?.FromBytes ? TrySpill(bytes) : null;
         var isOwn = memory is null;
         try
         {
             _ownBytes += isOwn ? bytes : 0;
-            memory = !isOwn ? memory : spill?.Spares is { } spares ? spares.Take(bytes) : Libc.MapMemory((nuint)bytes);
+            memory = !isOwn ? memory : spill?.Spares is { } spares ? spares.Take(bytes, isCleared) : Libc.MapMemory((nuint)bytes);
         }
         catch (InsufficientMemoryException)
         {

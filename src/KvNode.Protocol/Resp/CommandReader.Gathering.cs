@@ -275,11 +275,11 @@ internal sealed partial class CommandReader
 
     /// <summary>
     /// Doubles, so that all copying together is linear in the command's size, and so that the buffer is never more than
-    /// about twice what has arrived, whatever was announced.
+    /// about twice what has arrived, whatever was announced. A client whose last gathered command was long gets that room again at once.
     /// </summary>
     private void Grow(int bytes, int expected)
     {
-        var doubled = Math.Min(Math.Max(InitialBytes, _buffer.Length * 2L), _length + (long)Math.Max(expected, InitialBytes));
+        var doubled = Math.Min(Math.Max(Math.Max(InitialBytes, _lastBytes), _buffer.Length * 2L), _length + (long)Math.Max(expected, InitialBytes));
         _buffer.Grow((int)Math.Max(doubled, _length + (long)bytes), _length);
     }
 }

@@ -89,6 +89,9 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
     private GatherBuffer _buffer;
     private int _length;
 
+    // The room that the last gathered command has needed, as far as the pool has such buffers.
+    private int _lastBytes;
+
     // Invariant: _lineStart <= _length. The start of the current line in the buffer.
     private int _lineStart;
     private int _argumentsLeft;
@@ -236,6 +239,7 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
     private void ForgetDelivered()
     {
         _step = Step.Start;
+        _lastBytes = _length > 0 ? Math.Min(_length, ProtocolLimits.PooledBufferBytesMax) : _lastBytes;
         _length = 0;
         _ranges.Clear();
         if (_buffer.Length > KeepBytesMax)

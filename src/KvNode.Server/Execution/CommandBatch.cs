@@ -111,9 +111,11 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     }
 
     /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
-    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    /// <param name="mayBeOvertaken">The engine sends its bytes ahead.</param>
+    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost, bool mayBeOvertaken)
     {
-        _mayBeOvertaken = true;
+        IsLarge = true;
+        _mayBeOvertaken = mayBeOvertaken;
         AddWrite(sink, raw, cost);
     }
 
@@ -207,6 +209,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public override void OnStep(ProposalStep reached) => _times.Note(reached);
 
     /// <summary>It holds one large write, whose client waits for the answer.</summary>
+    public bool IsLarge { get; private set; }
+
     public override bool MayBeOvertaken => _mayBeOvertaken;
 
     public override bool IsUrgent => _isUrgent;
@@ -424,6 +428,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         _payloadLength = 0;
         _isLong = false;
         _estimate = 0;
+        IsLarge = false;
         _mayBeOvertaken = false;
         _isUrgent = false;
         MayUseReserve = false;

@@ -79,7 +79,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         // The copy takes milliseconds, in which no other connection may find room.
         Interlocked.Add(ref _largeBytesInFlight, raw.Length);
         var batch = new CommandBatch(this);
-        batch.AddLargeWrite(sink, raw, cost);
+        batch.AddLargeWrite(sink, raw, cost, mayBeOvertaken: !engine.IsAlone || raw.Length > Limits.InOrderCommandBytesMax);
         Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes - raw.Length);
         if (cost.IsPaced && sink.Backlog is { } backlog)
         {

@@ -163,7 +163,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     /// <summary>The batch has given its replies, and can be used again.</summary>
     public void Return(CommandBatch batch)
     {
-        proposer.NoteBytes(-batch.HeldBytes, isLarge: batch.MayBeOvertaken);
+        proposer.NoteBytes(-batch.HeldBytes, isLarge: batch.IsLarge);
         batch.Reset();
 
         // Not the lock of the turns: the applier would wait while a loop parses.

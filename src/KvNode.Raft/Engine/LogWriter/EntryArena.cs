@@ -9,7 +9,11 @@ internal sealed class EntryArena
     private const int PieceBytes = 1 << 20;
     private const int KeptMax = 16;
 
+    // An entry up to this size borrows an array. Each new one would cost its page faults, and soon a full collection.
+    private const int BorrowedBytesMax = 2 << 20;
+
     private readonly Queue<Piece> _used = new();
+    private readonly Queue<Piece> _borrowed = new();
     private readonly Stack<byte[]> _free = new();
     private byte[] _open = [];
     private int _offset;
@@ -22,8 +26,7 @@ internal sealed class EntryArena
     {
         if (bytes > PieceBytes / 4)
         {
-            // Large ones stand alone: the collector takes them when the log has let go.
-            return LargeArrays.Make(bytes);
+            return RentAlone(bytes, index);
         }
 
         if (_open.Length - _offset < bytes)
@@ -55,5 +58,23 @@ internal sealed class EntryArena
                 _free.Push(piece.Bytes);
             }
         }
+
+        while (_borrowed.TryPeek(out var piece) && piece.LastIndex < firstInMemory)
+        {
+            LargeArrays.Return(_borrowed.Dequeue().Bytes);
+        }
+    }
+
+    private Memory<byte> RentAlone(int bytes, ulong index)
+    {
+        if (bytes > BorrowedBytesMax || _borrowed.Count == KeptMax)
+        {
+            // The collector takes it when the log has let go.
+            return LargeArrays.Make(bytes);
+        }
+
+        var array = LargeArrays.Rent(bytes);
+        _borrowed.Enqueue(new Piece(array, index));
+        return array.AsMemory(0, bytes);
     }
 }

@@ -10,8 +10,15 @@ internal sealed unsafe class Arena(SpillingMemory source)
 {
     private const int ChunkBytes = 4 * 1024 * 1024;
 
+    // Clearing a chunk for such values would cost almost as much as filling it.
+    private const int LongBytesMin = 64 * 1024;
+
     private byte* _next;
     private byte* _end;
+
+    // The same of the chunk for long values.
+    private byte* _nextLong;
+    private byte* _endLong;
 
     private long _used;
 
@@ -33,6 +40,26 @@ internal sealed unsafe class Arena(SpillingMemory source)
         return AllocateSlow(bytes);
     }
 
+    /// <summary>As <see cref="Allocate"/>, but the memory need not be zero.</summary>
+    public byte* AllocateValue(long bytes)
+    {
+        if (bytes is < LongBytesMin or > ChunkBytes / 4)
+        {
+            return Allocate(bytes);
+        }
+
+        bytes = (bytes + 7) & ~7L;
+        if (_endLong - _nextLong < bytes)
+        {
+            _nextLong = MapChunk(isBusy: _endLong != null, isCleared: false);
+            _endLong = _nextLong + ChunkBytes;
+        }
+
+        Volatile.Write(ref _used, _used + bytes);
+        _nextLong += bytes;
+        return _nextLong - bytes;
+    }
+
     private byte* AllocateSlow(long bytes)
     {
         if (bytes > ChunkBytes / 4)
@@ -41,17 +68,22 @@ internal sealed unsafe class Arena(SpillingMemory source)
             return source.Map(bytes);
         }
 
-        // A buffer that has filled one chunk is likely to fill more.
-        var isBusy = _end != null;
-        _next = source.Map(ChunkBytes);
+        _next = MapChunk(isBusy: _end != null, isCleared: true);
+        _end = _next + ChunkBytes;
+        var memory = _next;
+        _next += bytes;
+        return memory;
+    }
+
+    /// <param name="isBusy">The buffer has filled a chunk, so it is likely to fill more.</param>
+    private byte* MapChunk(bool isBusy, bool isCleared)
+    {
+        var chunk = source.Map(ChunkBytes, isCleared);
         if (isBusy)
         {
             source.Prepare(ChunkBytes);
         }
 
-        _end = _next + ChunkBytes;
-        var memory = _next;
-        _next += bytes;
-        return memory;
+        return chunk;
     }
 }

@@ -42,7 +42,7 @@ internal sealed unsafe class LargeValues(Arena arena)
         {
             // A value that keeps growing would never fit into the blocks of its earlier versions.
             var bytes = IsGrowing(key, length) ? length + (length / 2) : length;
-            block = new Block((nint)arena.Allocate(bytes), bytes);
+            block = new Block((nint)arena.AllocateValue(bytes), bytes);
         }
 
         *(nint*)(version + 1) = block.Address;
