@@ -74,6 +74,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         return victims;
     }
 
+    /// <summary>The log has taken the first so many keys of the last choice. The next one need not look them up to find that they are gone.</summary>
+    public void Drop(int count) => _candidates.RemoveRange(0, count);
+
     /// <summary>Drops the candidates that are gone or were used, until so many at the front are current.</summary>
     private int Recheck(StoreReadView view, int count)
     {

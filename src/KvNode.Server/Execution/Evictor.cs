@@ -77,27 +77,51 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         }
 
         excess = (long)Math.Ceiling((excess + Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax)) / store.Size.KeyWeight);
-        var keys = ChoiceOf(settings).Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
-        return keys.Count > 0 && await Propose(keys, excess);
+        var choice = ChoiceOf(settings);
+        var keys = choice.Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
+        if (keys.Count == 0)
+        {
+            return false;
+        }
+
+        var count = CountVictims(keys, excess);
+        var deletions = new Deletions(count, stats);
+        deletions.Propose(proposer, keys);
+        var isTaken = await deletions.Done;
+        choice.Drop(isTaken ? count : 0);
+        return isTaken;
     }
 
-    /// <summary>Gives the log the first keys, as many as have these bytes.</summary>
-    private Task<bool> Propose(IReadOnlyList<ExpiringKey> keys, long excess)
+    /// <summary>The first so many keys have these bytes.</summary>
+    private int CountVictims(IReadOnlyList<ExpiringKey> keys, long excess)
     {
         var (count, bytes) = (0, 0L);
-        using (var view = store.OpenView())
+        using var view = store.OpenView();
+        for (; count < keys.Count && bytes < excess; count++)
         {
-            for (; count < keys.Count && bytes < excess; count++)
+            if (count % KeyspaceView.ExpectedKeysMax == 0)
             {
-                view.Database = keys[count].Database;
-                bytes += view.EstimateBytes(keys[count].Key);
+                FetchAhead(view, keys, count);
             }
+
+            view.Database = keys[count].Database;
+            bytes += view.EstimateBytes(keys[count].Key);
         }
 
         _keyBytes = Math.Max(1, bytes / count);
-        var deletions = new Deletions(count, stats);
-        deletions.Propose(proposer, keys);
-        return deletions.Done;
+        return count;
+    }
+
+    /// <summary>Victims are the coldest keys, so each lookup misses the CPU's cache. These misses then overlap.</summary>
+    private static void FetchAhead(StoreReadView view, IReadOnlyList<ExpiringKey> keys, int first)
+    {
+        for (var i = first; i < Math.Min(keys.Count, first + KeyspaceView.ExpectedKeysMax); i++)
+        {
+            view.Database = keys[i].Database;
+            view.Expect(keys[i].Key);
+        }
+
+        view.FetchExpected();
     }
 
     private EvictionChoice ChoiceOf(ClusterSettings settings)

@@ -36,6 +36,8 @@ internal sealed class BatchSizes(WriteView view)
     /// <summary>Before a key is written. One that has expired leaves the count by its time.</summary>
     public HeadSize Find(int table, ReadOnlySpan<byte> key)
     {
+        // Most keys of a cache are new. If damage hides one, it counts as empty anyway, and the flush verifies that gap.
+        using var trust = Layers.Disk.TrustGaps();
         try
         {
             return Layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, view.ClockMs) ? HeadSize.Of(key.Length, stored) : default;
