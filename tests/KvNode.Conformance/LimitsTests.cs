@@ -105,6 +105,21 @@ public sealed class LimitsTests
     }
 
     [Fact]
+    public void AConnectionThatStaysGetsKeepAliveProbes()
+    {
+        using var directory = new TempDirectory("keepalive");
+        using var node = NodeProcess.Start(directory.Sub("data"));
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal("+PONG", client.Text("PING"));
+
+        // In the kernel's table the state 01 is an open connection, and the timer 02 is its keepalive.
+        Assert.True(SpinWait.SpinUntil(
+            () => File.ReadLines("/proc/net/tcp").Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+                .Any(words => words[1].EndsWith($":{node.Port:X4}", StringComparison.Ordinal) && words[3] == "01" && words[5].StartsWith("02:", StringComparison.Ordinal)),
+            TimeSpan.FromSeconds(60)));
+    }
+
+    [Fact]
     public void TenThousandIdleConnectionsCostLittleAndSlowNobody()
     {
         const int Count = 10_000;

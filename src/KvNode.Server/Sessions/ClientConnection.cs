@@ -77,6 +77,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Such a client gets every error: the status 503 sends it to another node.</summary>
     public bool IsOverHttp { get; init; }
 
+    /// <summary>The next sweep of the clients starts it. A connection for one request ends before that, and saves four system calls.</summary>
+    public KeepAlive? PendingKeepAlive { get; set; }
+
     /// <summary>Set when nobody takes the replies any more.</summary>
     public CancellationToken Gone => _gone.Token;
 

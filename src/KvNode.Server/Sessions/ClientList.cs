@@ -162,6 +162,8 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         foreach (var (_, session) in _sessions)
         {
             session.CheckOutput(stats.Settings.OutputLimits);
+            session.Connection.PendingKeepAlive?.Start();
+            session.Connection.PendingKeepAlive = null;
         }
 
         var idleMs = stats.Settings.IdleSeconds * 1000 ?? (long)idleTimeout.TotalMilliseconds;

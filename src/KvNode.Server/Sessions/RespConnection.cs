@@ -127,7 +127,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     private async Task ServePeerAsync(ConnectionContext connection)
     {
         var channel = new AcceptedPeer(connection);
-        KeepAlive(connection.Features.Get<IConnectionSocketFeature>()?.Socket, PeerKeepAliveSeconds, interval: 1, PeerProbes);
+        new KeepAlive(connection.Features.Get<IConnectionSocketFeature>()?.Socket, PeerKeepAliveSeconds, IntervalSeconds: 1, PeerProbes).Start();
         var stopping = connection.Features.Get<ListenerStop>()?.Token ?? default;
         await using var registration = stopping.UnsafeRegister(static channel => ((AcceptedPeer)channel!).Close(), channel);
         try
@@ -188,9 +188,6 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         var socket = connection.Features.Get<IConnectionSocketFeature>()?.Socket;
         var isLocal = connection.LocalEndPoint is UnixDomainSocketEndPoint;
         var keepAlive = (int)(services.Stats.Settings.KeepAliveSeconds ?? (long)services.Options.KeepAlive.TotalSeconds);
-
-        // As Redis sets it: first probe after the interval, then three more within another interval.
-        KeepAlive(socket, keepAlive, Math.Max(1, keepAlive / 3), probes: 3);
         var now = Environment.TickCount64;
         var number = clients.NextId();
         var info = new ClientInfo
@@ -216,6 +213,9 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             Socket = connection.Features.Get<PolledSocket>(),
             Backlog = connection.Features.Get<IBackloggedInput>(),
             IsOverHttp = transport != connection.Transport,
+
+            // As Redis sets it: first probe after the interval, then three more within another interval.
+            PendingKeepAlive = new KeepAlive(socket, keepAlive, Math.Max(1, keepAlive / 3), Probes: 3),
         };
         var session = new Session(services, client);
         clients.Add(session);
@@ -225,19 +225,6 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     /// <summary>For a connection that is known to be a client's.</summary>
     public void AllowBacklog(Session session) =>
         session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits.CommandBytesMax, clients, session.Connection, services.Stats);
-
-    private static void KeepAlive(Socket? socket, int seconds, int interval, int probes)
-    {
-        if (socket is null || seconds == 0 || socket.AddressFamily == AddressFamily.Unix)
-        {
-            return;
-        }
-
-        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, seconds);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, interval);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probes);
-    }
 
     /// <summary>Protected mode: nobody has set a password, and the client does not call from the loopback address.</summary>
     public bool IsLockedOut(ConnectionContext connection) =>
