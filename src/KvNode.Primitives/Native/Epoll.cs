@@ -88,11 +88,11 @@ internal sealed unsafe class Epoll : IDisposable
 
     /// <summary>Sleeps until something happens.</summary>
     /// <returns>The count of events, for <see cref="Read"/>. 0: a signal woke the thread.</returns>
-    public int Wait(byte[] buffer)
+    public int Wait(byte[] buffer, bool mayBlock = true)
     {
         fixed (byte* events = buffer)
         {
-            return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, -1));
+            return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, mayBlock ? -1 : 0));
         }
     }
 

@@ -23,6 +23,9 @@ internal sealed class Poller(SocketLoop loop)
     private bool _gathersSends;
     private long _sentAt;
 
+    // The next pass runs the posted work without a wake. A new poller may take over such work from the one that it replaces.
+    private bool _hasOwnPosts = true;
+
     // When the pass under way began. 0: the thread sleeps.
     private long _passBegan;
     private int _isEnded;
@@ -59,6 +62,10 @@ internal sealed class Poller(SocketLoop loop)
 
         return _gathersSends;
     }
+
+    /// <summary>This thread has posted work to its own loop, which needs no system call.</summary>
+    /// <returns>False: it has been replaced, so the loop needs a wake.</returns>
+    public bool TryNoteOwnPost() => _hasOwnPosts = !IsOver;
 
     /// <inheritdoc cref="SocketLoop.SendIfLate"/>
     public void SendIfLate()
@@ -101,7 +108,7 @@ internal sealed class Poller(SocketLoop loop)
     {
         while (!IsOver)
         {
-            var count = loop.Epoll.Wait(_events);
+            var count = loop.Epoll.Wait(_events, mayBlock: !_hasOwnPosts);
             Volatile.Write(ref _passBegan, _sentAt = Stopwatch.GetTimestamp());
             _gathersSends = true;
             RunPass(count);
@@ -120,6 +127,12 @@ internal sealed class Poller(SocketLoop loop)
 
     private void RunPass(int count)
     {
+        if (_hasOwnPosts)
+        {
+            _hasOwnPosts = false;
+            RunPosted();
+        }
+
         for (var i = 0; i < count; i++)
         {
             var (key, events) = Epoll.Read(_events, i);

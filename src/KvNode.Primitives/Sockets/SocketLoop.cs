@@ -127,7 +127,10 @@ public sealed class SocketLoop
             }
         }
 
-        Epoll.Wake();
+        if (!IsCurrent || !Poller.Current!.TryNoteOwnPost())
+        {
+            Epoll.Wake();
+        }
     }
 
     /// <summary>Exchanges the posted work for an empty list.</summary>

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
@@ -36,6 +37,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     }
 
     /// <returns>False when the command does not wait: it has not run.</returns>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> TryRunAsync(PendingCommand command, WaitRule rule)
     {
         if (!rule.TryReadTime(command.Args, out var milliseconds) || OpenWaiter(command, rule) is not { } waiter)
@@ -196,7 +198,8 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         return true;
     }
 
-    private async Task<byte[]> WaitAsync(PendingCommand command, Waiter waiter, long milliseconds)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<byte[]> WaitAsync(PendingCommand command, Waiter waiter, long milliseconds)
     {
         waiter.IsFresh |= services.Engine.CanReadLocally(ReadLevel.Linearizable);
         var isFresh = waiter.IsFresh;
