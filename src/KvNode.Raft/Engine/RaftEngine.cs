@@ -69,6 +69,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Notice = notice,
                 Compression = options.Compression,
                 IsInOtherZone = options.IsInOtherZone,
+                PingTime = new ThreadTime("pings"),
             }),
             fatal,
             disks: null)

@@ -74,6 +74,9 @@ internal sealed record TransportOptions
 
     public TimeProvider Time { get; init; } = RunningTime.Shared;
 
+    /// <summary>Makes the timer of the pings. Null: <see cref="Time"/> does.</summary>
+    public TimeProvider? PingTime { get; init; }
+
     /// <summary>Told what people should know; any thread, must not block.</summary>
     public Action<PeerNotice> Notice { get; init; } = static _ => { };
 }

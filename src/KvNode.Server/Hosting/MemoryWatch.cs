@@ -17,6 +17,9 @@ internal sealed class MemoryWatch : IDisposable
 
     private const int IdleMilliseconds = 100;
 
+    /// <summary>An idle node waits longer, up to this time, if it cannot reach its bound sooner.</summary>
+    private const int RoomyMilliseconds = 500;
+
     /// <summary>The node counts as busy for so many looks after its memory has changed by <see cref="BusyBytes"/>.</summary>
     private const int BusyLooks = 200;
 
@@ -70,7 +73,7 @@ internal sealed class MemoryWatch : IDisposable
     {
         using var gauge = new AnonymousMemory();
         var (last, busyLooks) = (0L, 0);
-        while (!_stop.Wait(busyLooks > 0 ? BusyMilliseconds : IdleMilliseconds))
+        while (!_stop.Wait(busyLooks > 0 ? BusyMilliseconds : IdleMillisecondsAt(last)))
         {
             var bytes = gauge.Read();
             busyLooks = Math.Abs(bytes - last) > BusyBytes ? BusyLooks : Math.Max(0, busyLooks - 1);
@@ -97,6 +100,8 @@ internal sealed class MemoryWatch : IDisposable
             _heapBytes = Math.Min(_heapBytes, GC.GetTotalMemory(forceFullCollection: false));
         }
     }
+
+    private int IdleMillisecondsAt(long bytes) => (int)Math.Clamp((Math.Min(_boundBytes(), _limitBytes) - bytes) >> 20, IdleMilliseconds, RoomyMilliseconds);
 
     /// <summary>The garbage that is worth a pause. It leaves half of the room below the limit.</summary>
     private long WorthwhileBytes()

@@ -69,8 +69,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
                 }
 
                 await StoreAsync();
-                var pause = IsSettled ? IdleBeat.Round(StorePause) : backoff.Next();
-                await PauseAsync(IsEager && pause > EagerPause ? EagerPause : pause);
+                var pause = IsSettled ? IdleBeat.Round(StorePause) : RoundPause + backoff.Next();
+                await PauseAsync(IsEager && pause > RoundPause + EagerPause ? RoundPause + EagerPause : pause);
             }
         }
         catch (OperationCanceledException)
@@ -104,10 +104,19 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 
     private async Task PauseAsync(TimeSpan pause)
     {
+        var began = TimeProvider.System.GetTimestamp();
+        await using (TimeProvider.System.CreateTimer(NodeWork.Guard(_ => Wake()), state: null, pause, Timeout.InfiniteTimeSpan))
+        {
+            _ = await _wakes.Reader.ReadAsync(host.End);
+        }
+
         // A caller that is refused calls again and again. It must not keep this loop busy.
-        await Task.Delay(RoundPause, host.End);
-        await using var timer = TimeProvider.System.CreateTimer(NodeWork.Guard(_ => Wake()), state: null, pause, Timeout.InfiniteTimeSpan);
-        _ = await _wakes.Reader.ReadAsync(host.End);
+        var rest = RoundPause - TimeProvider.System.GetElapsedTime(began);
+        if (rest > TimeSpan.Zero)
+        {
+            await Task.Delay(rest, host.End);
+            _ = _wakes.Reader.TryRead(out _);
+        }
     }
 
     private async Task StoreAsync()

@@ -39,7 +39,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         _board = new NoticeBoard(options.Notice, options.Time);
         _dialer = new PeerDialer(options);
         _handshakes = new HandshakeRoom(TransportLimits.HandshakesMax, options);
-        _ticks = options.Time.CreateTimer(NodeWork.Guard(_ => Tick()), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _ticks = (options.PingTime ?? options.Time).CreateTimer(NodeWork.Guard(_ => Tick()), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeForeign { get; set; }
