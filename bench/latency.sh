@@ -103,6 +103,9 @@ row() { # part [job...]
         ratio=$(awk -v a="$p999" -v b="$peer_p999" 'BEGIN {printf "%.2f", a / b}')
     fi
     echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $slow | $p50 | $p99 | $p999 | $worst | $ratio |" | tee -a "$work/rows"
+
+    # The node has timed each request in stages, so it can say what the slowest one waited for.
+    if is_kvnode "$server" && [ "${worst%.*}" -ge 50 ]; then ask "$leader" latency doctor >&2; fi
 }
 
 # The rows of all runs together.
