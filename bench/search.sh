@@ -138,7 +138,6 @@ latency() { # row requests command...
 query_large() { # setting
     latency "$1, FT.SEARCH for a tag that 10 documents have" 5000 ft.search docs "$by_owner"
     latency "$1, FT.SEARCH for that tag and a wide range" 2000 ft.search docs "$by_owner @price:[0 5000]"
-    latency "$1, FT.SEARCH with SORTBY for a tag that 5 % have" 100 ft.search docs '@color:{c1}' sortby created desc
     latency "$1, FT.SEARCH for a word that 1 % have" 100 ft.search docs word48
     latency "$1, HINCRBY of an indexed number" 2000 -r "$DOCUMENTS" hincrby doc:__rand_int__ price 1
 }
