@@ -97,6 +97,7 @@ public sealed class RepairTests
         third.Start();
         cluster.WaitUntil(() => ScrubUntil(node, "The store is repaired"), "the third member does not decide");
         WaitForCleanPass(cluster, second);
+        WaitForCleanPass(cluster, node);
         Assert.Equal("3", Harness.Cluster.Ask(node, "GET", "counter").Text);
     }
 
