@@ -42,6 +42,21 @@ public sealed class CompactionTests : IDisposable
         AssertNoCopyIsLeft();
     }
 
+    /// <summary>A compaction waits for the removals, and then measures the store. On a full disk it would refuse if it measured too early.</summary>
+    [Fact]
+    public void RemovalsArePendingUntilTheLastOnesAreCommitted()
+    {
+        using var store = Open(bufferBytes: 64 << 20);
+        store.Fill(0, FlushPass.RemovalsMax + Keys, valueBytes: 10);
+        store.Checkpoint();
+        var werePending = new ConcurrentQueue<bool>();
+        store.Disk.Watcher = new CommitWatcher(() => werePending.Enqueue(store.Flusher.HasRemovals));
+        store.Write(static view => view.Clear());
+        store.Checkpoint();
+        Until(() => !store.Flusher.HasRemovals && !store.Flusher.IsFlushing);
+        Assert.True(werePending.Last());
+    }
+
     [Fact]
     public void PagesThatAreATenthFullCountAsMostlyFree()
     {
@@ -473,4 +488,17 @@ public sealed class CompactionTests : IDisposable
 
     private Store Open(long bufferBytes = BufferBytes) =>
         Store.Open(Data, new StoreOptions { Layouts = TestLayouts.All, WriteBufferBytes = bufferBytes, FlushInterval = TimeSpan.FromHours(1), Fatal = _fatal.Enqueue });
+
+    private sealed class CommitWatcher(Action committed) : IDiskWatcher
+    {
+        public void Begin()
+        {
+        }
+
+        public void Change(int table, ReadOnlySpan<byte> key, int valueBytes)
+        {
+        }
+
+        public void Committed() => committed();
+    }
 }

@@ -734,7 +734,7 @@ internal sealed class Flusher
                 pass.Write(buffer);
             }
 
-            _hasRemovals = pass.Clean();
+            var hasRemovals = pass.Clean();
             pass.Sizes.Write(writer, state.Index);
             _tablesInUse = pass.TablesInUse;
             writer.SetState(
@@ -756,6 +756,9 @@ internal sealed class Flusher
             _ = Interlocked.Add(ref _guardedFlushes, isGuarded ? 1 : 0);
             _size.Flushed(pass.Sizes, hadBuffer: buffer is not null, dueMs);
             _ = Interlocked.Add(ref _expiredKeys, pass.Expired);
+
+            // Only now, because a compaction that waits for the removals then measures the store.
+            _hasRemovals = hasRemovals;
         }
         catch
         {

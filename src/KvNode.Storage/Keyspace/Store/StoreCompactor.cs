@@ -29,7 +29,8 @@ public sealed class StoreCompactor
     internal long FreeBytes => FreeBytesOverride?.Invoke() ?? _store.Files.Drive.AvailableFreeSpace;
 
     /// <summary>Deletions are on their way into the file, as right after a FLUSHALL on a full disk. The run looks for its room when they have arrived.</summary>
-    private bool IsShrinking => _store.Flusher.HasRemovals || (_store.AppliedIndex > _store.DurableIndex && _store.Reserve.Bytes > FreeBytes / 2);
+    /// <remarks>A flush reports its removals before its index, so this reads them in the other order.</remarks>
+    private bool IsShrinking => (_store.AppliedIndex > _store.DurableIndex && _store.Reserve.Bytes > FreeBytes / 2) || _store.Flusher.HasRemovals;
 
     /// <summary>Why no compaction can run at this moment; null: one can. Changes nothing.</summary>
     public string? FindObstacle()
