@@ -22,10 +22,13 @@ export KVNODE_SCRUB_INTERVAL=0
 
 table="
 write   HSET of a text, a tag and a number
+edit    HSET that replaces the text and the number
+delete  DEL
 both    two common words
 phrase  the same as a phrase
 newest  the newest ten of all
 tag     the newest ten of a tag that half have
+old     the newest ten of a tag that only the oldest quarter has
 any     any of three common words
 sets    SINTERCARD of two sets
 "
@@ -43,10 +46,10 @@ measure() { # row matches command...
 }
 
 # The leader's steps and the flush are a part of a write's cost.
-add_texts() {
+write() { # command that prints a write for each text...
     local commit=''
     requests=$KEYS
-    "$work/documents" post 0 "$KEYS" | ask "$server" --pipe --pipe-timeout 0
+    "$@" | ask "$server" --pipe --pipe-timeout 0
     until info_is "$server" raft raft_commit_index "$commit"; do
         commit=$(info "$server" raft raft_commit_index)
         sleep 1.5
@@ -69,7 +72,7 @@ add_data() {
     start_server "$server"
     if is_kvnode "$server"; then
         ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
-        measure write "$KEYS" add_texts
+        measure write "$KEYS" write "$work/documents" post 0 "$KEYS"
     else
         awk -v n="$KEYS" 'BEGIN {for (i = 0; i < n; i++) printf "sadd a doc:%d\r\nsadd b doc:%d\r\n", i, i}' | ask "$server" --pipe >/dev/null
     fi
@@ -85,6 +88,17 @@ take_turn() {
     else
         query sets sintercard 2 a b
     fi
+}
+
+for_keys() { awk -v n="$1" -v format="$2" 'BEGIN {for (i = 0; i < n; i++) printf format "\r\n", i}'; } # count format
+
+other_texts() { "$work/documents" post 1000000000 "$KEYS" | sed 's/^doc:001/doc:000/'; }
+
+change_data() {
+    write for_keys $((KEYS / 4)) 'hset doc:%012d color old' >/dev/null
+    for _ in $(seq "$REPS"); do query old ft.search docs '@color:{old}' sortby created desc nocontent; done
+    measure edit "$KEYS" write other_texts
+    measure delete "$KEYS" write for_keys "$KEYS" 'del doc:%012d'
 }
 
 # Each cell has the CPU time. A program that finds other matches than the first one ends the run.
@@ -121,6 +135,7 @@ for _ in $(seq "$REPS"); do
     for server in $SERVERS; do take_turn; done
 done
 release_stores
+for server in $SERVERS; do ! is_kvnode "$server" || change_data; done
 for server in $SERVERS; do stop_server "$server"; done
 rm -rf "${data:?}"/*
 [ "$LUCENE" = no ] || "$work/documents" post 0 "$KEYS" | "$LUCENE" "$data/lucene" | sed 's/^/lucene /' >>"$results"

@@ -9,6 +9,11 @@ internal sealed class Matches
     // Fewer documents of a tag are listed at once.
     private const int CountedMin = 64;
 
+    // A long run of misses shows that the tag's documents lie elsewhere, as when only old ones have it. The lookups then end early,
+    // at this part of their limit, so that they add little to the cost of the list.
+    private const int MissRunShare = 16;
+    private const int MissRunMin = 32;
+
     private readonly IndexView _index;
     private readonly HashSet<long>? _dead;
     private List<long>? _listed;
@@ -16,6 +21,7 @@ internal sealed class Matches
     // The tag whose documents are not listed yet, and the lookups that may still come before that.
     private PostingRange? _tag;
     private long _lookupsLeft;
+    private long _missRun;
 
     public Matches(IndexView index, List<long> numbers)
     {
@@ -68,9 +74,11 @@ internal sealed class Matches
 
     public bool Contains(long number)
     {
-        if (_tag is not null && _lookupsLeft-- > 0)
+        if (_tag is not null && _lookupsLeft-- > 0 && _missRun < Math.Max(MissRunMin, Count / SearchLimits.LookupSteps / MissRunShare))
         {
-            return !_dead!.Contains(number) && _index.Contains(_tag.OnlyTerm, number);
+            var isMatch = !_dead!.Contains(number) && _index.Contains(_tag.OnlyTerm, number);
+            _missRun = isMatch ? 0 : _missRun + 1;
+            return isMatch;
         }
 
         return Listed is { } listed ? listed.BinarySearch(number) >= 0 : !_dead!.Contains(number);
