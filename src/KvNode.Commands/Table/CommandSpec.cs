@@ -71,6 +71,9 @@ internal abstract class CommandSpec(
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>
     public WaitRule? Wait { get; init; }
 
+    /// <summary>A write such as SET: its only key is the first argument, and some of its forms do not read the key.</summary>
+    public bool MayWriteOneKeyBlindly { get; private set; }
+
     public bool HasKeys => Keys.First > 0 || KeyRules.CountAt > 0 || KeyRules.StreamsWordFrom > 0;
 
     /// <summary>The access to the keys whose number is an argument. Nobody knows what a script does with its keys.</summary>
@@ -158,6 +161,7 @@ internal abstract class CommandSpec(
             && Cost.Work is null && Cost.OptionWork is null && Reach.LeavesDatabase is null && !Cost.CopiesValue
             && KeyRules.CountAt == 0 && !Routing.IsForSubscribers
             && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
+        MayWriteOneKeyBlindly = this is WriteCommand { Keys: { First: 1, Last: 1 }, Cost.IsBlind: not null };
         NamesOneKey = Keys.First > 0 && Keys.First == Keys.Last && KeyRules.CountAt == 0 && KeyRules.TargetWordFrom == 0
             && Reach.LeavesDatabase is null && ShardRefusal is null;
     }

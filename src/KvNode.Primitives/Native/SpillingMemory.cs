@@ -41,8 +41,11 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
         var isOwn = memory is null;
         try
         {
-            _ownBytes += isOwn ? bytes : 0;
-            memory = !isOwn ? memory : spill?.Spares is { } spares ? spares.Take(bytes, isCleared) : Libc.MapMemory((nuint)bytes);
+            if (isOwn)
+            {
+                _ownBytes += bytes;
+                memory = spill?.Spares is { } spares ? spares.Take(bytes, isCleared) : Libc.MapMemory((nuint)bytes);
+            }
         }
         catch (InsufficientMemoryException)
         {

@@ -10,7 +10,6 @@ namespace KvNode.Search.Queries;
 /// <param name="areScored">Otherwise it keeps only the numbers.</param>
 internal sealed class TermHits(IndexView index, PostingRange range, bool areScored)
 {
-    private const int HitBytes = TermHit.Bytes;
     private const int OverheadBytes = 320;
     private const int StemTerm = 0;
 
@@ -18,7 +17,6 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     private List<TermHit>? _target;
     private bool _isForm;
     private bool _needsStemmedField;
-    private int _term;
 
     // The postings of one term come in order, and have each document once.
     private int _terms;
@@ -42,7 +40,7 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     public List<long>? Among { get; set; }
 
     public long Bytes => OverheadBytes + (sizeof(long) * ((long)Numbers.Capacity + Documents.Capacity))
-        + (HitBytes * ((long)OfWord.Capacity + OfForms.Capacity + OfBareStem.Capacity));
+        + (TermHit.Bytes * ((long)OfWord.Capacity + OfForms.Capacity + OfBareStem.Capacity));
 
     /// <param name="name">Of its postings, without a number.</param>
     /// <param name="expected">So many of them may follow; 0: that is unknown.</param>
@@ -67,16 +65,15 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
             return;
         }
 
-        _term = Documents.Count;
         Documents.Add(0);
         if (_target is not null)
         {
-            Reserve(_target, expected, HitBytes);
+            Reserve(_target, expected, TermHit.Bytes);
         }
 
         if (_isForm)
         {
-            Reserve(OfForms, expected, HitBytes);
+            Reserve(OfForms, expected, TermHit.Bytes);
         }
     }
 
@@ -87,7 +84,7 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     public bool Add(long number, ReadOnlySpan<byte> value)
     {
         var posting = range.TextFields is { } scope ? WordPosting.Read(index.Schema, value, scope) : new WordPosting { Frequency = 1, IsInScope = true };
-        var isMatch = _needsStemmedField ? posting.IsStemInScope : posting.IsInScope;
+        var isMatch = IsMatch(posting);
         if (isMatch)
         {
             AddMatch(number);
@@ -98,15 +95,16 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
             return isMatch;
         }
 
-        CollectionsMarshal.AsSpan(Documents)[_term]++;
+        var term = Documents.Count - 1;
+        Documents[term]++;
         if (isMatch && _target is not null)
         {
-            RoomIn(_target, 1, HitBytes)[0].Set(number, posting.Frequency, posting.LengthBound, _term, isInScope: true);
+            RoomIn(_target, 1, TermHit.Bytes)[0].Set(number, posting.Frequency, posting.LengthBound, term, isInScope: true);
         }
 
         if (_isForm && posting.StemFrequency > 0)
         {
-            RoomIn(OfForms, 1, HitBytes)[0].Set(number, posting.StemFrequency, posting.LengthBound, StemTerm, posting.IsStemInScope);
+            RoomIn(OfForms, 1, TermHit.Bytes)[0].Set(number, posting.StemFrequency, posting.LengthBound, StemTerm, posting.IsStemInScope);
         }
 
         return isMatch;
@@ -117,20 +115,21 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
     public void AddBlock(long first, ReadOnlySpan<byte> block)
     {
         var numbers = RoomIn(Numbers, SegmentMarks.Documents, sizeof(long));
-        var ofTerm = areScored ? RoomIn(_target, SegmentMarks.Documents, HitBytes) : default;
-        var ofForms = areScored && _isForm ? RoomIn(OfForms, SegmentMarks.Documents, HitBytes) : default;
+        var ofTerm = areScored ? RoomIn(_target, SegmentMarks.Documents, TermHit.Bytes) : default;
+        var ofForms = areScored && _isForm ? RoomIn(OfForms, SegmentMarks.Documents, TermHit.Bytes) : default;
         var schema = index.Schema;
         ReadOnlySpan<Field> scope = range.TextFields;
+        var term = Documents.Count - 1;
         var (all, matches, forms) = (0, 0, 0);
         for (var postings = new Packed(block); postings.HasMore; all++)
         {
             var number = first + postings.Byte();
             var posting = WordPosting.Read(schema, postings.String(), scope);
-            if (_needsStemmedField ? posting.IsStemInScope : posting.IsInScope)
+            if (IsMatch(posting))
             {
                 if (!ofTerm.IsEmpty)
                 {
-                    ofTerm[matches].Set(number, posting.Frequency, posting.LengthBound, _term, isInScope: true);
+                    ofTerm[matches].Set(number, posting.Frequency, posting.LengthBound, term, isInScope: true);
                 }
 
                 numbers[matches++] = number;
@@ -145,7 +144,7 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
         GiveBack(Numbers, numbers, matches);
         GiveBack(_target, ofTerm, matches);
         GiveBack(OfForms, ofForms, forms);
-        Documents[_term] += areScored ? all : 0;
+        Documents[term] += areScored ? all : 0;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -210,12 +209,14 @@ internal sealed class TermHits(IndexView index, PostingRange range, bool areScor
         }
     }
 
+    private bool IsMatch(in WordPosting posting) => _needsStemmedField ? posting.IsStemInScope : posting.IsInScope;
+
     /// <summary>Each term has added an ascending run. The hits of one document keep the order of their terms.</summary>
     private void Sort(Span<TermHit> hits)
     {
         while (EndOfRun(hits, 0) < hits.Length)
         {
-            index.Budget.Fit(Bytes + ((long)HitBytes * hits.Length));
+            index.Budget.Fit(Bytes + ((long)TermHit.Bytes * hits.Length));
             index.Budget.Spend(hits.Length / 8);
             for (var start = 0; start < hits.Length;)
             {

@@ -46,6 +46,8 @@ internal ref struct IndexWriter
     /// <summary>The state's clock; 0 for a patch.</summary>
     public readonly long ClockMs => _patch is null ? _items.View.ClockMs : 0;
 
+    private readonly long Work => _patch is null ? _items.Meter.Work : 0;
+
     public void SetState(IndexState state) => _ = Set(Items.State, state.Write(_name));
 
     public readonly bool Knows(ReadOnlySpan<byte> key) => !Get(_name.OfKey(key)).IsEmpty;
@@ -196,39 +198,28 @@ internal ref struct IndexWriter
     private void UpdateStatistics(Schema schema, DocumentRecords document, long number, scoped PostingPairs postings)
     {
         t_statistics ??= new StatisticsWriter();
-        if (_patch is not null)
-        {
-            t_statistics.Update(ref this, schema, document, number, postings);
-            return;
-        }
-
-        var meter = _items.Meter;
-        using var exempt = meter.Exempt();
-        var work = meter.Work;
+        using var exempt = Exempt();
+        var work = Work;
         t_statistics.Update(ref this, schema, document, number, postings);
 
         // Below level 4 not even a lookup may move the end of a step.
         if (document.IsStamped)
         {
-            FreeWork += meter.Work - work;
+            FreeWork += Work - work;
         }
     }
 
     private void UpdateTexts(DocumentRecords document, long number, scoped KeyRecord before)
     {
         t_texts ??= new TextRecords();
-        if (_patch is not null)
-        {
-            t_texts.Update(ref this, document, number, before);
-            return;
-        }
-
-        var meter = _items.Meter;
-        using var exempt = meter.Exempt();
-        var work = meter.Work;
+        using var exempt = Exempt();
+        var work = Work;
         t_texts.Update(ref this, document, number, before);
-        FreeWork += meter.Work - work;
+        FreeWork += Work - work;
     }
+
+    /// <summary>No budget pays for the records of later cluster levels, so a write that fits at level 3 fits at those. A patch has no meter.</summary>
+    private readonly WorkMeter.Paused Exempt() => _patch is null ? _items.Meter.Exempt() : default;
 
     private void UpdateVectors(Schema schema, DocumentRecords document, long number, bool isNew)
     {
@@ -261,7 +252,7 @@ internal ref struct IndexWriter
             Put(name, value, isNew: old.IsEmpty);
         }
 
-        var codes = NoteVectorFreely(field, number, had: !old.IsEmpty, has: !value.IsEmpty);
+        var codes = NoteVector(field, number, had: !old.IsEmpty, has: !value.IsEmpty);
         if (field.Vector!.IsHnsw && !codes.IsReady)
         {
             var block = _name.Numbered(Items.Of(Items.Signs, field), number / SignCodes.BlockCodes);
@@ -269,21 +260,10 @@ internal ref struct IndexWriter
         }
     }
 
-    /// <summary>No budget pays for it, so a write that fits at level 3 fits at level 4.</summary>
-    private CodeState NoteVectorFreely(Field field, long number, bool had, bool has)
-    {
-        if (_patch is not null)
-        {
-            return NoteVector(field, number, had, has);
-        }
-
-        using var exempt = _items.Meter.Exempt();
-        return NoteVector(field, number, had, has);
-    }
-
     /// <summary>Leaves the code of a changed vector to the <see cref="VectorCoder"/>.</summary>
     private CodeState NoteVector(Field field, long number, bool had, bool has)
     {
+        using var exempt = Exempt();
         var name = Items.Of(Items.CodeState, field);
         var codes = CodeState.Read(Get(name));
         if (!codes.Exists)

@@ -43,7 +43,7 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     /// <summary>An index or a feed may hear of a write. The answer does not cover a write with a budget, which is paced anyway.</summary>
     public static bool IsWatched(CommandSpec spec, CommandArgs args, int database, ProjectionSet projections)
     {
-        if (spec is { Keys: { First: 1, Last: 1 }, Cost.IsBlind: not null })
+        if (spec.MayWriteOneKeyBlindly)
         {
             // A short cut for SET.
             return projections.Watches(database, args[1]);

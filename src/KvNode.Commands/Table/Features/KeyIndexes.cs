@@ -78,8 +78,7 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     /// <summary>The write can run as if the view had no key watcher. A SET outside the prefixes of feeds and indexes then costs what a plain one does.</summary>
     public bool Ignores(WriteView view, CommandSpec? spec, CommandArgs args) =>
-        view.KeyWatcher == this && spec is WriteCommand { Keys: { First: 1, Last: 1 }, Cost.IsBlind: { } isBlind } && !_events.IsWanted
-            && _only?.Ignores(view, args[1]) == true && isBlind(args);
+        view.KeyWatcher == this && spec is { MayWriteOneKeyBlindly: true } && !_events.IsWanted && _only?.Ignores(view, args[1]) == true && spec.Cost.IsBlind!(args);
 
     /// <inheritdoc cref="IKeyIndex.TakeExpired"/>
     public void TakeExpired(WriteView view)

@@ -132,10 +132,7 @@ internal sealed class PeerDialer(TransportOptions options)
         try
         {
             // A machine that vanishes is noticed with something on the way to it as well as with nothing.
-            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, KeepAliveProbes);
+            new KeepAlive(socket, KeepAliveSeconds, IntervalSeconds: 1, KeepAliveProbes).Start();
             if (OperatingSystem.IsLinux())
             {
                 socket.SetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_USER_TIMEOUT, BitConverter.GetBytes(UnacknowledgedMilliseconds));

@@ -286,10 +286,10 @@ public sealed class WorkMeter
     /// <summary>The meter as it was before <see cref="Lift"/>.</summary>
     public readonly record struct Lifted(long WorkMax, long BytesMax, long Work, long WrittenBytes);
 
-    /// <summary>The meter as it was before a pause.</summary>
+    /// <summary>The meter as it was before a pause. The default pauses nothing.</summary>
     public readonly ref struct Paused
     {
-        private readonly WorkMeter _meter;
+        private readonly WorkMeter? _meter;
         private readonly (long, long, long, long, long, long) _before;
         private readonly long _exemptWork;
         private readonly bool _isExemption;
@@ -305,6 +305,11 @@ public sealed class WorkMeter
 
         public void Dispose()
         {
+            if (_meter is null)
+            {
+                return;
+            }
+
             var written = _meter.WrittenBytes;
             (_meter._workMax, _meter._bytesMax, _meter._heldMax, _meter.Work, _meter.WrittenBytes, _meter.HeldBytes) = _before;
             _meter.ExemptWork = _isExemption ? _meter.ExemptWork + ((written - _meter.WrittenBytes) * ExemptByteLoad) : _exemptWork;

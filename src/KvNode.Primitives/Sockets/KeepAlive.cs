@@ -1,10 +1,10 @@
 using System.Net.Sockets;
 
-namespace KvNode.Server.Sessions;
+namespace KvNode.Sockets;
 
 /// <summary>The probes by which TCP finds that the other machine is gone.</summary>
 /// <param name="IdleSeconds">The silence before the first probe; 0: there are none.</param>
-internal sealed record KeepAlive(Socket? Socket, int IdleSeconds, int IntervalSeconds, int Probes)
+public sealed record KeepAlive(Socket? Socket, int IdleSeconds, int IntervalSeconds, int Probes)
 {
     /// <summary>Any thread, also after the socket was closed.</summary>
     public void Start()
@@ -23,7 +23,7 @@ internal sealed record KeepAlive(Socket? Socket, int IdleSeconds, int IntervalSe
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The connection has ended.
+            // The connection has ended, or the system lacks these options.
         }
     }
 }
