@@ -18,15 +18,7 @@ internal sealed class ProgramContext() : AssemblyLoadContext("KvNode")
 
     /// <summary>A method of the program's <c>LibraryEntry</c>.</summary>
     public static T Method<T>(string name)
-        where T : Delegate
-    {
-        if (!OperatingSystem.IsLinux())
-        {
-            throw new PlatformNotSupportedException("KvNode needs Linux; on macOS or Windows, run the application in a container");
-        }
-
-        return Entry.Value.GetMethod(name)!.CreateDelegate<T>();
-    }
+        where T : Delegate => Entry.Value.GetMethod(name)!.CreateDelegate<T>();
 
     protected override Assembly? Load(AssemblyName assemblyName)
     {
@@ -49,7 +41,8 @@ internal sealed class ProgramContext() : AssemblyLoadContext("KvNode")
         }
     }
 
-    /// <summary>The package's LMDB has a name that no other package uses. A build from the sources lacks it, and gets the system's.</summary>
+    /// <summary>The package's LMDB has a name that no other package uses; .NET adds the system's prefix and ending. On Linux a build from the sources
+    /// lacks it, and gets the system's.</summary>
     protected override nint LoadUnmanagedDll(string unmanagedDllName) =>
-        unmanagedDllName == "liblmdb.so.0" && NativeLibrary.TryLoad("libkvnode-lmdb.so", Package, searchPath: null, out var library) ? library : 0;
+        unmanagedDllName == "liblmdb.so.0" && NativeLibrary.TryLoad("kvnode-lmdb", Package, searchPath: null, out var library) ? library : 0;
 }

@@ -6,7 +6,8 @@ namespace KvNode;
 /// <summary>
 /// Gives the blocks of a large file back in paced steps. A file system that frees or discards gigabytes at once holds up the log's syncs.
 /// </summary>
-/// <remarks>A file that has another name, or that somebody has open, is never cut: a user may be copying it. Any thread that may block.</remarks>
+/// <remarks>A file that has another name, or that somebody has open, is never cut: a user may be copying it. Only Linux can tell that, so the
+/// portable path frees each file at once. Any thread that may block.</remarks>
 public static class LargeFile
 {
     private const long StepBytesBesideLog = 4 << 20;
@@ -32,7 +33,7 @@ public static class LargeFile
     public static void Replace(string source, string target, Func<bool>? isUrgent = null)
     {
         using var old = TryOpenLarge(target);
-        File.Move(source, target, overwrite: true);
+        Rename.File(source, target, overwrite: true);
         Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
         if (old is not null)
         {
@@ -97,7 +98,8 @@ public static class LargeFile
     {
         try
         {
-            return new FileInfo(path) is { Exists: true, Length: > StepBytesBesideLog }
+            // Windows renames nothing over an open file.
+            return !Platform.IsPortable && new FileInfo(path) is { Exists: true, Length: > StepBytesBesideLog }
                 ? File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete)
                 : null;
         }

@@ -16,6 +16,9 @@ internal static partial class Log
     [LoggerMessage(1170, LogLevel.Information, "The program uses OpenSSL {OpenSsl} and .NET {DotNet}")]
     public static partial void Libraries(ILogger logger, string openSsl, Version dotNet);
 
+    [LoggerMessage(1179, LogLevel.Information, "The program uses .NET {DotNet} on {System}. This system is for development and tests; use Linux for production")]
+    public static partial void PortableSystem(ILogger logger, Version dotNet, string system);
+
     [LoggerMessage(1079, LogLevel.Information, "LMDB has version {Version}. Data is as safe as with 0.9.24, but some optimizations of flushes need that version, and are off")]
     public static partial void UntestedLmdb(ILogger logger, Version version);
 
@@ -341,6 +344,9 @@ internal static partial class Log
 
     [LoggerMessage(4000, LogLevel.Information, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);
+
+    [LoggerMessage(4099, LogLevel.Information, "No cluster secret and no TLS: no other node can join this one")]
+    public static partial void NoPeers(ILogger logger);
 
     [LoggerMessage(4001, LogLevel.Warning, "Connection from {Address} refused ({Suppressed} more before): {Reason}")]
     public static partial void PeerRefused(ILogger logger, string address, string reason, long suppressed);

@@ -1,10 +1,5 @@
 using KvNode.Server.Hosting;
 
-if (!OperatingSystem.IsLinux())
-{
-    return Platform.Refuse();
-}
-
 // The log and the backups hold all values, and the hashes of passwords.
 KvNode.Native.Libc.CloseFilesToOthers();
 HomeDirectory.NameIfUnknown();

@@ -1,6 +1,4 @@
-using System.ComponentModel;
 using System.Globalization;
-using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
@@ -26,17 +24,13 @@ public sealed class DirectoryLockedException(string directory, int? processId) :
 
 /// <summary>The exclusive right to a data directory, held until disposed or until the process ends, however it ends.</summary>
 /// <remarks>
-/// <para>An flock(2) on the file <c>LOCK</c>, which holds the process id in decimal and stays behind: removing it would let
+/// A <see cref="FileLock"/> on the file <c>LOCK</c>, which holds the process id in decimal and stays behind: removing it would let
 /// two processes lock two files of the same name. LMDB's own lock file only orders writers, it does not keep a second
-/// node out.</para>
-/// <para>The file is opened with open(2) and not by .NET, which takes a shared flock of its own on every file it opens:
-/// the asker could then not read the holder's id, and two askers could each keep the other from the lock.</para>
+/// node out.
 /// </remarks>
 public sealed class DirectoryLock : IDisposable
 {
     public const string FileName = "LOCK";
-
-    private const int ProcessIdBytesMax = 16;
 
     private readonly string _directory;
     private SafeFileHandle _file;
@@ -67,7 +61,7 @@ public sealed class DirectoryLock : IDisposable
         {
             return null;
         }
-        catch (IOException e) when (e.HResult == EAGAIN)
+        catch (IOException e) when (SystemError.Of(e) == EAGAIN)
         {
             throw new DirectoryLockedException(directory, processId: null);
         }
@@ -95,21 +89,15 @@ public sealed class DirectoryLock : IDisposable
     {
         if (!_file.IsClosed)
         {
-            Libc.Unlock(_file);
-            _file.Dispose();
+            FileLock.Release(_file);
         }
     }
 
     private static SafeFileHandle Take(string directory)
     {
-        var file = Open(Path.Combine(directory, FileName));
+        var file = FileLock.TryTake(Path.Combine(directory, FileName), out var note) ?? throw new DirectoryLockedException(directory, ParseProcessId(note));
         try
         {
-            if (!Libc.TryLockExclusive(file))
-            {
-                throw new DirectoryLockedException(directory, ReadProcessId(file));
-            }
-
             WriteProcessId(file, directory);
             return file;
         }
@@ -129,7 +117,7 @@ public sealed class DirectoryLock : IDisposable
             RandomAccess.Write(file, text, 0);
             RandomAccess.SetLength(file, text.Length);
         }
-        catch (IOException e) when (e.HResult is ENOSPC or EDQUOT)
+        catch (IOException e) when (SystemError.IsDiskFull(e))
         {
             // A copy-on-write file system needs space for an overwrite too. The id only serves a message, and the node can still serve reads.
         }
@@ -140,32 +128,6 @@ public sealed class DirectoryLock : IDisposable
         }
     }
 
-    private static int? ReadProcessId(SafeFileHandle file)
-    {
-        Span<byte> text = stackalloc byte[ProcessIdBytesMax];
-        var length = RandomAccess.Read(file, text, 0);
-        return int.TryParse(text[..length].TrimEnd((byte)'\n'), NumberStyles.None, CultureInfo.InvariantCulture, out var id)
-            ? id
-            : null;
-    }
-
-    private static unsafe SafeFileHandle Open(string path)
-    {
-        var open = (delegate* unmanaged<byte*, int, uint, int>)NativeLibrary.GetExport(
-            NativeLibrary.GetMainProgramHandle(), "open");
-        fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
-        {
-            var descriptor = open(name, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP);
-            if (descriptor >= 0)
-            {
-                return new SafeFileHandle(descriptor, ownsHandle: true);
-            }
-
-            var error = Marshal.GetLastSystemError();
-            var message = $"cannot open the lock file '{path}': {new Win32Exception(error).Message}";
-            throw error is EPERM or EACCES or EROFS
-                ? new UnauthorizedAccessException(message)
-                : new IOException(message);
-        }
-    }
+    private static int? ParseProcessId(ReadOnlySpan<byte> text) =>
+        int.TryParse(text.TrimEnd((byte)'\n'), NumberStyles.None, CultureInfo.InvariantCulture, out var id) ? id : null;
 }

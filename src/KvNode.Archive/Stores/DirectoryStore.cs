@@ -9,7 +9,6 @@ namespace KvNode.Archive.Stores;
 internal sealed class DirectoryStore(string directory, bool keepsReserve = true) : IObjectStore
 {
     private const string DraftEnding = ".draft";
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     public string Location { get; } = Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory));
 
@@ -82,13 +81,13 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
 
     private static void MakeDirectory(string path)
     {
-        if (Directory.Exists(path) || Path.GetDirectoryName(path) is not { } parent || OperatingSystem.IsWindows())
+        if (Directory.Exists(path) || Path.GetDirectoryName(path) is not { } parent)
         {
             return;
         }
 
         MakeDirectory(parent);
-        _ = Directory.CreateDirectory(path, OwnerOnly | UnixFileMode.UserExecute);
+        _ = PrivateFiles.CreateDirectory(path, PrivateFiles.OwnerOnly | UnixFileMode.UserExecute);
         Libc.SyncDirectory(parent);
     }
 
@@ -107,13 +106,8 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
             // Two leaders may write the same object.
             (_path, _draft) = (path, $"{path}.{Guid.NewGuid():N}{DraftEnding}");
             var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = 0 };
-            if (!OperatingSystem.IsWindows())
-            {
-                options.UnixCreateMode = OwnerOnly;
-            }
-
             _room = room;
-            _file = new FileStream(_draft, options);
+            _file = PrivateFiles.Open(_draft, options, PrivateFiles.OwnerOnly);
             _writer = new BulkWriter(_file.SafeFileHandle) { Urgency = urgency };
         }
 
@@ -131,7 +125,7 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
         {
             Libc.SyncAll(_file.SafeFileHandle, _draft);
             _file.Dispose();
-            File.Move(_draft, _path, overwrite: true);
+            Rename.File(_draft, _path, overwrite: true);
             Libc.SyncDirectory(Path.GetDirectoryName(_path)!);
         }
 

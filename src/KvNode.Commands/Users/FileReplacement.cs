@@ -6,37 +6,37 @@ namespace KvNode.Commands.Users;
 internal static class FileReplacement
 {
     /// <summary>The file is read-only, or it is a mount point, as in a container.</summary>
-    public static bool IsForbidden(Exception failure) => failure is UnauthorizedAccessException or IOException { HResult: Linux.EBUSY or Linux.EROFS };
+    public static bool IsForbidden(Exception failure) =>
+        failure is UnauthorizedAccessException || (failure is IOException error && SystemError.Of(error) is Linux.EBUSY or Linux.EROFS);
 
-    /// <summary>The file keeps its permissions, and a symbolic link keeps its target.</summary>
+    /// <summary>The file keeps its mode, and a symbolic link keeps its target. On Windows it gets the access list of its directory.</summary>
     public static void Write(string path, byte[] bytes)
     {
-        if (OperatingSystem.IsWindows())
-        {
-            throw new PlatformNotSupportedException("files have no Unix permissions here");
-        }
-
         var target = File.Exists(path) ? File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path : path;
-        var mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        var mode = PrivateFiles.OwnerOnly;
         if (File.Exists(target))
         {
             // Renaming would also replace a file that its owner has made read-only.
             using var old = File.OpenHandle(target, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-            mode = File.GetUnixFileMode(old);
+            mode = PrivateFiles.HasModes ? File.GetUnixFileMode(old) : mode;
         }
 
         var aside = $"{target}.{Path.GetRandomFileName()}";
-        var file = new FileStream(aside, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode });
+        var file = PrivateFiles.Open(aside, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = 0 }, mode);
         try
         {
             using (file)
             {
-                File.SetUnixFileMode(file.SafeFileHandle, mode);
+                if (PrivateFiles.HasModes)
+                {
+                    File.SetUnixFileMode(file.SafeFileHandle, mode);
+                }
+
                 file.Write(bytes);
-                file.Flush(flushToDisk: true);
+                Libc.SyncAll(file.SafeFileHandle, aside);
             }
 
-            File.Move(aside, target, overwrite: true);
+            Rename.File(aside, target, overwrite: true);
             Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
         }
         finally

@@ -13,6 +13,11 @@ public static unsafe class BootClock
     /// <summary>clock_gettime(2), CLOCK_BOOTTIME. Any thread.</summary>
     public static long Nanoseconds()
     {
+        if (Platform.IsPortable)
+        {
+            return PortableCalls.BootNanoseconds();
+        }
+
         var time = stackalloc long[sizeof_timespec / sizeof(long)];
         if (GetTimePointer(CLOCK_BOOTTIME, time) != 0)
         {

@@ -5,17 +5,9 @@ using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
-/// <summary>Events of file descriptors, each told once when it happens: epoll(7), edge triggered. Any thread.</summary>
-internal sealed unsafe class Epoll : IDisposable
+/// <summary>The events of Linux: epoll(7), edge triggered.</summary>
+internal sealed unsafe class Epoll : SocketEventSource
 {
-    /// <summary>The key of the event that <see cref="Wake"/> causes.</summary>
-    public const long WakeKey = 0;
-
-    private const int EventsMax = 256;
-
-    private static readonly int DataOffset = LinuxAbi.Current.offsetof_epoll_event__data;
-    private static readonly int EventBytes = LinuxAbi.Current.sizeof_epoll_event;
-
     private static readonly delegate* unmanaged<int, int> CreatePointer = (delegate* unmanaged<int, int>)Libc.Export("epoll_create1");
 
     private static readonly delegate* unmanaged<int, int, int, byte*, int> ControlPointer =
@@ -36,25 +28,12 @@ internal sealed unsafe class Epoll : IDisposable
     /// <exception cref="IOException">The kernel has no room for it.</exception>
     public Epoll() => Add((int)_wakeUp.DangerousGetHandle(), WakeKey);
 
-    [Flags]
-    public enum Events : uint
-    {
-        None = 0,
-        Readable = EPOLLIN,
-        Writable = EPOLLOUT,
-        Failed = EPOLLERR,
-        Ended = EPOLLHUP,
-        PeerEnded = EPOLLRDHUP,
-        EdgeTriggered = EPOLLET,
-    }
-
     /// <summary>Tells the events of a descriptor until it is closed, beginning with those that have happened already.</summary>
     /// <exception cref="IOException">The kernel has no memory for it.</exception>
     public void Add(int file, long key)
     {
         var item = stackalloc byte[EventBytes];
-        *(Events*)item = Events.Readable | Events.Writable | Events.PeerEnded | Events.EdgeTriggered;
-        *(long*)(item + DataOffset) = key;
+        Write(new Span<byte>(item, EventBytes), key, SocketEvents.Readable | SocketEvents.Writable | SocketEvents.PeerEnded | (SocketEvents)EPOLLET);
         using var poll = new Descriptor(_file);
         if (ControlPointer(poll.Number, EPOLL_CTL_ADD, file, item) != 0)
         {
@@ -62,8 +41,7 @@ internal sealed unsafe class Epoll : IDisposable
         }
     }
 
-    /// <summary>Ends one <see cref="Wait"/>, the present one or the next.</summary>
-    public void Wake()
+    public override void Wake()
     {
         try
         {
@@ -76,29 +54,17 @@ internal sealed unsafe class Epoll : IDisposable
         }
     }
 
-    /// <summary>No <see cref="Wait"/> may overlap or follow it.</summary>
-    public void Dispose()
+    public override void Dispose()
     {
         _wakeUp.Dispose();
         _file.Dispose();
     }
 
-    /// <summary>Room for what one thread waits for.</summary>
-    public static byte[] NewBuffer() => new byte[EventsMax * EventBytes];
-
-    /// <summary>Sleeps until something happens.</summary>
-    /// <returns>The count of events, for <see cref="Read"/>. 0: a signal woke the thread.</returns>
-    public int Wait(byte[] buffer, bool mayBlock = true)
+    public override int Wait(byte[] buffer, bool mayBlock = true)
     {
         fixed (byte* events = buffer)
         {
             return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, mayBlock ? -1 : 0));
         }
-    }
-
-    public static (long Key, Events Events) Read(byte[] buffer, int index)
-    {
-        var item = buffer.AsSpan(index * EventBytes, EventBytes);
-        return (MemoryMarshal.Read<long>(item[DataOffset..]), MemoryMarshal.Read<Events>(item));
     }
 }

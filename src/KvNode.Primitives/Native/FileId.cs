@@ -19,6 +19,11 @@ public readonly record struct FileId(ulong Device, ulong Inode)
     /// <param name="id">Null: any file will do.</param>
     public static bool IsLost(string path, FileId? id = null)
     {
+        if (Platform.IsPortable)
+        {
+            return PortableCalls.IsMissing(path);
+        }
+
         if (FileStatus.Of(path) is not { } status)
         {
             return Marshal.GetLastSystemError() is ENOENT or ENOTDIR or ESTALE;

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace KvNode.Native;
 
-/// <summary>Lets a tool work as the owner of its files.</summary>
+/// <summary>Lets a tool work as the owner of its files. Only Linux does that.</summary>
 public static unsafe class FileOwner
 {
     private static readonly delegate* unmanaged<nuint, uint*, int> SetGroupsPointer =
@@ -19,6 +19,11 @@ public static unsafe class FileOwner
     /// <exception cref="IOException">The system refused.</exception>
     public static void Become(string path)
     {
+        if (Platform.IsPortable)
+        {
+            return;
+        }
+
         var status = FileStatus.Of(path) ?? throw Refusal(path);
         if (Libc.UserId == 0 && status.User != 0)
         {

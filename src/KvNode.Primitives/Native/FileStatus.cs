@@ -7,28 +7,35 @@ namespace KvNode.Native;
 /// <param name="Device">Of the file system, as <c>st_dev</c> has it.</param>
 public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint User, uint Group, uint Links, bool IsRegular)
 {
-    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
-        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
-
-    private static readonly delegate* unmanaged<uint, uint, ulong> MakeDevicePointer =
-        (delegate* unmanaged<uint, uint, ulong>)Libc.Export("gnu_dev_makedev");
+    // An older musl has no function for statx.
+    private static readonly delegate* unmanaged<nint, nint, byte*, nint, nuint, byte*, nint> SyscallPointer =
+        (delegate* unmanaged<nint, nint, byte*, nint, nuint, byte*, nint>)Libc.Export("syscall");
 
     /// <summary>The file's creation, since 1970. No program can set it. 0: the file system does not tell.</summary>
     public long BirthNanoseconds { get; init; }
 
-    /// <returns>Null: the system refused, and errno says why.</returns>
+    /// <returns>Null: the system refused, and errno says why; or this is the portable path.</returns>
     public static FileStatus? Of(string path, bool followsLink = true) =>
         Read(AT_FDCWD, Encoding.UTF8.GetBytes(path + '\0'), followsLink ? 0 : AT_SYMLINK_NOFOLLOW);
 
     /// <inheritdoc cref="Of(string, bool)"/>
     public static FileStatus? Of(int descriptor) => Read(descriptor, [0], AT_EMPTY_PATH);
 
+    /// <summary>As makedev(3), which is a macro in musl.</summary>
+    private static ulong DeviceOf(ulong major, ulong minor) => ((major & ~0xFFFUL) << 32) | ((major & 0xFFF) << 8) | ((minor & ~0xFFUL) << 12) | (minor & 0xFF);
+
     private static FileStatus? Read(int descriptor, ReadOnlySpan<byte> path, int flags)
     {
+        if (Platform.IsPortable)
+        {
+            return null;
+        }
+
         var status = stackalloc byte[sizeof_statx];
         fixed (byte* name = path)
         {
-            if (StatusPointer(descriptor, name, flags, STATX_TYPE | STATX_NLINK | STATX_UID | STATX_GID | STATX_INO | STATX_BTIME, status) != 0)
+            const uint Wanted = STATX_TYPE | STATX_NLINK | STATX_UID | STATX_GID | STATX_INO | STATX_BTIME;
+            if (SyscallPointer(LinuxAbi.Current.SYS_statx, descriptor, name, flags, Wanted, status) != 0)
             {
                 return null;
             }
@@ -37,7 +44,7 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
         var hasBirth = (*(uint*)(status + offsetof_statx__stx_mask) & STATX_BTIME) != 0;
         var birth = status + offsetof_statx__stx_btime;
         return new FileStatus(
-            MakeDevicePointer(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
+            DeviceOf(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
             *(ulong*)(status + offsetof_statx__stx_ino),
             *(uint*)(status + offsetof_statx__stx_uid),
             *(uint*)(status + offsetof_statx__stx_gid),

@@ -14,12 +14,12 @@ public readonly unsafe record struct FileSystemStatus(long Type, long TotalBytes
     /// <summary>The pages of its files belong to another file system below it, as in a container's own file system.</summary>
     public bool IsOverlay => Type == OVERLAYFS_SUPER_MAGIC;
 
-    /// <returns>After an error: an unknown type without space.</returns>
+    /// <returns>After an error, and on the portable path: an unknown type without space.</returns>
     public static FileSystemStatus Of(SafeFileHandle file)
     {
         using var descriptor = new Descriptor(file);
         var status = stackalloc byte[sizeof_statfs];
-        if (StatusPointer(descriptor.Number, status) != 0)
+        if (Platform.IsPortable || StatusPointer(descriptor.Number, status) != 0)
         {
             return default;
         }

@@ -24,12 +24,19 @@ public sealed unsafe class LargeStackThread
     private readonly byte* _stack;
     private readonly nuint _stackBytes;
     private readonly nuint _thread;
+    private readonly Thread? _portable;
 
     /// <summary>Starts it. The caller must <see cref="Join"/> it once.</summary>
     /// <param name="run">It throws nothing.</param>
     /// <exception cref="InsufficientMemoryException">The system refuses the stack or the thread.</exception>
     public LargeStackThread(Action run, int stackBytes)
     {
+        if (Platform.IsPortable)
+        {
+            _portable = StartPortably(run, stackBytes);
+            return;
+        }
+
         _stackBytes = (nuint)stackBytes;
         _stack = Libc.Map(_stackBytes, flags: MAP_GROWSDOWN | MAP_STACK);
         var attributes = stackalloc long[AttributeWords];
@@ -52,8 +59,35 @@ public sealed unsafe class LargeStackThread
     /// <summary>Waits for its end, and frees its stack.</summary>
     public void Join()
     {
+        if (Platform.IsPortable)
+        {
+            _portable!.Join();
+            return;
+        }
+
         Require(JoinPointer(_thread, null));
         Libc.UnmapMemory(_stack, _stackBytes);
+    }
+
+    private static Thread StartPortably(Action run, int stackBytes)
+    {
+        var scope = NodeScope.Current;
+        var thread = new Thread(RunInScope, stackBytes) { IsBackground = true };
+        try
+        {
+            thread.UnsafeStart();
+            return thread;
+        }
+        catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
+        {
+            throw new InsufficientMemoryException("the system refuses another thread", e);
+        }
+
+        void RunInScope()
+        {
+            scope.Enter();
+            run();
+        }
     }
 
     private static void Require(int error)

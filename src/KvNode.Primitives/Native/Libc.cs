@@ -1,4 +1,6 @@
 using System.ComponentModel;
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using static KvNode.Native.Linux;
@@ -12,7 +14,8 @@ namespace KvNode.Native;
 /// .NET's own flush calls (<c>RandomAccess.FlushToDisk</c>, <c>FileStream.Flush(true)</c>) lose the error of a failed
 /// fsync, so every durability promise of KvNode goes through here. The symbols are looked up in the main program's
 /// handle and not in libc's: only that lookup passes through the dynamic linker's global scope, so a fault injector
-/// loaded with LD_PRELOAD is seen. All methods may be called from any thread.
+/// loaded with LD_PRELOAD is seen. On the portable path each public method has a twin in <see cref="PortableCalls"/>, does nothing, or says that it is
+/// only for Linux. All methods may be called from any thread.
 /// </remarks>
 public static unsafe class Libc
 {
@@ -43,9 +46,6 @@ public static unsafe class Libc
 
     internal static readonly delegate* unmanaged<int, int, nint, int> FcntlPointer =
         (delegate* unmanaged<int, int, nint, int>)Export("fcntl");
-
-    private static readonly delegate* unmanaged<int, int, int> FlockPointer =
-        (delegate* unmanaged<int, int, int>)Export("flock");
 
     private static readonly delegate* unmanaged<void*, nuint, int, int, int, long, void*> MmapPointer =
         (delegate* unmanaged<void*, nuint, int, int, int, long, void*>)Export("mmap");
@@ -79,24 +79,46 @@ public static unsafe class Libc
 
     private static long s_mappedBytes;
 
-    /// <summary>The memory that this class has mapped and not unmapped yet. Only tests of leaks read it.</summary>
+    /// <summary>The memory that this class has mapped and not unmapped yet.</summary>
     public static long MappedBytes => Interlocked.Read(ref s_mappedBytes);
 
-    /// <summary>The user whose rights this process has: geteuid(2).</summary>
+    /// <summary>The user whose rights this process has: geteuid(2). Only for Linux.</summary>
     public static uint UserId => GeteuidPointer();
 
     /// <summary>Another process group, such as the shell, has the terminal of standard error: tcgetpgrp(3).</summary>
-    public static bool IsBackgroundJob => TcgetpgrpPointer(STDERR_FILENO) is > 0 and var foreground && foreground != GetpgrpPointer();
+    public static bool IsBackgroundJob => !Platform.IsPortable && TcgetpgrpPointer(STDERR_FILENO) is > 0 and var foreground && foreground != GetpgrpPointer();
 
     /// <summary>Files that this process makes from now on are closed to everybody but its user and its group: umask(2).</summary>
-    public static void CloseFilesToOthers() => _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);
+    public static void CloseFilesToOthers()
+    {
+        if (!Platform.IsPortable)
+        {
+            _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);
+        }
+    }
 
-    /// <summary>Programs that this process starts do not inherit the descriptor: fcntl(2).</summary>
+    /// <summary>Ends the process at once. <c>Environment.Exit</c> would run the handlers of a clean stop.</summary>
+    [DoesNotReturn]
+    public static void ExitNow(int code)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            Windows.ExitNow(code);
+        }
+        else
+        {
+            Unix.ExitNow(code);
+        }
+
+        throw new UnreachableException();
+    }
+
+    /// <summary>Programs that this process starts do not inherit the descriptor: fcntl(2). Only for Linux.</summary>
     public static void CloseOnExec(int file) => _ = FcntlPointer(file, F_SETFD, FD_CLOEXEC);
 
     /// <summary>Sleeps while the word has a value, until woken or the time is up; -1: no limit. Returns without a reason, too:
     /// futex(2), FUTEX_WAIT.</summary>
-    public static void FutexWait(int* word, int whileIs, int milliseconds)
+    internal static void FutexWait(int* word, int whileIs, int milliseconds)
     {
         var time = stackalloc byte[sizeof_timespec];
         *(long*)time = milliseconds / TimeSpan.MillisecondsPerSecond;
@@ -105,7 +127,7 @@ public static unsafe class Libc
     }
 
     /// <summary>Wakes one who sleeps on the word: futex(2), FUTEX_WAKE.</summary>
-    public static void FutexWake(int* word) => _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, null);
+    internal static void FutexWake(int* word) => _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, null);
 
     /// <summary>The other end of a pipe or a socket has closed it: poll(2).</summary>
     /// <param name="events">Further events that count.</param>
@@ -117,11 +139,17 @@ public static unsafe class Libc
         return PollPointer(request, 1, 0) > 0 && (*(short*)(request + offsetof_pollfd__revents) & (POLLERR | POLLHUP | (ushort)events)) != 0;
     }
 
-    /// <summary>Writes a leading part of the bytes, mostly all: pwrite(2).</summary>
+    /// <summary>Writes a leading part of the bytes, on Linux mostly all: pwrite(2).</summary>
     /// <returns>Its length.</returns>
     /// <exception cref="IOException">Its HResult is the errno value.</exception>
     public static int WriteSome(SafeFileHandle file, string path, ReadOnlySpan<byte> bytes, long offset)
     {
+        if (Platform.IsPortable)
+        {
+            // A write of .NET is all or an error, so the caller writes only the part that it needs.
+            return 0;
+        }
+
         using var descriptor = new Descriptor(file);
         fixed (byte* first = bytes)
         {
@@ -144,6 +172,12 @@ public static unsafe class Libc
     /// <exception cref="SyncFailedException">As for <see cref="SyncData"/>.</exception>
     public static void SyncDirectory(string path)
     {
+        if (Platform.IsPortable)
+        {
+            PortableCalls.SyncDirectory(path);
+            return;
+        }
+
         int fd;
         fixed (byte* name = PathBytes(path))
         {
@@ -167,29 +201,18 @@ public static unsafe class Libc
         }
     }
 
-    /// <summary>Takes an exclusive flock(2) without waiting. It lasts until the handle is closed or the process ends.</summary>
-    /// <returns>False when another open file holds the lock.</returns>
-    public static bool TryLockExclusive(SafeFileHandle file)
-    {
-        while (FlockPointer((int)file.DangerousGetHandle(), LOCK_EX | LOCK_NB) < 0)
-        {
-            if (*ErrnoPointer() != EINTR)
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    /// <summary>Ends an flock(2). Closing is not enough while a child that has not reached its exec(2) shares the open file.</summary>
-    public static void Unlock(SafeFileHandle file) => _ = FlockPointer((int)file.DangerousGetHandle(), LOCK_UN);
-
     /// <summary>Fresh zeroed memory straight from the kernel, so that giving it back really shrinks the process. Large memory is in huge
     /// pages where the system has them: random access to it is faster, and it costs fewer page faults.</summary>
     /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>
     public static byte* MapMemory(nuint bytes)
     {
+        if (Platform.IsPortable)
+        {
+            var allocated = PortableCalls.Allocate(bytes);
+            _ = Interlocked.Add(ref s_mappedBytes, (long)RoundUp(bytes, (nuint)Environment.SystemPageSize));
+            return allocated;
+        }
+
         if (bytes < HugePageBytes)
         {
             return Map(bytes);
@@ -219,29 +242,48 @@ public static unsafe class Libc
     {
         var first = RoundUp((nuint)start, HugePageBytes);
         var end = (nuint)(start + bytes);
-        if (first + HugePageBytes <= end)
+        if (first + HugePageBytes <= end && !Platform.IsPortable)
         {
             _ = MadvisePointer((byte*)first, end - first, MADV_HUGEPAGE);
         }
     }
 
-    /// <summary>Puts fresh zeroed memory in the place of a mapping.</summary>
+    /// <summary>Puts fresh zeroed memory in the place of a mapping. Only for Linux.</summary>
     /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>
     public static void ReplaceByMemory(byte* start, nuint bytes) => _ = Map(bytes, start);
 
     /// <summary>Removes the page table entries of a part of a mapped file. The pages stay in the cache, so an error changes nothing.</summary>
-    public static void DropMappings(byte* start, nuint bytes) => _ = MadvisePointer(start, bytes, MADV_DONTNEED);
+    public static void DropMappings(byte* start, nuint bytes)
+    {
+        if (!Platform.IsPortable)
+        {
+            _ = MadvisePointer(start, bytes, MADV_DONTNEED);
+        }
+    }
 
     /// <summary>Gives back what <see cref="MapMemory"/> handed out; same address, same size.</summary>
     public static void UnmapMemory(byte* memory, nuint bytes)
     {
-        _ = MunmapPointer(memory, bytes);
+        if (Platform.IsPortable)
+        {
+            NativeMemory.Free(memory);
+        }
+        else
+        {
+            _ = MunmapPointer(memory, bytes);
+        }
+
         _ = Interlocked.Add(ref s_mappedBytes, -(long)RoundUp(bytes, (nuint)Environment.SystemPageSize));
     }
 
     /// <summary>Whether bytes stand within others, in linear time and without memory of its own: memmem(3).</summary>
     public static bool Contains(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> wanted)
     {
+        if (Platform.IsPortable)
+        {
+            return LinearSearch.Contains(bytes, wanted);
+        }
+
         fixed (byte* start = bytes, first = wanted)
         {
             return MemmemPointer(start, (nuint)bytes.Length, first, (nuint)wanted.Length) != null;
@@ -274,6 +316,12 @@ public static unsafe class Libc
 
     private static void Sync(delegate* unmanaged<int, int> call, SafeFileHandle file, string path, string name)
     {
+        if (Platform.IsPortable)
+        {
+            PortableCalls.Sync(file, path);
+            return;
+        }
+
         using var descriptor = new Descriptor(file);
         Sync(call, descriptor.Number, path, name);
     }
@@ -290,7 +338,7 @@ public static unsafe class Libc
         }
     }
 
-    internal static nint Export(string name) => NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), name);
+    internal static nint Export(string name) => Platform.IsPortable ? PortableCalls.Refusal : NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), name);
 
     private static byte[] PathBytes(string path) => System.Text.Encoding.UTF8.GetBytes(path + '\0');
 }
@@ -299,6 +347,6 @@ public static unsafe class Libc
 public sealed class SyncFailedException(string call, string path, int error)
     : IOException($"{call} of '{path}' failed: {new Win32Exception(error).Message} (errno {error})", error)
 {
-    /// <summary>The errno value the kernel gave.</summary>
-    public int Error { get; } = error;
+    /// <summary>See <see cref="SystemError"/>.</summary>
+    public int Error { get; } = SystemError.OfCode(error);
 }

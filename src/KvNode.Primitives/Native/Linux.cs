@@ -131,12 +131,12 @@ public static class Linux
 }
 
 /// <summary>The numbers of Linux that depend on the processor.</summary>
-public sealed record LinuxAbi(int O_DIRECTORY, int SYS_futex, int sizeof_epoll_event, int offsetof_epoll_event__data)
+public sealed record LinuxAbi(int O_DIRECTORY, int SYS_futex, int SYS_statx, int sizeof_epoll_event, int offsetof_epoll_event__data)
 {
     /// <summary>Only here does the kernel pack <c>struct epoll_event</c>.</summary>
-    public static LinuxAbi X64 { get; } = new(O_DIRECTORY: 0x10000, SYS_futex: 202, sizeof_epoll_event: 12, offsetof_epoll_event__data: 4);
+    public static LinuxAbi X64 { get; } = new(O_DIRECTORY: 0x10000, SYS_futex: 202, SYS_statx: 332, sizeof_epoll_event: 12, offsetof_epoll_event__data: 4);
 
-    public static LinuxAbi Arm64 { get; } = new(O_DIRECTORY: 0x4000, SYS_futex: 98, sizeof_epoll_event: 16, offsetof_epoll_event__data: 8);
+    public static LinuxAbi Arm64 { get; } = new(O_DIRECTORY: 0x4000, SYS_futex: 98, SYS_statx: 291, sizeof_epoll_event: 16, offsetof_epoll_event__data: 8);
 
     /// <exception cref="PlatformNotSupportedException">The process runs on another processor.</exception>
     public static LinuxAbi Current => RuntimeInformation.ProcessArchitecture switch

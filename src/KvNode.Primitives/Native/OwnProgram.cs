@@ -8,10 +8,10 @@ public static unsafe class OwnProgram
 {
     private const int FirstOwnDescriptor = 3;
 
-    /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, or if the arguments cannot be used twice.</summary>
+    /// <summary>Ends all threads where they are, as an exit would. It returns on the portable path, if the system refuses, or if the arguments cannot be used twice.</summary>
     public static void TryRestart()
     {
-        if (Array.Exists(Environment.GetCommandLineArgs(), NamesPipe))
+        if (Platform.IsPortable || Array.Exists(Environment.GetCommandLineArgs(), NamesPipe))
         {
             return;
         }

@@ -4,7 +4,7 @@ using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
-/// <summary>Asks and steers the kernel's cache of files. No call changes what a file holds, so errors are ignored. Any thread.</summary>
+/// <summary>Asks and steers the kernel's cache of files. No call changes what a file holds, so errors are ignored, and the portable path makes none. Any thread.</summary>
 public static unsafe class PageCache
 {
     private static readonly delegate* unmanaged<void*, nuint, byte*, int> MincorePointer =
@@ -23,7 +23,7 @@ public static unsafe class PageCache
     {
         fixed (byte* answers = pages)
         {
-            if (MincorePointer(start, (nuint)pages.Length * (nuint)Environment.SystemPageSize, answers) != 0)
+            if (Platform.IsPortable || MincorePointer(start, (nuint)pages.Length * (nuint)Environment.SystemPageSize, answers) != 0)
             {
                 pages.Fill(1);
             }
@@ -44,12 +44,22 @@ public static unsafe class PageCache
     /// <returns>0, or the errno. The kernel reports a failed write once to each open file, so the next sync of this handle will not.</returns>
     internal static int WriteDirtyPages(SafeFileHandle file)
     {
+        if (Platform.IsPortable)
+        {
+            return 0;
+        }
+
         using var descriptor = new Descriptor(file);
         return SyncFileRangePointer(descriptor.Number, 0, 0, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) == 0 ? 0 : Marshal.GetLastSystemError();
     }
 
     private static void Advise(SafeFileHandle file, long offset, long bytes, int advice)
     {
+        if (Platform.IsPortable)
+        {
+            return;
+        }
+
         using var descriptor = new Descriptor(file);
         _ = FadvisePointer(descriptor.Number, offset, bytes, advice);
     }

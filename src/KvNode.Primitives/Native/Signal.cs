@@ -28,7 +28,16 @@ public unsafe class Signal
     /// the caller.</summary>
     public virtual void Set()
     {
-        if (Interlocked.Exchange(ref *Word, IsSet) == Asleep)
+        if (Interlocked.Exchange(ref *Word, IsSet) != Asleep)
+        {
+            return;
+        }
+
+        if (Platform.IsPortable)
+        {
+            WakePortably();
+        }
+        else
         {
             Libc.FutexWake(Word);
         }
@@ -45,7 +54,34 @@ public unsafe class Signal
             return;
         }
 
-        Libc.FutexWait(Word, Asleep, milliseconds);
+        if (Platform.IsPortable)
+        {
+            SleepPortably(milliseconds);
+        }
+        else
+        {
+            Libc.FutexWait(Word, Asleep, milliseconds);
+        }
+
         _ = Interlocked.CompareExchange(ref *Word, Unset, Asleep);
+    }
+
+    private void WakePortably()
+    {
+        lock (_memory)
+        {
+            Monitor.Pulse(_memory);
+        }
+    }
+
+    private void SleepPortably(int milliseconds)
+    {
+        lock (_memory)
+        {
+            if (Volatile.Read(ref *Word) == Asleep)
+            {
+                _ = Monitor.Wait(_memory, Math.Max(milliseconds, Timeout.Infinite));
+            }
+        }
     }
 }

@@ -17,13 +17,21 @@ public static class SocketOwner
     // Each row has the near end and the far end of a socket, its state, and so on.
     private static readonly (string File, bool IsLong)[] Tables = [("/proc/net/tcp", false), ("/proc/net/tcp6", true)];
 
+    /// <summary>False on the portable path, where <see cref="IsOwn"/> always says no.</summary>
+    public static bool CanTell => !Platform.IsPortable;
+
     /// <summary>Whether this process's own user, or root, has the other end. Reads files, so it may take some milliseconds.</summary>
     /// <param name="near">This end.</param>
     /// <param name="far">The other one.</param>
-    /// <returns>False also for a socket that its program has closed: nobody can tell whose it was. True where the system has no such
+    /// <returns>False also for a socket that its program has closed: nobody can tell whose it was. True on a Linux that has no such
     /// tables.</returns>
     public static bool IsOwn(IPEndPoint near, IPEndPoint far)
     {
+        if (!CanTell)
+        {
+            return false;
+        }
+
         if (!File.Exists(Tables[0].File))
         {
             return true;

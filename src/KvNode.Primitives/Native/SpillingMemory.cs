@@ -17,7 +17,7 @@ public sealed record MemorySpill(string Directory, long FromBytes, SpareMemory? 
 
 /// <summary>Memory that is given back as a whole: the process's own up to a bound, and beyond it a mapped file without a name.</summary>
 /// <remarks>The kernel can write the file's pages out and take them back, so a small node can hold far more than its limit. Nobody syncs the file.
-/// One thread maps.</remarks>
+/// The portable path has no such file, and no bound. One thread maps.</remarks>
 /// <param name="spill">Null: there is no bound.</param>
 public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
 {
@@ -108,7 +108,7 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
         try
         {
             // A page without a block raises SIGBUS on a full disk. A copy-on-write file system needs a new one for each page that is written again.
-            if (spill is null || new DriveInfo(spill.Directory).AvailableFreeSpace < _spilledBytes + bytes + bytes)
+            if (Platform.IsPortable || spill is null || new Volume(spill.Directory).FreeBytes < _spilledBytes + bytes + bytes)
             {
                 return null;
             }

@@ -11,7 +11,7 @@ public static class TcpRoundTrip
         Span<byte> info = stackalloc byte[Linux.offsetof_tcp_info__tcpi_min_rtt + sizeof(uint)];
         try
         {
-            if (socket.GetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_INFO, info) < info.Length)
+            if (Platform.IsPortable || socket.GetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_INFO, info) < info.Length)
             {
                 return TimeSpan.Zero;
             }

@@ -24,7 +24,8 @@ public readonly struct ThreadWatch
         {
             // Nanoseconds on a CPU, nanoseconds in a run queue, time slices.
             const string Statistics = "/proc/thread-self/schedstat";
-            return File.Exists(Statistics) && File.ReadAllText(Statistics).Split(' ') is [var running, var queued, ..] ? Parse(running) + Parse(queued) : TimeSpan.Zero;
+            var fields = Platform.HasProcFiles && File.Exists(Statistics) ? File.ReadAllText(Statistics).Split(' ') : [];
+            return fields is [var running, var queued, ..] ? Parse(running) + Parse(queued) : TimeSpan.Zero;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {

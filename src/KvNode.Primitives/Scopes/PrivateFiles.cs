@@ -1,24 +1,32 @@
+using System.Runtime.Versioning;
+using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode;
 
 /// <summary>Makes files and directories that are closed to everybody but the user and its group, whatever the umask allows.</summary>
-/// <remarks>The log and the backups hold all values, and the hashes of passwords. A guest that has failed makes no file.</remarks>
+/// <remarks>The log and the backups hold all values, and the hashes of passwords. A guest that has failed makes no file. Windows has no
+/// modes: there a new directory gets an access list, which its files inherit.</remarks>
 public static class PrivateFiles
 {
-    private const UnixFileMode OfFile = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite;
+    public const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    private const UnixFileMode OfFile = OwnerOnly | UnixFileMode.GroupRead | UnixFileMode.GroupWrite;
     private const UnixFileMode OfDirectory = OfFile | UnixFileMode.UserExecute | UnixFileMode.GroupExecute;
 
+    [UnsupportedOSPlatformGuard("windows")]
+    public static bool HasModes => !OperatingSystem.IsWindows();
+
     /// <summary>A directory that exists keeps its mode.</summary>
-    public static DirectoryInfo CreateDirectory(string path)
+    public static DirectoryInfo CreateDirectory(string path, UnixFileMode mode = OfDirectory)
     {
         // .NET gives the mode only to the last one.
         if (Path.GetDirectoryName(Path.GetFullPath(path)) is { } parent && !Path.Exists(parent))
         {
-            _ = CreateDirectory(parent);
+            _ = CreateDirectory(parent, mode);
         }
 
-        return OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OfDirectory);
+        return OperatingSystem.IsWindows() ? Windows.CreatePrivateDirectory(path) : Directory.CreateDirectory(path, mode);
     }
 
     /// <summary>As <see cref="File.Create(string)"/>.</summary>
@@ -39,12 +47,13 @@ public static class PrivateFiles
         return stream.SafeFileHandle;
     }
 
-    private static FileStream Open(string path, FileStreamOptions options)
+    /// <param name="options">Their mode may create the file.</param>
+    public static FileStream Open(string path, FileStreamOptions options, UnixFileMode mode = OfFile)
     {
         NodeScope.Current.ThrowIfFailed();
-        if (!OperatingSystem.IsWindows())
+        if (HasModes)
         {
-            options.UnixCreateMode = OfFile;
+            options.UnixCreateMode = mode;
         }
 
         return new FileStream(path, options);

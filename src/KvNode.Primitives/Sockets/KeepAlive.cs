@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvNode.Native;
 
 namespace KvNode.Sockets;
 
@@ -6,6 +7,9 @@ namespace KvNode.Sockets;
 /// <param name="IdleSeconds">The silence before the first probe; 0: there are none.</param>
 public sealed record KeepAlive(Socket? Socket, int IdleSeconds, int IntervalSeconds, int Probes)
 {
+    /// <summary>Sent bytes that stay unacknowledged for so long end the connection too; 0: the system's limit, as always on the portable path.</summary>
+    public int UnacknowledgedMilliseconds { get; init; }
+
     /// <summary>Any thread, also after the socket was closed.</summary>
     public void Start()
     {
@@ -20,6 +24,10 @@ public sealed record KeepAlive(Socket? Socket, int IdleSeconds, int IntervalSeco
             Socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, IdleSeconds);
             Socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, IntervalSeconds);
             Socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, Probes);
+            if (UnacknowledgedMilliseconds > 0 && !Platform.IsPortable)
+            {
+                Socket.SetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_USER_TIMEOUT, BitConverter.GetBytes(UnacknowledgedMilliseconds));
+            }
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {

@@ -68,7 +68,7 @@ public sealed class PemFile
     {
         try
         {
-            return X509Certificate2.CreateFromPem(Text, key.Text);
+            return ForTls(X509Certificate2.CreateFromPem(Text, key.Text));
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException)
         {
@@ -82,6 +82,20 @@ public sealed class PemFile
                 : !key.Text.Contains("PRIVATE KEY-----", StringComparison.Ordinal) ? $"'{key._path}' holds no private key in PEM form"
                 : $"'{key._path}' is not the key of '{_path}', or it is damaged. The key's own certificate must be the first in its file",
                 e);
+        }
+    }
+
+    /// <summary>The TLS of Windows works in another process, which cannot use a key that lives only in this one's memory.</summary>
+    private static X509Certificate2 ForTls(X509Certificate2 certificate)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            return certificate;
+        }
+
+        using (certificate)
+        {
+            return X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);
         }
     }
 }

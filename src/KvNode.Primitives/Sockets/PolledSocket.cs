@@ -27,6 +27,11 @@ public sealed class PolledSocket
     private readonly Readiness _readable = new();
     private readonly Readiness _writable = new();
     private ISocketEvents? _events;
+
+    // Only the portable path has one of these two, from the start on.
+    private PipedSocket? _piped;
+    private AcceptQueue? _accepted;
+
     private long _key;
     private long _resumedSends;
     private bool _hasProbed;
@@ -43,13 +48,13 @@ public sealed class PolledSocket
     public PolledSocket(Socket socket, SocketLoop loop)
     {
         (_socket, _handle, Loop) = (socket, socket.SafeHandle, loop);
-        socket.Blocking = false;
+        socket.Blocking = Platform.IsPortable;
     }
 
     public SocketLoop Loop { get; }
 
     /// <summary>The other end sends nothing more, although what it has sent may not have been received yet.</summary>
-    public bool HasPeerEnded => _isEnding;
+    public bool HasPeerEnded => _isEnding || (Platform.IsPortable && _piped is { HasPeerEnded: true });
 
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
@@ -67,7 +72,13 @@ public sealed class PolledSocket
         (_events, _key) = (events, Loop.NewKey());
         try
         {
-            Loop.Add(_key, this, (int)_socket.Handle);
+            if (Platform.IsPortable)
+            {
+                StartPortably();
+                return;
+            }
+
+            Loop.Add(_key, this, _socket.Handle);
         }
         catch
         {
@@ -77,11 +88,17 @@ public sealed class PolledSocket
     }
 
     /// <summary>As <see cref="HasPeerEnded"/>, also before the loop has heard of it. It asks the kernel. Any thread.</summary>
-    public bool HasPeerEndedByNow() => IsHungUp(Linux.POLLRDHUP);
+    public bool HasPeerEndedByNow() => Platform.IsPortable ? HasPeerEnded || IsClosed : IsHungUp(Linux.POLLRDHUP);
 
     /// <summary>Tells a close from a half-close, a round trip after its first call: only a closed socket answers urgent data with a reset. One thread at a time.</summary>
     public bool ProbeForClose()
     {
+        if (Platform.IsPortable)
+        {
+            // The pipes carry no urgent data, so only a reset tells.
+            return _piped!.IsBroken;
+        }
+
         try
         {
             _hasProbed = _hasProbed || SocketCalls.SendUrgent(_handle) > 0;
@@ -108,13 +125,27 @@ public sealed class PolledSocket
         }
     }
 
+    /// <summary>For a listening socket.</summary>
+    /// <returns>Null: no client waits.</returns>
+    /// <exception cref="SocketException">The system has no room for the connection.</exception>
+    public Socket? TryAccept()
+    {
+        if (Platform.IsPortable)
+        {
+            return _accepted!.TryTake();
+        }
+
+        // Accept throws if nobody waits, and an exception costs more than this system call.
+        return _socket.Poll(0, SelectMode.SelectRead) ? _socket.Accept() : null;
+    }
+
     /// <summary>Completes when <see cref="TryReceive"/> may find something.</summary>
     public ValueTask WhenReadableAsync(CancellationToken cancellation = default) => HasMore ? default : _readable.WaitAsync(cancellation);
 
     /// <returns>0: the other end has finished. -1: nothing is there.</returns>
     public int TryReceive(Span<byte> bytes)
     {
-        var received = SocketCalls.Receive(_handle, bytes);
+        var received = Platform.IsPortable ? _piped!.Receive(bytes) : SocketCalls.Receive(_handle, bytes);
 
         // Less than there was room for is all that there was: what comes later is told. The end was told already.
         HasMore = received >= 0 && (received == bytes.Length || _isEnding);
@@ -145,7 +176,7 @@ public sealed class PolledSocket
             throw new IOException("the node has failed");
         }
 
-        var sent = SocketCalls.Send(_handle, bytes);
+        var sent = Platform.IsPortable ? _piped!.Send(bytes) : SocketCalls.Send(_handle, bytes);
         if (_wasFull && sent > 0)
         {
             Volatile.Write(ref _resumedSends, _resumedSends + 1);
@@ -171,6 +202,48 @@ public sealed class PolledSocket
         }
 
         Loop.Remove(_key);
+        if (Platform.IsPortable)
+        {
+            _ = _piped?.CloseAsync() ?? _accepted?.CloseAsync();
+        }
+        else
+        {
+            ShutDown();
+        }
+
+        // Not here: the caller may hold what the waiting code needs. The end of the loop's pass spares a thread of the pool.
+        var tell = new LoopWork(static socket => ((PolledSocket)socket!).Tell(isWritable: true, isReadable: true), this);
+        if (!Loop.IsCurrent || !SocketLoop.TrySendWithPass(tell))
+        {
+            NodeWork.Queue(Loop.Scope, static work => work.Run(), tell);
+        }
+    }
+
+    internal void OnEvents(SocketEvents events)
+    {
+        const SocketEvents Ends = SocketEvents.PeerEnded | SocketEvents.Ended | SocketEvents.Failed;
+        if ((events & Ends) != SocketEvents.None)
+        {
+            // Never back to false: two threads may be here while one takes over the polling.
+            _isEnding = true;
+        }
+
+        Tell((events & SocketEvents.Writable) != SocketEvents.None || _isEnding, (events & SocketEvents.Readable) != SocketEvents.None || _isEnding);
+    }
+
+    private void StartPortably()
+    {
+        void Raise(SocketEvents events) => ((EventQueue)Loop.Events).Add(_key, events);
+
+        // The loop may close the socket as soon as it knows it.
+        _piped = _socket.Connected ? new PipedSocket(_socket, Raise) : null;
+        _accepted = _piped is null ? new AcceptQueue(_socket, Raise) : null;
+        Loop.Add(_key, this, file: 0);
+        _piped?.Start();
+    }
+
+    private void ShutDown()
+    {
         try
         {
             _socket.Shutdown(SocketShutdown.Both);
@@ -181,25 +254,6 @@ public sealed class PolledSocket
         }
 
         _socket.Dispose();
-
-        // Not here: the caller may hold what the waiting code needs. The end of the loop's pass spares a thread of the pool.
-        var tell = new LoopWork(static socket => ((PolledSocket)socket!).Tell(isWritable: true, isReadable: true), this);
-        if (!Loop.IsCurrent || !SocketLoop.TrySendWithPass(tell))
-        {
-            NodeWork.Queue(Loop.Scope, static work => work.Run(), tell);
-        }
-    }
-
-    internal void OnEvents(Epoll.Events events)
-    {
-        const Epoll.Events Ends = Epoll.Events.PeerEnded | Epoll.Events.Ended | Epoll.Events.Failed;
-        if ((events & Ends) != Epoll.Events.None)
-        {
-            // Never back to false: two threads may be here while one takes over the polling.
-            _isEnding = true;
-        }
-
-        Tell((events & Epoll.Events.Writable) != Epoll.Events.None || _isEnding, (events & Epoll.Events.Readable) != Epoll.Events.None || _isEnding);
     }
 
     private void Tell(bool isWritable, bool isReadable)

@@ -16,7 +16,7 @@ internal sealed class Poller(SocketLoop loop)
     [ThreadStatic]
     private static Poller? t_current;
 
-    private readonly byte[] _events = Epoll.NewBuffer();
+    private readonly byte[] _events = SocketEventSource.NewBuffer();
     private readonly Queue<Action> _afterPass = new();
     private readonly Queue<LoopWork> _sends = new();
     private List<LoopWork> _posted = [];
@@ -97,7 +97,7 @@ internal sealed class Poller(SocketLoop loop)
                 // The connections of a stopping node still need their loop. No work may run twice.
                 loop.Scope.OnUnhandled(e);
                 _posted.Clear();
-                loop.Epoll.Wake();
+                loop.Events.Wake();
             }
         }
 
@@ -108,7 +108,7 @@ internal sealed class Poller(SocketLoop loop)
     {
         while (!IsOver)
         {
-            var count = loop.Epoll.Wait(_events, mayBlock: !_hasOwnPosts);
+            var count = loop.Events.Wait(_events, mayBlock: !_hasOwnPosts);
             Volatile.Write(ref _passBegan, _sentAt = Stopwatch.GetTimestamp());
             _gathersSends = true;
             RunPass(count);
@@ -135,8 +135,8 @@ internal sealed class Poller(SocketLoop loop)
 
         for (var i = 0; i < count; i++)
         {
-            var (key, events) = Epoll.Read(_events, i);
-            if (key == Epoll.WakeKey)
+            var (key, events) = SocketEventSource.Read(_events, i);
+            if (key == SocketEventSource.WakeKey)
             {
                 RunPosted();
             }

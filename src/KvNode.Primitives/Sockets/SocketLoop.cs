@@ -21,7 +21,7 @@ public sealed class SocketLoop
     private readonly Lock _posting = new();
     private List<LoopWork> _posted = [];
     private Poller _poller;
-    private long _lastKey = Epoll.WakeKey;
+    private long _lastKey = SocketEventSource.WakeKey;
     private int _socketCount;
     private int _pollers;
 
@@ -42,7 +42,7 @@ public sealed class SocketLoop
     /// <summary>The caller is on this loop's thread.</summary>
     public bool IsCurrent => Poller.Current?.Loop == this;
 
-    internal Epoll Epoll { get; } = new();
+    internal SocketEventSource Events { get; } = SocketEventSource.Create();
 
     public NodeScope Scope { get; } = NodeScope.Current;
 
@@ -129,7 +129,7 @@ public sealed class SocketLoop
 
         if (!IsCurrent || !Poller.Current!.TryNoteOwnPost())
         {
-            Epoll.Wake();
+            Events.Wake();
         }
     }
 
@@ -146,7 +146,7 @@ public sealed class SocketLoop
     internal long NewKey() => Interlocked.Increment(ref _lastKey);
 
     /// <exception cref="IOException">The kernel has no memory for it.</exception>
-    internal void Add(long key, PolledSocket socket, int file)
+    internal void Add(long key, PolledSocket socket, nint file)
     {
         _sockets[key] = socket;
         _ = Interlocked.Increment(ref _socketCount);
@@ -157,7 +157,7 @@ public sealed class SocketLoop
                 throw new IOException("the node has stopped");
             }
 
-            Epoll.Add(file, key);
+            (Events as Epoll)?.Add((int)file, key);
         }
         catch
         {
@@ -184,11 +184,11 @@ public sealed class SocketLoop
     {
         if (Interlocked.Decrement(ref _pollers) == 0 && Scope.Ending.IsCancellationRequested)
         {
-            Epoll.Dispose();
+            Events.Dispose();
         }
 
         // The end of the scope has woken only one of them.
-        Epoll.Wake();
+        Events.Wake();
     }
 
     private void Start()
@@ -196,7 +196,7 @@ public sealed class SocketLoop
         _poller.Start();
         _ = Scope.Failing.Register(CloseSockets);
         _ = Scope.Ending.Register(CloseSockets);
-        _ = Scope.Ending.Register(Epoll.Wake);
+        _ = Scope.Ending.Register(Events.Wake);
     }
 
     private void CloseSockets()

@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Raft.Snapshots;
 
 /// <summary>The room on a disk. A snapshot leaves some of it free, because log and store grow meanwhile.</summary>
@@ -20,7 +22,7 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
 
     public static DiskRoom Of(string directory)
     {
-        var drive = new DriveInfo(directory);
-        return new DiskRoom(() => (drive.AvailableFreeSpace, drive.TotalSize));
+        var drive = new Volume(directory);
+        return new DiskRoom(() => (drive.FreeBytes, drive.TotalBytes));
     }
 }

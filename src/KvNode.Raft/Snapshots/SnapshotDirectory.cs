@@ -103,12 +103,12 @@ public sealed class SnapshotDirectory
             {
                 info = WriteAside(temporary, id, reader, end);
                 Step(SaveStep.Rename);
-                Directory.Move(temporary, target);
+                Rename.Directory(temporary, target);
             }
             catch (Exception e)
             {
                 RemoveLeftover(temporary, isUrgent: () => end.IsCancellationRequested || _room.SpareBytes < CopyBytes);
-                var isFull = e is IOException { HResult: Linux.ENOSPC or Linux.EDQUOT };
+                var isFull = e is IOException error && SystemError.IsDiskFull(error);
                 if (isFull || e is SyncFailedException)
                 {
                     // Nothing depends on files that are gone, so the failed sync is no more than a failed backup.
@@ -264,7 +264,7 @@ public sealed class SnapshotDirectory
             var path = Path.Combine(_root, info.Id);
             try
             {
-                Directory.Move(path, path + TemporarySuffix);
+                Rename.Directory(path, path + TemporarySuffix);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {

@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Search.Aggregates;
 
 /// <summary>The disk space that the files of all cursors share. Any thread.</summary>
@@ -10,7 +12,7 @@ internal sealed class CursorDisk
 
     public long Bytes => Volatile.Read(ref _bytes);
 
-    public bool HasRoom => Directory is not null && new DriveInfo(Directory).AvailableFreeSpace > Bytes + SearchLimits.CursorFreeDiskBytesMin;
+    public bool HasRoom => Directory is not null && new Volume(Directory).FreeBytes > Bytes + SearchLimits.CursorFreeDiskBytesMin;
 
     /// <param name="bytes">Negative: they are free again.</param>
     public void Count(long bytes) => Interlocked.Add(ref _bytes, bytes);

@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Diagnostics;
+using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Server.Admin;
@@ -14,9 +15,14 @@ internal sealed class AnonymousMemory(string statm = "/proc/self/statm") : IDisp
     private long _listedBytes;
     private long _nextListing;
 
-    /// <returns>Bytes; 0 where there is no <c>/proc</c>.</returns>
+    /// <returns>Bytes; 0 on a Linux without <c>/proc</c>.</returns>
     public long Read()
     {
+        if (!Platform.HasProcFiles)
+        {
+            return ProcessMemory.EstimateAnonymous();
+        }
+
         // size resident shared ..., in pages. The shared ones are those of files.
         Span<byte> text = stackalloc byte[128];
         text = text[..(_file is null ? 0 : RandomAccess.Read(_file, text, fileOffset: 0))];

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using System.Globalization;
+using KvNode.Native;
 
 namespace KvNode.Server.Admin;
 
@@ -9,9 +11,16 @@ namespace KvNode.Server.Admin;
 /// <param name="MappedFiles">Pages of mapped files: the kernel takes them back when it needs memory.</param>
 internal readonly record struct ProcessMemory(long Resident, long ResidentPeak, long Anonymous, long MappedFiles)
 {
-    /// <summary>Reads <c>/proc/self/status</c> (proc(5)); zeros where there is none.</summary>
+    /// <summary>Reads <c>/proc/self/status</c> (proc(5)); zeros on a Linux without it.</summary>
     public static ProcessMemory Read()
     {
+        if (!Platform.HasProcFiles)
+        {
+            using var process = Process.GetCurrentProcess();
+            var (resident, own) = (process.WorkingSet64, EstimateAnonymous());
+            return new ProcessMemory(resident, Math.Max(process.PeakWorkingSet64, resident), own, Math.Max(0, resident - own));
+        }
+
         try
         {
             var memory = Parse(File.ReadAllText("/proc/self/status"));
@@ -29,6 +38,9 @@ internal readonly record struct ProcessMemory(long Resident, long ResidentPeak, 
             return default;
         }
     }
+
+    /// <summary>For a system without <c>/proc</c>: the heap and the node's own buffers. It misses LMDB's changed pages.</summary>
+    public static long EstimateAnonymous() => Math.Max(GC.GetGCMemoryInfo().TotalCommittedBytes, GC.GetTotalMemory(forceFullCollection: false)) + Libc.MappedBytes;
 
     /// <summary>Adds up the anonymous memory of all mappings in <c>/proc/self/smaps</c>; 0 where there is none.</summary>
     public static long AnonymousOfMappings()

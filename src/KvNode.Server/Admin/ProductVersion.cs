@@ -1,4 +1,4 @@
-using System.Security.Cryptography;
+using KvNode.Native;
 
 namespace KvNode.Server.Admin;
 
@@ -12,7 +12,7 @@ internal static class ProductVersion
         typeof(ProductVersion).Assembly.GetName().Version is { } version ? version.ToString(3) : "0.0.0";
 
     /// <summary>The library that is linked into the native program, or that .NET has loaded.</summary>
-    public static string OpenSsl => OperatingSystem.IsLinux() ? OpenSslText(SafeEvpPKeyHandle.OpenSslVersion) : "";
+    public static string OpenSsl => Platform.OpenSslVersion is { } number ? OpenSslText(number) : "";
 
     /// <param name="number">0xMNN00PP0 from version 3 on. Version 1 has 0xMNNFFPPS, and shows its patch as a letter.</param>
     private static string OpenSslText(long number)

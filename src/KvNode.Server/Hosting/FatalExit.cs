@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.InteropServices;
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Storage;
@@ -11,7 +10,7 @@ namespace KvNode.Server.Hosting;
 /// invariant. Nothing is acknowledged after that.
 /// </summary>
 /// <param name="ordersRepair">See <see cref="NewHandler"/>.</param>
-internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = null)
+internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null)
 {
     // Standard error may be a pipe that nobody reads; the node ends all the same.
     private const int MessageMillisecondsMax = 500;
@@ -41,9 +40,7 @@ internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = nu
         }
 
         Say(Journal.WithPriority(LogLevel.Critical, Text(cause, exitCode)));
-
-        // Not Environment.Exit: that runs the handlers of a clean stop, and this is none.
-        ExitNow(exitCode);
+        Libc.ExitNow(exitCode);
     }
 
     private static void Say(string text)
@@ -75,8 +72,4 @@ internal sealed partial class FatalExit(Func<Exception, bool>? ordersRepair = nu
     internal static string Text(Exception cause, int exitCode) =>
         $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)}{Remedy.For(cause.Message)} (exit code {exitCode})"
         + (exitCode is ExitCodes.JoinRefused or ExitCodes.Removed or ExitCodes.BadData or ExitCodes.NoInput ? "" : $"\n{cause}");
-
-    [LibraryImport("libc", EntryPoint = "_exit")]
-    [DoesNotReturn]
-    private static partial void ExitNow(int code);
 }

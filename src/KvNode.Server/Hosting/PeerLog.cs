@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Native;
 using KvNode.Raft.Transport;
 
 namespace KvNode.Server.Hosting;
@@ -16,6 +17,9 @@ internal static class PeerLog
 
         switch (notice.Kind)
         {
+            case PeerNoticeKind.LoopbackOnly when !SocketOwner.CanTell:
+                Log.NoPeers(log);
+                break;
             case PeerNoticeKind.LoopbackOnly:
                 Log.PeersOnLoopbackOnly(log);
                 break;

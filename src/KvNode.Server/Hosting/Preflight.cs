@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using KvNode.Archive.Writing;
 using KvNode.Server.Admin;
 using KvNode.Server.Upgrade;
@@ -22,7 +23,16 @@ internal static class Preflight
         }
 
         NativeLibraries.Require();
-        Log.Libraries(log, ProductVersion.OpenSsl, Environment.Version);
+        Store.RequireOwnLayout(options.DataDirectory);
+        if (ProductVersion.OpenSsl is { Length: > 0 } openSsl)
+        {
+            Log.Libraries(log, openSsl, Environment.Version);
+        }
+        else
+        {
+            Log.PortableSystem(log, Environment.Version, RuntimeInformation.OSDescription);
+        }
+
         if (NativeLibraries.UntestedVersion is { } version)
         {
             Log.UntestedLmdb(log, version);

@@ -46,7 +46,7 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
         WriteDrafts(store, log, segmentBytes);
 
         // Before this rename the files are those of release 0.1.0. After it they are today's.
-        File.Move(Path.Combine(Store.FolderIn(StoreDraft), RawStore.FileName), Path.Combine(_storeFolder, RawStore.FileName), overwrite: true);
+        Rename.File(Path.Combine(Store.FolderIn(StoreDraft), RawStore.FileName), Path.Combine(_storeFolder, RawStore.FileName), overwrite: true);
         _ = TryFinish();
         return store.Keys;
     }
@@ -70,7 +70,7 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
         Libc.SyncDirectory(_logFolder);
         foreach (var segment in Directory.GetFiles(LogMoving))
         {
-            File.Move(segment, Path.Combine(_logFolder, Path.GetFileName(segment)), overwrite: true);
+            Rename.File(segment, Path.Combine(_logFolder, Path.GetFileName(segment)), overwrite: true);
         }
 
         Libc.SyncDirectory(_logFolder);
@@ -87,7 +87,7 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
             store.CopyTo(StoreDraft);
             Libc.SyncDirectory(dataDirectory);
             log.CopyTo(LogDraft, segmentBytes, EarlierEntries.Translate);
-            Directory.Move(LogDraft, LogReady);
+            Rename.Directory(LogDraft, LogReady);
             Libc.SyncDirectory(_logFolder);
         }
         catch (IOException e) when (e is not SyncFailedException)
@@ -110,7 +110,7 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
         }
 
         Libc.SyncDirectory(_logFolder);
-        Directory.Move(LogReady, LogMoving);
+        Rename.Directory(LogReady, LogMoving);
     }
 
     private void RequireRoom(long storeBytes, long logBytes)
@@ -134,8 +134,8 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
 
     private static (long FreeBytes, long TotalBytes) DiskOf(string directory)
     {
-        var drive = new DriveInfo(Path.GetFullPath(directory));
-        return (drive.AvailableFreeSpace, drive.TotalSize);
+        var drive = new Volume(Path.GetFullPath(directory));
+        return (drive.FreeBytes, drive.TotalBytes);
     }
 
     private void RemoveDrafts()
@@ -144,7 +144,7 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
         Remove(LogDraft);
         if (Directory.Exists(LogReady))
         {
-            Directory.Move(LogReady, LogDraft);
+            Rename.Directory(LogReady, LogDraft);
             Libc.SyncDirectory(_logFolder);
             Remove(LogDraft);
         }

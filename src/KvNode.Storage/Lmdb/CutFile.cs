@@ -57,10 +57,10 @@ internal sealed class CutFile
         }
 
         var isLeaf = (PageFile.ReadShort(page, PageFile.FlagsAt) & PageFile.LeafPage) != 0;
-        var end = Math.Min((int)PageFile.ReadShort(page, PageFile.OffsetsEndAt), _file.PageBytes);
+        var end = Math.Min(PageFile.ReadPlace(page, PageFile.OffsetsEndAt), _file.PageBytes);
         for (var at = PageFile.HeaderBytes; at < end; at += sizeof(ushort))
         {
-            int node = PageFile.ReadShort(page, at);
+            var node = PageFile.ReadPlace(page, at);
             if (node > _file.PageBytes - (2 * PageFile.NodeBytes) - sizeof(ulong)
                 || !(isLeaf ? TryCount(page, node) : TryWalk(PageFile.ChildOf(page, node), depthLeft - 1)))
             {

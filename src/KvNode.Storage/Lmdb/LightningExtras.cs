@@ -33,6 +33,15 @@ internal static unsafe class LightningExtras
         }
     }
 
+    public static bool IsOutermostWrite(this LightningTransaction transaction) => transaction is { IsReadOnly: false, ParentTransaction: null };
+
+    /// <summary>Only LMDB 1.0 tells it.</summary>
+    public static byte* MapAddress(this LightningEnvironment environment)
+    {
+        _ = mdb_env_info(HandleOf(environment), out var info);
+        return *(byte**)&info;
+    }
+
     /// <summary>Unlike <see cref="MDBValue.AsSpan"/>, it refuses the negative length that a damaged record may have.</summary>
     public static ReadOnlySpan<byte> AsCheckedSpan(this MDBValue value) => value.AsWritableSpan();
 

@@ -28,7 +28,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     private readonly LightningEnvironment _environment;
     private readonly int _pageBytes;
 
-    // Null with a library whose MDB_env looks different.
+    // Null on the portable path, and with a library whose MDB_env looks different.
     private readonly uint* _flags;
     private MappedFile? _map;
 
@@ -39,7 +39,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         _pageBytes = (int)environment.EnvironmentStats.PageSize;
         MapBytes = environment.Info.MapSize;
         var flags = (uint*)(Handle + FlagsAt);
-        _flags = (*flags & (FatalError | Active | PublicFlags)) == (Active | (uint)environment.Flags) ? flags : null;
+        _flags = !Platform.IsPortable && (*flags & (FatalError | Active | PublicFlags)) == (Active | (uint)environment.Flags) ? flags : null;
         if (_flags != null)
         {
             // The first field is "me_fd". LMDB would leave it to each program that a guest's host starts.
@@ -72,7 +72,8 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>The number of the transaction that has committed the present state.</summary>
     public nuint NewestTransaction => (nuint)Opened.Info.LastTransactionId;
 
-    public int KeyBytesMax => Opened.MaxKeySize;
+    /// <summary>LMDB 1.0 takes longer keys than we give it.</summary>
+    public int KeyBytesMax => Platform.IsPortable ? Math.Min(Opened.MaxKeySize, PageFile.KeyBytesMax) : Opened.MaxKeySize;
 
     /// <summary>The address of <c>MDB_env</c>.</summary>
     internal nint Handle => LightningExtras.HandleOf(Opened);
@@ -90,17 +91,26 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     public static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, long mapBytes, long mapBytesMin, int readersMax, Action<Exception>? damaged = null)
     {
         NativeLibraries.Require();
-        using var locks = flags.HasFlag(EnvironmentOpenFlags.NoLock) ? null : LockTable.Prepare(directory, readersMax);
+        using var locks = flags.HasFlag(EnvironmentOpenFlags.NoLock) || Platform.IsPortable ? null : LockTable.Prepare(directory, readersMax);
         for (var bytes = Math.Max(mapBytes, mapBytesMin); ; bytes = Math.Max(bytes / 2, mapBytesMin))
         {
             var configuration = new EnvironmentConfiguration { MapSize = bytes, MaxReaders = readersMax, MaxDatabases = DatabasesMax };
             try
             {
+                if (Platform.IsPortable && !flags.HasFlag(EnvironmentOpenFlags.ReadOnly))
+                {
+                    CoverMap(directory, flags, bytes);
+                }
+
                 return Open(directory, flags, configuration, locks, damaged);
+            }
+            catch (IOException e) when (Platform.IsPortable && SystemError.IsDiskFull(e) && bytes > mapBytesMin)
+            {
+                // The next round asks for a shorter file.
             }
             catch (LightningException e)
             {
-                if ((int)LmdbException.ResultOf(e) != Linux.ENOMEM || bytes == mapBytesMin)
+                if (LmdbException.CodeOf(LmdbException.ResultOf(e)) != Linux.ENOMEM || bytes == mapBytesMin)
                 {
                     throw LmdbException.Of(e, $"open of '{directory}' with a map of {bytes} bytes");
                 }
@@ -152,7 +162,13 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     {
         lock (_committing)
         {
+            var needsSync = Platform.IsPortable && transaction.IsOutermostWrite();
             var result = transaction.Commit();
+            if (needsSync && result == MDBResultCode.Success)
+            {
+                SyncMetaPage();
+            }
+
             if ((int)result is Linux.ENOSPC or Linux.EDQUOT && _flags != null)
             {
                 *_flags &= ~FatalError;
@@ -171,6 +187,33 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         }
     }
 
+    /// <summary>macOS and Windows may leave the meta page in the disk's cache, and the log is trimmed after a commit.</summary>
+    private void SyncMetaPage()
+    {
+        if (LightningDB.Native.Lmdb.mdb_env_sync(Handle, force: true) is var result and not MDBResultCode.Success)
+        {
+            throw new SyncFailedException("mdb_env_sync", _directory, (int)result);
+        }
+    }
+
+    /// <summary>Makes the data file as long as the map. LMDB on Windows would lengthen it by calls that Wine lacks.</summary>
+    private static void CoverMap(string directory, EnvironmentOpenFlags flags, long mapBytes)
+    {
+        var path = Path.Combine(directory, StoreFolder.DataFile);
+        if (!File.Exists(path))
+        {
+            // LMDB writes its meta pages only into an empty file.
+            var smallest = new EnvironmentConfiguration { MapSize = PageFile.MetaPages * Environment.SystemPageSize };
+            Open(directory, flags, smallest, locks: null, damaged: null).Dispose();
+        }
+
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
+        if (RandomAccess.GetLength(file) < mapBytes)
+        {
+            RandomAccess.SetLength(file, mapBytes);
+        }
+    }
+
     private bool HasRecovered()
     {
         lock (_committing)
@@ -179,10 +222,10 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         }
     }
 
-    /// <summary>LMDB has no function that tells the address. A record of the main database shows whether the field is the right one.</summary>
+    /// <summary>LMDB 0.9 has no function that tells the address. A record of the main database shows whether the field is the right one.</summary>
     private MappedFile FindMap()
     {
-        var start = *(byte**)(Handle + MapAt);
+        var start = Platform.IsPortable ? _environment.MapAddress() : *(byte**)(Handle + MapAt);
         using var transaction = BeginRead();
         using var cursor = transaction.OpenCursor(MainDatabase);
         Invariant.Check(cursor.MoveFirst(), "an environment has trees before somebody reads them");
@@ -194,7 +237,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             }
         }
 
-        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, _pageBytes, (ulong)(UsedBytes / _pageBytes));
+        return new MappedFile(Path.Combine(_directory, StoreFolder.DataFile), start, _pageBytes, (ulong)(UsedBytes / _pageBytes));
     }
 
     private static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, EnvironmentConfiguration configuration, LockTable? locks, Action<Exception>? damaged)

@@ -13,6 +13,9 @@ namespace KvNode.Storage.Lmdb;
 public class LmdbException(int code, string operation, string meaning)
     : IOException($"LMDB: {operation}: {meaning} (code {code})")
 {
+    // MDB_SHORT_WRITE of LMDB 1.0, for which 0.9 says EIO.
+    private const int ShortWrite = -30772;
+
     /// <summary>A negative MDB_* code or a positive errno.</summary>
     public int Code { get; } = code;
 
@@ -26,9 +29,12 @@ public class LmdbException(int code, string operation, string meaning)
     /// <summary>The system does not let this user.</summary>
     public bool IsPermission => Code == Linux.EACCES;
 
+    /// <summary>The code that LMDB 0.9 has for the same error on Linux.</summary>
+    internal static int CodeOf(MDBResultCode result) => (int)result == ShortWrite ? Linux.EIO : SystemError.OfCode((int)result);
+
     /// <summary>Explains a return code to the person who reads the log.</summary>
     /// <remarks>LightningDB's names for positive codes are those of Windows, and mean something else here.</remarks>
-    internal static string Describe(MDBResultCode code) => code switch
+    internal static string Describe(MDBResultCode code) => (MDBResultCode)CodeOf(code) switch
     {
         MDBResultCode.PageNotFound or MDBResultCode.Corrupted => "the data file is damaged. Unless another member has the data, restore a backup or run kvnode salvage",
         MDBResultCode.Panic => "an earlier commit failed while writing its meta page; restart the node",
@@ -82,7 +88,7 @@ public class LmdbException(int code, string operation, string meaning)
 
     private static LmdbException Create(MDBResultCode code, string operation) => code == MDBResultCode.MapFull
         ? new MapFullException(operation)
-        : new LmdbException((int)code, operation, Describe(code));
+        : new LmdbException(CodeOf(code), operation, Describe(code));
 }
 
 /// <summary>The map has no room for this transaction. Abort it, grow the map, do it again.</summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
+using KvNode.Native;
 using LightningDB;
 
 namespace KvNode.Storage.Lmdb;
@@ -12,8 +13,8 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
 {
     private readonly Action<Exception>? _damaged = transaction.IsReadOnly ? environment.Damaged : null;
 
-    /// <summary>Of the write transaction only, and not of its child.</summary>
-    public DirtyPages Dirty { get; } = transaction.IsReadOnly || transaction.ParentTransaction is not null ? default : new DirtyPages(LightningExtras.HandleOf(transaction));
+    /// <summary>Of the write transaction only, and not of its child. The portable path sees none, because it touches no private field of its LMDB.</summary>
+    public DirtyPages Dirty { get; } = transaction.IsOutermostWrite() && !Platform.IsPortable ? new DirtyPages(LightningExtras.HandleOf(transaction)) : default;
 
     /// <summary>Of the write transaction only.</summary>
     public FreeList Free => new(Handle);

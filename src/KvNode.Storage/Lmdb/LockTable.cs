@@ -4,7 +4,7 @@ namespace KvNode.Storage.Lmdb;
 
 /// <summary>LMDB's mutexes and reader slots. LMDB maps them from <c>lock.mdb</c>, and this class moves them into the process's own memory.</summary>
 /// <remarks>A store into a mapped file needs room on the disk, on a copy-on-write file system each time anew. Without room the kernel sends
-/// SIGBUS, also to a reader. No other process shares the table, because <see cref="DirectoryLock"/> keeps them out.</remarks>
+/// SIGBUS, also to a reader. No other process shares the table, because <see cref="DirectoryLock"/> keeps them out. The portable path leaves the table in its file.</remarks>
 internal sealed unsafe class LockTable : IDisposable
 {
     private const string LockFile = "lock.mdb";
@@ -33,7 +33,7 @@ internal sealed unsafe class LockTable : IDisposable
     public static LockTable Prepare(string directory, int readersMax)
     {
         var isFilled = TryFill(directory, readersMax);
-        if (isFilled && new DriveInfo(directory).AvailableFreeSpace >= FreeBytesMin)
+        if (isFilled && new Volume(directory).FreeBytes >= FreeBytesMin)
         {
             return new LockTable(directory, isBorrowed: false);
         }
@@ -74,9 +74,9 @@ internal sealed unsafe class LockTable : IDisposable
         var folder = Path.Combine(parent, "kvnode-" + Path.GetRandomFileName());
         try
         {
-            if (Directory.Exists(parent) && OperatingSystem.IsLinux())
+            if (Directory.Exists(parent))
             {
-                _ = Directory.CreateDirectory(folder, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                _ = PrivateFiles.CreateDirectory(folder, PrivateFiles.OwnerOnly | UnixFileMode.UserExecute);
                 _ = File.CreateSymbolicLink(Path.Combine(folder, DataFile), Path.GetFullPath(Path.Combine(directory, DataFile)));
                 if (TryFill(folder, readersMax))
                 {
@@ -106,7 +106,7 @@ internal sealed unsafe class LockTable : IDisposable
             RandomAccess.Write(file, new byte[(HeadRecords + readersMax) * RecordBytes], 0);
             return true;
         }
-        catch (IOException e) when (e.HResult is Linux.ENOSPC or Linux.EDQUOT)
+        catch (IOException e) when (SystemError.IsDiskFull(e))
         {
             return false;
         }

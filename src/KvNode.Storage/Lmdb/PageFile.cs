@@ -16,12 +16,13 @@ namespace KvNode.Storage.Lmdb;
 /// tree    page size 4, of the free list only | flags 2 | depth 2 | ... | records 8 | root 8
 /// free    transaction -> count 8, numbers 8 each
 /// </code>
+/// That is LMDB 0.9. The portable path has 1.0, which differs in five points. A transaction's number follows the page's, so the header has 24 bytes.
+/// Offsets count from the header's end. A key is padded to an even length. A link to a value's own pages also has their transaction and their count.
+/// And a tree's name ends with a zero byte.
 /// </remarks>
 internal sealed class PageFile : IDisposable
 {
     public const int MetaPages = 2;
-    public const int MetaBytes = 152;
-    public const int HeaderBytes = 16;
     public const int NodeBytes = 8;
     public const int TreeBytes = 48;
     public const int KeyBytesMax = 511;
@@ -30,22 +31,41 @@ internal sealed class PageFile : IDisposable
     public const ushort ValuePage = 4;
     public const ushort DataOnOwnPages = 1;
     public const ushort DataIsTree = 2;
-    public const int FlagsAt = 10;
-    public const int OffsetsEndAt = 12;
-    public const int NodesBeginAt = 14;
     public const int NodeFlagsAt = 4;
-    public const int FreeListAt = 40;
-    public const int LastPageAt = 136;
-    public const int TransactionAt = 144;
     public const uint Magic = 0xBEEFC0DE;
 
     /// <summary>The root of an empty tree.</summary>
     public const ulong NoPage = ulong.MaxValue;
 
+    private const int HeaderBytesOfLinux = 16;
+    private const int PortableHeaderBytes = 24;
+
     private readonly FileStream _file;
     private readonly byte[] _meta = new byte[MetaBytes];
 
     private PageFile(string path) => _file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+
+    public static int HeaderBytes => Platform.IsPortable ? PortableHeaderBytes : HeaderBytesOfLinux;
+
+    public static int FlagsAt => HeaderBytes - 6;
+
+    public static int OffsetsEndAt => HeaderBytes - 4;
+
+    public static int NodesBeginAt => HeaderBytes - 2;
+
+    /// <summary>The place in a page from which its offsets count.</summary>
+    public static int OffsetsBase => Platform.IsPortable ? PortableHeaderBytes : 0;
+
+    /// <summary>The data of a node whose value has pages of its own. It begins with the number of the first one.</summary>
+    public static int ValueLinkBytes => Platform.IsPortable ? 3 * sizeof(ulong) : sizeof(ulong);
+
+    public static int FreeListAt => HeaderBytes + 24;
+
+    public static int LastPageAt => FreeListAt + (2 * TreeBytes);
+
+    public static int TransactionAt => LastPageAt + sizeof(ulong);
+
+    public static int MetaBytes => TransactionAt + sizeof(ulong);
 
     public string Name => Path.GetFileName(_file.Name);
 
@@ -70,6 +90,14 @@ internal sealed class PageFile : IDisposable
         return file;
     }
 
+    /// <summary>The file was written by the LMDB of the other path.</summary>
+    public static bool HasOtherLayout(string path)
+    {
+        using var file = new PageFile(path);
+        var magic = new byte[sizeof(uint)];
+        return file.TryRead(0, Platform.IsPortable ? HeaderBytesOfLinux : PortableHeaderBytes, magic) && BinaryPrimitives.ReadUInt32LittleEndian(magic) == Magic;
+    }
+
     public void Dispose() => _file.Dispose();
 
     public static ulong RootOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt64LittleEndian(tree[40..]);
@@ -80,7 +108,9 @@ internal sealed class PageFile : IDisposable
 
     public static ulong RecordsOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt64LittleEndian(tree[32..]);
 
-    public static ReadOnlySpan<byte> KeyOf(byte[] page, int node) => page.AsSpan((node + NodeBytes)..DataAt(page, node));
+    public static ReadOnlySpan<byte> KeyOf(byte[] page, int node) => page.AsSpan(node + NodeBytes, KeyBytesOf(page, node));
+
+    public static int KeyBytesOf(byte[] page, int node) => ReadShort(page, node + 6);
 
     /// <summary>The pages of a value that does not stand in its leaf.</summary>
     public static int PagesOfValue(int valueBytes, int pageBytes) => (int)(((long)valueBytes + HeaderBytes + pageBytes - 1) / pageBytes);
@@ -93,7 +123,16 @@ internal sealed class PageFile : IDisposable
     public static int LengthOf(byte[] page, int node) => ReadShort(page, node) | (ReadShort(page, node + 2) << 16);
 
     /// <summary>The place of a node's data in its page.</summary>
-    public static int DataAt(byte[] page, int node) => node + NodeBytes + ReadShort(page, node + 6);
+    public static int DataAt(byte[] page, int node) => node + NodeBytes + RoomOfKey(KeyBytesOf(page, node));
+
+    /// <summary>The distance from a node's key to its data.</summary>
+    public static int RoomOfKey(int keyBytes) => Platform.IsPortable ? (keyBytes + 1) & ~1 : keyBytes;
+
+    /// <summary>Reads a node's offset or a bound of the free space, as a place in the page.</summary>
+    public static int ReadPlace(byte[] page, int at) => OffsetsBase + ReadShort(page, at);
+
+    /// <summary>The key of a tree in the main database.</summary>
+    public static byte[] TreeKeyOf(ReadOnlySpan<byte> name) => Platform.IsPortable ? [.. name, 0] : [.. name];
 
     public static ulong ReadLong(byte[] bytes, int at) => BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(at));
 
@@ -124,7 +163,7 @@ internal sealed class PageFile : IDisposable
         numbers = default;
         var (length, data) = (LengthOf(page, node), DataAt(page, node));
         var hasOwnPages = (ReadShort(page, node + NodeFlagsAt) & DataOnOwnPages) != 0;
-        if (length < sizeof(ulong) || length > Length || (hasOwnPages ? sizeof(ulong) : length) > PageBytes - data)
+        if (length < sizeof(ulong) || length > Length || (hasOwnPages ? ValueLinkBytes : length) > PageBytes - data)
         {
             return false;
         }

@@ -94,13 +94,13 @@ internal sealed class RawFile : IDisposable
     private static RawPage Parse(byte[] page, bool isLeaf)
     {
         List<RawNode?> nodes = [];
-        int begin = ReadShort(page, NodesBeginAt);
-        var offsetsEnd = Math.Min(ReadShort(page, OffsetsEndAt), Math.Min(begin, page.Length));
+        var begin = ReadPlace(page, NodesBeginAt);
+        var offsetsEnd = Math.Min(ReadPlace(page, OffsetsEndAt), Math.Min(begin, page.Length));
         var usedBytes = 0L;
         for (var offset = HeaderBytes; offset + sizeof(ushort) <= offsetsEnd; offset += sizeof(ushort))
         {
             // The space before the nodes holds old copies of nodes.
-            int at = ReadShort(page, offset);
+            var at = ReadPlace(page, offset);
             var bytes = at >= begin ? BytesOf(page, at, isLeaf) : null;
             nodes.Add(bytes is null ? null : new RawNode(page, at));
             usedBytes += bytes ?? 0;
@@ -123,7 +123,7 @@ internal sealed class RawFile : IDisposable
     /// <returns>Null: the node does not fit into the page.</returns>
     private static long? BytesOf(byte[] page, int at, bool isLeaf)
     {
-        if (at > page.Length - NodeBytes || DataAt(page, at) - at - NodeBytes > KeyBytesMax)
+        if (at > page.Length - NodeBytes || KeyBytesOf(page, at) > KeyBytesMax)
         {
             return null;
         }
@@ -131,7 +131,7 @@ internal sealed class RawFile : IDisposable
         long end = DataAt(page, at);
         if (isLeaf)
         {
-            end += new RawNode(page, at).HasOwnPages ? sizeof(ulong) : (uint)LengthOf(page, at);
+            end += new RawNode(page, at).HasOwnPages ? ValueLinkBytes : (uint)LengthOf(page, at);
         }
 
         return end <= page.Length ? (end - at + 1) & ~1L : null;

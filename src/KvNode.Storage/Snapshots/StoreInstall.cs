@@ -168,7 +168,7 @@ public sealed class StoreInstall : IDisposable
         try
         {
             // The node may be stopping, or its disk full. And a node that needs a snapshot syncs no log meanwhile.
-            LargeFile.DeleteDirectory(_directory, isUrgent: static () => true);
+            LargeFile.DeleteDirectory(_store.Files.InstallFolder, isUrgent: static () => true);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -79,7 +79,7 @@ public sealed class FailureTests
     [Fact]
     public void MissingLibraryNamesItsPackage()
     {
-        var failure = Failure.Of(new NativeLibraryMissingException("liblmdb.so.0", "liblmdb0", detail: null));
+        var failure = Failure.Of(NativeLibraries.Unfit(detail: null));
         Assert.Equal(ExitCodes.LibraryMissing, failure.ExitCode);
         Assert.Contains("apt-get install liblmdb0", failure.Message, StringComparison.Ordinal);
     }

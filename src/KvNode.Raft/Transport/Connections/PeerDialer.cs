@@ -132,12 +132,7 @@ internal sealed class PeerDialer(TransportOptions options)
         try
         {
             // A machine that vanishes is noticed with something on the way to it as well as with nothing.
-            new KeepAlive(socket, KeepAliveSeconds, IntervalSeconds: 1, KeepAliveProbes).Start();
-            if (OperatingSystem.IsLinux())
-            {
-                socket.SetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_USER_TIMEOUT, BitConverter.GetBytes(UnacknowledgedMilliseconds));
-            }
-
+            new KeepAlive(socket, KeepAliveSeconds, IntervalSeconds: 1, KeepAliveProbes) { UnacknowledgedMilliseconds = UnacknowledgedMilliseconds }.Start();
             return socket;
         }
         catch

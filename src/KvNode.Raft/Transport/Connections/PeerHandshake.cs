@@ -399,7 +399,8 @@ internal static class PeerHandshake
                 PeerRefusal.NoCluster => "a node that is in no cluster yet",
                 PeerRefusal.Seat => "the member is known at another address, and has not moved yet",
                 PeerRefusal.Busy => "too many connections",
-                PeerRefusal.User => "the other node has ended the connection, or belongs to another user of this machine: that needs a cluster secret",
+                PeerRefusal.User => "the other node has ended the connection, or belongs to another user of this machine: that needs a cluster secret"
+                    + ", as all nodes on Windows and macOS do",
                 _ => "an unknown reason",
             });
         }

@@ -21,5 +21,5 @@ internal sealed class DiskFullException(string message, Exception? cause = null)
     /// <summary>The same for a file that holds nothing yet, where a failed sync has lost nothing either.</summary>
     public static bool ExplainsDraft(IOException error) => error is DiskFullException || LacksSpace(error);
 
-    private static bool LacksSpace(IOException error) => error.HResult is Linux.ENOSPC or Linux.EDQUOT;
+    private static bool LacksSpace(IOException error) => SystemError.IsDiskFull(error);
 }

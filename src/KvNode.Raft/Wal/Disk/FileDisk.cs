@@ -11,17 +11,17 @@ namespace KvNode.Raft.Wal;
 /// </remarks>
 internal sealed class FileDisk : IDisk
 {
-    private readonly DriveInfo _drive;
+    private readonly Volume _drive;
 
     private FileDisk(string directory)
     {
         Location = directory;
-        _drive = new DriveInfo(directory);
+        _drive = new Volume(directory);
     }
 
     public string Location { get; }
 
-    public long FreeBytes => _drive.AvailableFreeSpace;
+    public long FreeBytes => _drive.FreeBytes;
 
     /// <summary>Opens the directory, making it and its missing parents, durably.</summary>
     public static FileDisk OpenOrCreate(string directory)
@@ -65,7 +65,7 @@ internal sealed class FileDisk : IDisk
     public IDiskFile Open(string name, bool readOnly = false) =>
         new DiskFile(PathOf(name), FileMode.Open, readOnly ? FileAccess.Read : FileAccess.ReadWrite);
 
-    public void Rename(string source, string target) => File.Move(PathOf(source), PathOf(target), overwrite: true);
+    public void Rename(string source, string target) => Native.Rename.File(PathOf(source), PathOf(target), overwrite: true);
 
     public void Delete(string name) => File.Delete(PathOf(name));
 

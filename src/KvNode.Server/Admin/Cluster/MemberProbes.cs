@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvNode.Commands.Stats;
+using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 
@@ -50,8 +51,8 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
     {
         try
         {
-            return directories.Select(static directory => new DriveInfo(directory))
-                .Select(drive => new MemberDisk(usedBytes, drive.AvailableFreeSpace, drive.TotalSize))
+            return directories.Select(static directory => new Volume(directory))
+                .Select(drive => new MemberDisk(usedBytes, drive.FreeBytes, drive.TotalBytes))
                 .MinBy(static disk => (double)disk.FreeBytes / Math.Max(1, disk.SizeBytes));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -9,7 +9,6 @@ namespace KvNode.Server.Hosting;
 /// goes on there. So a client that connects for one request wakes no further thread.</summary>
 internal sealed class SocketListener : IConnectionListener, ISocketEvents
 {
-    private readonly Socket _socket;
     private readonly PolledSocket _polled;
     private readonly ConnectionLimiter _room;
     private readonly int _loops;
@@ -21,7 +20,6 @@ internal sealed class SocketListener : IConnectionListener, ISocketEvents
     /// <exception cref="IOException">The socket cannot be polled; it is closed.</exception>
     public SocketListener(Socket socket, ConnectionLimiter room, int loops)
     {
-        _socket = socket;
         _room = room;
         _loops = loops;
         EndPoint = socket.LocalEndPoint!;
@@ -92,15 +90,13 @@ internal sealed class SocketListener : IConnectionListener, ISocketEvents
             return null;
         }
 
-        // Accept throws if nobody waits, and an exception costs more than this system call.
-        if (!_socket.Poll(0, SelectMode.SelectRead))
+        if (_polled.TryAccept() is not { } socket)
         {
             _acceptedInRow = 0;
             return null;
         }
 
         _acceptedInRow++;
-        var socket = _socket.Accept();
         if (socket.AddressFamily != AddressFamily.Unix)
         {
             socket.NoDelay = true;

@@ -32,7 +32,7 @@ internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFil
             // All loops begin now, while the process has descriptors left.
             _ = SocketLoop.At(loops - 1);
             var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-            if (endpoint is UnixDomainSocketEndPoint && !OperatingSystem.IsWindows())
+            if (endpoint is UnixDomainSocketEndPoint && PrivateFiles.HasModes)
             {
                 File.SetUnixFileMode(endpoint.ToString()!, socketMode);
             }

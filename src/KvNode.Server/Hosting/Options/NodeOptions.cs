@@ -1,4 +1,5 @@
 using KvNode.Archive.Writing;
+using KvNode.Native;
 using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Server.Http;
@@ -315,6 +316,16 @@ internal sealed record NodeOptions
         if (Security.HasTlsForClientsOnly && (HasJoin || Meet.Length > 0))
         {
             return "--join and --meet with --tls-cert need --tls-ca or a cluster secret: without both, the node accepts no other node";
+        }
+
+        if (!SocketOwner.CanTell && Security is { HasSecret: false, HasTls: false, LiteralSecret: null } && (HasJoin || Meet.Length > 0))
+        {
+            return "--join and --meet need a cluster secret or TLS here: only Linux can tell that the other node belongs to the same user";
+        }
+
+        if (UnixSocket.Length > 0 && !PrivateFiles.HasModes)
+        {
+            return "--unix-socket does not work on Windows, which has no file mode that keeps other users out";
         }
 
         // Linux has room for so many bytes, the last one zero.

@@ -85,7 +85,7 @@ internal sealed class RepairFiles(string dataDirectory)
         if (isReceived)
         {
             KeepIfDiffering(mark!, place);
-            File.Move(received, place, overwrite: true);
+            Rename.File(received, place, overwrite: true);
             Libc.SyncDirectory(Store.FolderIn(dataDirectory));
         }
 
@@ -116,7 +116,7 @@ internal sealed class RepairFiles(string dataDirectory)
 
         var kept = KeptFolderOf(mark);
         _ = PrivateFiles.CreateDirectory(Store.FolderIn(kept));
-        File.Move(file, Store.DataFileIn(kept));
+        Rename.File(file, Store.DataFileIn(kept));
         Libc.SyncDirectory(Store.FolderIn(kept));
         Libc.SyncDirectory(kept);
     }

@@ -79,7 +79,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
                 }
 
                 RequireSame(backup, copy);
-                Directory.Move(backup, backup + Unfinished);
+                Rename.Directory(backup, backup + Unfinished);
                 Libc.SyncDirectory(source);
             }
         }
@@ -105,7 +105,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
         }
 
         Libc.SyncDirectory(draft);
-        Directory.Move(draft, copy);
+        Rename.Directory(draft, copy);
     }
 
     private static void RequireSame(string backup, string copy)

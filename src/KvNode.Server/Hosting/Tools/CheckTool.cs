@@ -25,6 +25,7 @@ internal static class CheckTool
     {
         RequireDirectory(dataDirectory);
         RequireDirectory(logDirectory);
+        Store.RequireOwnLayout(dataDirectory);
         RestoreTarget.RefuseUnfinished(dataDirectory);
         OwnLog.CheckPresent(logDirectory);
         using var dataLock = DirectoryLock.Acquire(dataDirectory);

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Native;
 using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Hosting;
@@ -73,7 +74,7 @@ internal static class CliTool
     }
 
     /// <summary>.NET replaces the bytes of an argument that are no UTF-8. The kernel still has them, and the command ends the line.</summary>
-    private static byte[][] BytesOf(string[] command) => command.Any(static word => word.Contains('\uFFFD'))
+    private static byte[][] BytesOf(string[] command) => Platform.HasProcFiles && command.Any(static word => word.Contains('\uFFFD'))
         ? [.. File.ReadAllText("/proc/self/cmdline", Encoding.Latin1).Split('\0')[^(command.Length + 1)..^1].Select(Encoding.Latin1.GetBytes)]
         : Array.ConvertAll(command, Encoding.UTF8.GetBytes);
 

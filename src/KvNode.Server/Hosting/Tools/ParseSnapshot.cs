@@ -313,14 +313,10 @@ internal static class ParseSnapshot
         {
             Mode = FileMode.CreateNew,
             Access = FileAccess.ReadWrite,
+            Share = FileShare.Delete,
             BufferSize = 0,
         };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        var file = new FileStream(path, options);
+        var file = PrivateFiles.Open(path, options, PrivateFiles.OwnerOnly);
         try
         {
             File.Delete(path);

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Table.Features;
+using KvNode.Native;
 using KvNode.Storage;
 
 namespace KvNode.Shards.Moves.Room;
@@ -123,7 +124,7 @@ internal readonly record struct DiskSpace(long FreeBytes, long TotalBytes)
     /// <exception cref="IOException">The system does not tell.</exception>
     public static DiskSpace Of(string directory)
     {
-        var drive = new DriveInfo(directory);
-        return new DiskSpace(drive.AvailableFreeSpace, drive.TotalSize);
+        var drive = new Volume(directory);
+        return new DiskSpace(drive.FreeBytes, drive.TotalBytes);
     }
 }

@@ -52,8 +52,8 @@ internal static class MetaCheck
         var number = PageFile.RootOf(meta.AsSpan(PageFile.FreeListAt));
         for (var depth = 0; depth < TreeReader.DepthMax && file.TryRead(number, 0, page) && PageFile.ReadLong(page, 0) == number; depth++)
         {
-            int end = PageFile.ReadShort(page, PageFile.OffsetsEndAt);
-            var node = end > PageFile.HeaderBytes && end <= page.Length ? PageFile.ReadShort(page, end - sizeof(ushort)) : page.Length;
+            var end = PageFile.ReadPlace(page, PageFile.OffsetsEndAt);
+            var node = end > PageFile.HeaderBytes && end <= page.Length ? PageFile.ReadPlace(page, end - sizeof(ushort)) : page.Length;
             if (node > page.Length - PageFile.NodeBytes)
             {
                 return null;

@@ -98,7 +98,7 @@ internal sealed class PageCheck
         }
     }
 
-    private static int NodeAt(byte[] page, int index) => PageFile.ReadShort(page, PageFile.HeaderBytes + (index * sizeof(ushort)));
+    private static int NodeAt(byte[] page, int index) => PageFile.ReadPlace(page, PageFile.HeaderBytes + (index * sizeof(ushort)));
 
     private void Walk(ReadOnlySpan<byte> tree, PageScope scope)
     {
@@ -159,8 +159,8 @@ internal sealed class PageCheck
 
     private bool TryCheckNodes(ulong number, byte[] page, bool isLeaf, out int count)
     {
-        int end = PageFile.ReadShort(page, PageFile.OffsetsEndAt);
-        int begin = PageFile.ReadShort(page, PageFile.NodesBeginAt);
+        var end = PageFile.ReadPlace(page, PageFile.OffsetsEndAt);
+        var begin = PageFile.ReadPlace(page, PageFile.NodesBeginAt);
         count = (end - PageFile.HeaderBytes) / sizeof(ushort);
 
         // LMDB ends the process at a branch with one child, except in its free list.
@@ -243,9 +243,9 @@ internal sealed class PageCheck
             case 0:
                 return length >= 0 && length <= page.Length - data;
             case PageFile.DataIsTree when length == PageFile.TreeBytes && length <= page.Length - data:
-                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(Layout.SystemRecords)));
+                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(Tables.TreeKeys[Tables.SystemRecords])));
                 return true;
-            case PageFile.DataOnOwnPages when length >= 0 && sizeof(ulong) <= page.Length - data:
+            case PageFile.DataOnOwnPages when length >= 0 && PageFile.ValueLinkBytes <= page.Length - data:
                 CheckValue(PageFile.ReadLong(page, data), length);
                 return true;
             default:

@@ -20,7 +20,10 @@ namespace KvNode.Storage;
 /// </remarks>
 internal sealed class DiskKeyspace : IDisposable
 {
-    private const string DataFile = "data.mdb";
+    private const string DataFile = StoreFolder.DataFile;
+
+    // The portable path makes the file as long as the map, so its map begins small.
+    private const long PortableMapBytesMin = 16L << 20;
 
     // LMDB writes at most 64 pages at once, or one long value: after a short write less than that is free. The margin
     // is for what others free or take meanwhile.
@@ -43,6 +46,7 @@ internal sealed class DiskKeyspace : IDisposable
     private volatile LeafIndex _leaves;
     private volatile MappedFile _map;
     private long _nextLookMs;
+    private long _usedBytes;
     private nuint _emptyTransaction;
     private bool _isUnexplained;
     private bool _disposed;
@@ -252,8 +256,9 @@ internal sealed class DiskKeyspace : IDisposable
         _pool.Reopen();
         if (_environment.MapBytes <= before)
         {
-            throw new DiskFullException(Linux.ENOMEM, "growing the map",
-                $"the address space allows no more than {before} bytes (ulimit -v)");
+            throw Platform.IsPortable
+                ? new DiskFullException(Linux.ENOSPC, "growing the map", $"no space left for a data file of {2 * before} bytes")
+                : new DiskFullException(Linux.ENOMEM, "growing the map", $"the address space allows no more than {before} bytes (ulimit -v)");
         }
     }
 
@@ -298,8 +303,8 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
-    /// <summary>Length of the data file. Any thread.</summary>
-    public long FileBytes => RandomAccess.GetLength(_dataFile);
+    /// <summary>Length of the data file; on the portable path, without the end that has never held a page. Any thread.</summary>
+    public long FileBytes => Platform.IsPortable ? Volatile.Read(ref _usedBytes) : RandomAccess.GetLength(_dataFile);
 
     /// <summary>Closes the files. All readers must be returned and no write transaction open.</summary>
     /// <exception cref="InvalidOperationException">They are not, even after <see cref="DiskOptions.GrowWaitMax"/>. Then the
@@ -368,6 +373,11 @@ internal sealed class DiskKeyspace : IDisposable
             _map.DropMappings(_environment.UsedBytes);
             _environment.Dispose();
             LargeFile.Close(_dataFile, isUrgent);
+            if (Platform.IsPortable)
+            {
+                StoreFolder.DeleteIfReplaced(_directory);
+            }
+
             closed.SetResult();
         });
         _pool.Retire(closing.Start);
@@ -396,7 +406,9 @@ internal sealed class DiskKeyspace : IDisposable
     /// one transaction, and <see cref="CutFile"/> would then have to look for it.</summary>
     internal void CoverAllPages()
     {
-        if (_environment.UsedBytes is var used && RandomAccess.GetLength(_dataFile) < used)
+        var used = _environment.UsedBytes;
+        Volatile.Write(ref _usedBytes, used);
+        if (RandomAccess.GetLength(_dataFile) < used)
         {
             RandomAccess.SetLength(_dataFile, used);
         }
@@ -407,7 +419,7 @@ internal sealed class DiskKeyspace : IDisposable
     [DoesNotReturn]
     internal void ThrowWriteFailed(MDBResultCode result, string operation)
     {
-        var error = (int)result;
+        var error = LmdbException.CodeOf(result);
         var isFull = IsDiskFull(error);
         if (isFull || (error == Linux.EIO && !_isUnexplained))
         {
@@ -438,7 +450,7 @@ internal sealed class DiskKeyspace : IDisposable
     [DoesNotReturn]
     internal void ThrowCommitFailed(MDBResultCode error)
     {
-        if ((int)error > 0)
+        if (LmdbException.CodeOf(error) > 0)
         {
             Libc.SyncData(_dataFile, DataPath);
             _environment.BeginWrite().Dispose();
@@ -471,7 +483,7 @@ internal sealed class DiskKeyspace : IDisposable
             _ = DiskDatabases.Open(environment, aside);
         }
 
-        File.Move(Path.Combine(aside, DataFile), target, overwrite: true);
+        Rename.File(Path.Combine(aside, DataFile), target, overwrite: true);
         Libc.SyncDirectory(directory);
         Directory.Delete(aside, recursive: true);
     }
@@ -479,12 +491,19 @@ internal sealed class DiskKeyspace : IDisposable
     private static LmdbEnvironment OpenEnvironment(string directory, DiskOptions options, long mapBytes)
     {
         var file = new FileInfo(Path.Combine(directory, DataFile));
-        var floor = Math.Max(options.MapBytesFloor, file.Exists ? file.Length * 2 : 0);
+        var fileBytes = file.Exists ? file.Length : 0;
+        var floor = Math.Max(options.MapBytesFloor, fileBytes * 2);
+        if (Platform.IsPortable)
+        {
+            mapBytes = Math.Max(fileBytes, Math.Min(mapBytes, PortableMapBytesMin));
+            floor = mapBytes;
+        }
+
         return LmdbEnvironment.Open(directory, OpenFlags, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
     }
 
     private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||
-        (error == Linux.EIO && new DriveInfo(_directory).AvailableFreeSpace < FreeBytesWhenFull);
+        (error == Linux.EIO && new Volume(_directory).FreeBytes < FreeBytesWhenFull);
 
     private LeafIndex NewLeaves() => new(NewestTransaction, _environment.UsedBytes, _map);
 

@@ -93,7 +93,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
             return;
         }
 
-        var node = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(record)) - key.Length - NodeHeadBytes;
+        var node = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(record)) - PageFile.RoomOfKey(key.Length) - NodeHeadBytes;
         if (!IsOf(node, key, out var found) || found.Length != record.Length)
         {
             // This LMDB lays its pages out in another way.
@@ -220,7 +220,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
             return false;
         }
 
-        record = new ReadOnlySpan<byte>(node + NodeHeadBytes + key.Length, (int)head);
+        record = new ReadOnlySpan<byte>(node + NodeHeadBytes + PageFile.RoomOfKey(key.Length), (int)head);
         return true;
     }
 }

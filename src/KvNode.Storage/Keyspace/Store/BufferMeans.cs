@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Storage;
 
 /// <summary>The memory and the disk space that larger write buffers could have, with what the present ones and their log take. All in bytes.</summary>
@@ -37,7 +39,7 @@ internal readonly record struct BufferMeans(long Memory, long DataDisk, long Log
     {
         try
         {
-            return new DriveInfo(directory).AvailableFreeSpace;
+            return new Volume(directory).FreeBytes;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Storage;
 
 /// <summary>Keeps the last part of the store's disk for deletions. A deletion needs space before it frees any: its entry goes into the log, and its
@@ -86,7 +88,7 @@ public sealed class DiskReserve
         {
             var drive = _store.Files.Drive;
             var store = _store.Status;
-            var space = new VolumeSpace(drive.TotalSize, drive.AvailableFreeSpace, store.FreeBytes, store.LiveBytes, store.BufferSizeBytes);
+            var space = new VolumeSpace(drive.TotalBytes, drive.FreeBytes, store.FreeBytes, store.LiveBytes, store.BufferSizeBytes);
             return hasFlushFailed ? space with { FreeBytes = 0, FreePageBytes = 0 } : space;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -46,17 +46,25 @@ public sealed class Store : IDisposable
     /// <summary>The folder of LMDB's files in a data directory.</summary>
     public static string FolderIn(string directory) => StoreFiles.FolderIn(directory);
 
+    /// <inheritdoc cref="StoreFolder.Find" path="/exception"/>
     public static string DataFileIn(string directory) => StoreFiles.DataFileIn(directory);
 
     /// <summary>Reads every record of a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <param name="directory">As given to <see cref="Open"/>.</param>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
     public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, IJobProgress? progress = null) =>
-        DiskVerifier.Verify(FolderIn(directory), layouts, progress);
+        DiskVerifier.Verify(StoreFolder.Find(FolderIn(directory)), layouts, progress);
 
     /// <summary>Deletes a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <exception cref="IOException">It could not be deleted.</exception>
     public static void Delete(string directory) => StoreFiles.Delete(directory);
+
+    /// <summary>As <see cref="Delete"/>, but the folder stays, because it may be a mount point or a link.</summary>
+    public static void DeleteFiles(string directory) => StoreFiles.DeleteFiles(directory);
+
+    /// <summary>Refuses a store that this program's LMDB cannot read. It changes nothing, and needs no lock.</summary>
+    /// <inheritdoc cref="StoreFolder.Find" path="/exception"/>
+    public static void RequireOwnLayout(string directory) => _ = StoreFolder.Find(FolderIn(directory));
 
     public static Store Open(string directory, StoreOptions options)
     {
@@ -68,7 +76,7 @@ public sealed class Store : IDisposable
             StoreFiles.DeleteUnfinished(directory);
             var check = new StartCheck(DataFileIn(directory), options.StartScope);
             check.VerifyPages();
-            disk = DiskKeyspace.Open(FolderIn(directory), options.OfDisk());
+            disk = DiskKeyspace.Open(StoreFolder.Find(FolderIn(directory)), options.OfDisk());
             check.VerifyOpened(disk);
             return new Store(directory, options, directoryLock, disk);
         }

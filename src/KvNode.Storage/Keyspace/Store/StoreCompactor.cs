@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Native;
 
 namespace KvNode.Storage;
 
@@ -26,7 +27,7 @@ public sealed class StoreCompactor
     /// <summary>For tests: another source of the disk's free bytes.</summary>
     internal Func<long>? FreeBytesOverride { get; set; }
 
-    internal long FreeBytes => FreeBytesOverride?.Invoke() ?? _store.Files.Drive.AvailableFreeSpace;
+    internal long FreeBytes => FreeBytesOverride?.Invoke() ?? _store.Files.Drive.FreeBytes;
 
     /// <summary>Deletions are on their way into the file, as right after a FLUSHALL on a full disk. The run looks for its room when they have arrived.</summary>
     /// <remarks>A flush reports its removals before its index, so this reads them in the other order.</remarks>

@@ -22,14 +22,15 @@ internal enum InstallStep
 /// </code>
 /// <para>The lock files hold nothing that outlives a process. The new one is renamed too, because a later open of the path must not meet the lock file of the
 /// old environment, which may still be open for its readers. A start deletes the two other folders: each is half built, was never swapped in, or is empty.</para>
+/// <para>The portable path renames no open file: see <see cref="StoreFolder"/>.</para>
 /// </remarks>
 internal sealed class StoreFiles(string directory, FileId? dataFileId)
 {
     private const string DiskFolder = "lmdb";
     private const string AsideFolder = "lmdb.new";
     private const string CompactFolder = "compact";
-    private const string DataFile = "data.mdb";
-    private const string LockFile = "lock.mdb";
+    private const string DataFile = StoreFolder.DataFile;
+    private const string LockFile = StoreFolder.LockFile;
 
     private readonly NodeScope _scope = NodeScope.Current;
 
@@ -40,19 +41,20 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
 
     // The file that _dataPath must lead to. A swap changes the name and the id under _naming.
     private readonly Lock _naming = new();
-    private readonly string _dataPath = Path.GetFullPath(DataFileIn(directory));
+    private string _dataPath = Path.GetFullPath(DataFileIn(directory));
     private FileId? _dataFileId = dataFileId;
 
     /// <summary>For tests: called before each step; what it throws happens there.</summary>
     public Action<InstallStep>? Failpoint { get; set; }
 
-    public string InstallFolder => Path.Combine(directory, AsideFolder);
+    /// <summary>On the portable path a swap leaves the folder to the store, and this is a new one afterwards. So is <see cref="CompactionFolder"/>.</summary>
+    public string InstallFolder { get; private set; } = Platform.IsPortable ? StoreFolder.NewIn(FolderIn(directory)) : Path.Combine(directory, AsideFolder);
 
     /// <summary>Inside LMDB's folder, so that it is on the same file system whatever is mounted or linked there.</summary>
-    public string CompactionFolder => Path.Combine(directory, DiskFolder, CompactFolder);
+    public string CompactionFolder { get; private set; } = Platform.IsPortable ? StoreFolder.NewIn(FolderIn(directory)) : Path.Combine(directory, DiskFolder, CompactFolder);
 
     /// <summary>The file system of the data file.</summary>
-    public DriveInfo Drive => new(Path.Combine(directory, DiskFolder));
+    public Volume Drive => new(Path.Combine(directory, DiskFolder));
 
     /// <summary>The copy of a compaction is still in its folder, so it has not become the store's file.</summary>
     public bool HasCompactionFile => File.Exists(Path.Combine(CompactionFolder, DataFile));
@@ -61,7 +63,16 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
 
     public static string FolderIn(string directory) => Path.Combine(directory, DiskFolder);
 
-    public static string DataFileIn(string directory) => Path.Combine(directory, DiskFolder, DataFile);
+    /// <inheritdoc cref="StoreFolder.Find" path="/exception"/>
+    public static string DataFileIn(string directory) => Path.Combine(StoreFolder.Find(FolderIn(directory)), DataFile);
+
+    /// <inheritdoc cref="Store.DeleteFiles"/>
+    public static void DeleteFiles(string directory)
+    {
+        var root = FolderIn(directory);
+        Array.ForEach(StoreFolder.FoldersIn(root), DeleteIfThere);
+        Array.ForEach(Directory.Exists(root) ? Directory.GetFiles(root) : [], File.Delete);
+    }
 
     /// <inheritdoc cref="Store.Delete"/>
     public static void Delete(string directory)
@@ -72,6 +83,12 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
 
     public static void DeleteUnfinished(string directory)
     {
+        if (Platform.IsPortable)
+        {
+            StoreFolder.DeleteOthers(FolderIn(directory));
+            return;
+        }
+
         DeleteIfThere(Path.Combine(directory, AsideFolder));
         DeleteIfThere(Path.Combine(directory, DiskFolder, CompactFolder));
     }
@@ -135,16 +152,44 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
                 throw new FileNotFoundException($"the store's file '{_dataPath}' is lost");
             }
 
-            File.Move(Path.Combine(folder, DataFile), Path.Combine(target, DataFile), overwrite: true);
+            if (Platform.IsPortable)
+            {
+                MakeCurrent(folder);
+            }
+            else
+            {
+                Rename.File(Path.Combine(folder, DataFile), Path.Combine(target, DataFile), overwrite: true);
+            }
+
             _dataFileId = disk.DataFileId;
         }
 
         Failpoint?.Invoke(InstallStep.SyncDirectory);
         Libc.SyncDirectory(target);
         Failpoint?.Invoke(InstallStep.RenameLock);
-        File.Move(Path.Combine(folder, LockFile), Path.Combine(target, LockFile), overwrite: true);
-        disk.MovedTo(target);
+        if (!Platform.IsPortable)
+        {
+            Rename.File(Path.Combine(folder, LockFile), Path.Combine(target, LockFile), overwrite: true);
+            disk.MovedTo(target);
+        }
+
         Failpoint?.Invoke(InstallStep.SwapLayers);
+    }
+
+    // Under _naming.
+    private void MakeCurrent(string folder)
+    {
+        var root = FolderIn(directory);
+        StoreFolder.MakeCurrent(root, folder);
+        _dataPath = Path.GetFullPath(Path.Combine(folder, DataFile));
+        if (folder == InstallFolder)
+        {
+            InstallFolder = StoreFolder.NewIn(root);
+        }
+        else
+        {
+            CompactionFolder = StoreFolder.NewIn(root);
+        }
     }
 
     private static void DeleteIfThere(string folder)

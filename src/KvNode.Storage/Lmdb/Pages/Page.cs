@@ -19,13 +19,13 @@ internal readonly unsafe struct Page(byte* start)
 
     public ulong Number => *(ulong*)Start;
 
-    public int NodesBegin => *(ushort*)(Start + PageFile.NodesBeginAt);
+    public int NodesBegin => PageFile.OffsetsBase + *(ushort*)(Start + PageFile.NodesBeginAt);
 
     public ushort Flags => *(ushort*)(Start + PageFile.FlagsAt);
 
-    private int OffsetsEnd => *(ushort*)(Start + PageFile.OffsetsEndAt);
+    private int OffsetsEnd => PageFile.OffsetsBase + *(ushort*)(Start + PageFile.OffsetsEndAt);
 
-    public Node this[int index] => new(Start + ((ushort*)(Start + PageFile.HeaderBytes))[index]);
+    public Node this[int index] => new(Start + PageFile.OffsetsBase + ((ushort*)(Start + PageFile.HeaderBytes))[index]);
 
     /// <summary>Of a branch: the node whose child holds a key. The first node has no key.</summary>
     public int FindChild(ReadOnlySpan<byte> key) => Find(key, 1, out var isEqual) - (isEqual ? 0 : 1);
@@ -149,7 +149,7 @@ internal readonly unsafe struct Node(byte* start)
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
     public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
 
-    public long BytesInLeaf => PageFile.NodeBytes + KeyBytes + (HasOwnPages ? sizeof(ulong) : (long)(uint)ValueBytes);
+    public long BytesInLeaf => PageFile.NodeBytes + PageFile.RoomOfKey(KeyBytes) + (HasOwnPages ? PageFile.ValueLinkBytes : (long)(uint)ValueBytes);
 
     /// <summary>Of a branch: the hash of a way down the tree that goes on by this node.</summary>
     public ulong Extend(ulong route) => (route + (ulong)Start) * 0x9E3779B97F4A7C15;
@@ -158,5 +158,5 @@ internal readonly unsafe struct Node(byte* start)
 
     private int KeyBytes => *(ushort*)(Start + PageFile.NodeBytes - sizeof(ushort));
 
-    private byte* Data => Start + PageFile.NodeBytes + KeyBytes;
+    private byte* Data => Start + PageFile.NodeBytes + PageFile.RoomOfKey(KeyBytes);
 }

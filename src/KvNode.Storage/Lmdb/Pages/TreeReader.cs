@@ -9,7 +9,7 @@ namespace KvNode.Storage.Lmdb;
 /// <remarks>LMDB's own functions touch each page on their way, and so wait for the disk page by page. This reader knows the next page before it
 /// touches it. So it can stop at a cold one, and read many ahead. Threads and the lifetime of spans are as for the transaction.</remarks>
 /// <param name="transaction">Keeps the state. Of a write transaction, the reader shows the state that it began with.</param>
-/// <param name="names">The name of each tree.</param>
+/// <param name="names">The key of each tree in the main database.</param>
 /// <param name="damaged">See <see cref="LmdbEnvironment.Damaged"/>.</param>
 internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transaction, byte[][] names, Action<Exception>? damaged)
 {
@@ -288,7 +288,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     private ReadOnlySpan<byte> OwnPagesOf(Node node)
     {
         var first = AddressOf(node.ValuePage);
-        _ = AddressOf(node.ValuePage + (((ulong)(uint)node.ValueBytes + PageFile.HeaderBytes - 1) / (ulong)File.PageBytes));
+        _ = AddressOf(node.ValuePage + (((ulong)(uint)node.ValueBytes + (uint)PageFile.HeaderBytes - 1) / (ulong)File.PageBytes));
         return new ReadOnlySpan<byte>(first + PageFile.HeaderBytes, node.ValueBytes);
     }
 

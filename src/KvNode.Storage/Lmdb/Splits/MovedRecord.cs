@@ -38,8 +38,8 @@ internal readonly unsafe struct MovedRecord
         }
     }
 
-    /// <summary>As long as the page number that stands in a leaf for a long value. So the value can replace it without a split.</summary>
-    public static ReadOnlySpan<byte> Placeholder => [0, 0, 0, 0, 0, 0, 0, 0];
+    /// <summary>As long as the link that stands in a leaf for a long value. So the value can replace it without a split.</summary>
+    public static ReadOnlySpan<byte> Placeholder => new byte[PageFile.ValueLinkBytes];
 
     public byte[] Key { get; }
 

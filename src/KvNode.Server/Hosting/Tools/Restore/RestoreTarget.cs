@@ -131,6 +131,6 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory, s
     private void DeleteFiles()
     {
         ClusterRestore.DeleteFiles(dataDirectory, logDirectory);
-        Array.ForEach(StoreFiles(), File.Delete);
+        Store.DeleteFiles(dataDirectory);
     }
 }

@@ -96,7 +96,7 @@ internal sealed class SalvageTool(Invocation.Salvage order, TextWriter output)
         var saved = new SnapshotDirectory(backups, keep: 1).Save(reader);
         foreach (var file in Directory.GetFiles(Path.Combine(backups, saved.Id)))
         {
-            File.Move(file, Path.Combine(order.Target, Path.GetFileName(file)));
+            Rename.File(file, Path.Combine(order.Target, Path.GetFileName(file)));
         }
 
         Libc.SyncDirectory(order.Target);

@@ -1,0 +1,42 @@
+namespace KvNode.Native;
+
+/// <summary>The twin of <see cref="Epoll"/>: a queue that the sockets' own tasks fill.</summary>
+internal sealed class EventQueue : SocketEventSource
+{
+    private readonly Queue<(long Key, SocketEvents Events)> _events = new();
+
+    public void Add(long key, SocketEvents events)
+    {
+        lock (_events)
+        {
+            _events.Enqueue((key, events));
+            Monitor.Pulse(_events);
+        }
+    }
+
+    public override void Wake() => Add(WakeKey, SocketEvents.Readable);
+
+    public override int Wait(byte[] buffer, bool mayBlock = true)
+    {
+        lock (_events)
+        {
+            while (mayBlock && _events.Count == 0)
+            {
+                _ = Monitor.Wait(_events);
+            }
+
+            var count = 0;
+            for (; count < EventsMax && _events.TryDequeue(out var next); count++)
+            {
+                Write(buffer.AsSpan(count * EventBytes), next.Key, next.Events);
+            }
+
+            return count;
+        }
+    }
+
+    public override void Dispose()
+    {
+        // It holds nothing of the system.
+    }
+}
