@@ -2,7 +2,8 @@
 # Prepares the tests of the portable path in artifacts/portable. "./test.sh portable" runs them.
 #   tests/portable.sh linux     liblmdb.so, and the script kvnode, which runs the program of ./build.sh on the portable path
 #   tests/portable.sh wine      the program for Windows, Wine's prefix, and the script kvnode-wine, which runs it
-#   tests/portable.sh library   after "wine": a new xunit project uses the package of ./build.sh library or release, under Wine
+#   tests/portable.sh library [FOLDER]      after "wine": a new xunit project uses the package of ./build.sh library under Wine
+#   tests/portable.sh isolated COMMAND...   runs a command that uses Wine in a network of its own
 set -euo pipefail
 
 # shellcheck source=tests/tools.sh
@@ -11,8 +12,6 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 portable=$root/artifacts/portable
 wine=/usr/lib/wine/wine64
 export WINEPREFIX=$portable/prefix WINEDEBUG=-all
-
-version_of() { sed -n "s/.*Include=\"$1\" Version=\"\([^\"]*\)\".*/\1/p" "$root/Directory.Packages.props"; }
 
 write_script() { install -m 755 /dev/stdin "$portable/$1"; } # name
 
@@ -42,8 +41,8 @@ prepare_wine() {
 
     # Without these two libraries Wine downloads nothing.
     if [ ! -d "$WINEPREFIX" ]; then
-        WINEDLLOVERRIDES='mscoree=;mshtml=' quietly "$wine" winecfg -v win10 || die 1 "Wine does not start (see above)"
-        /usr/lib/wine/wineserver --wait
+        WINEDLLOVERRIDES='mscoree=;mshtml=' quietly isolated sh -c "$wine winecfg -v win10 && /usr/lib/wine/wineserver --wait" ||
+            die 1 "Wine does not start (see above)"
     fi
 
     # On drive Z: a program would see /proc. .NET dies under Wine if it maps its code twice.
@@ -60,10 +59,53 @@ exec "$portable/wine" "$portable/windows/kvnode.exe" "\$@"
 END
 }
 
+# The project has a cache of its own, because NuGet would keep an earlier build of this version.
+try_library() { # the folder of the package
+    local package
+    package=$(compgen -G "$1/KvNode.Embedded.*.nupkg") || die 66 "$1 has no package: run ./build.sh library first"
+    work=$(mktemp -d)
+    trap 'rm -rf --one-file-system "$work"' EXIT
+    install -D -m 644 --target-directory "$work/project" "$root/tests/portable/LibraryTests.cs" "$root/global.json"
+    cat >"$work/project/tests.csproj" <<END
+<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup>
+    <OutputType>Exe</OutputType>
+    <TargetFramework>net10.0</TargetFramework>
+    <ImplicitUsings>enable</ImplicitUsings>
+    <Nullable>enable</Nullable>
+    <NuGetAudit>false</NuGetAudit>
+    <InvariantGlobalization>true</InvariantGlobalization>
+    <RestoreAdditionalProjectSources>$1</RestoreAdditionalProjectSources>
+    <RestorePackagesPath>$work/packages</RestorePackagesPath>
+    <RestoreFallbackFolders>$(nuget_cache)</RestoreFallbackFolders>
+  </PropertyGroup>
+  <ItemGroup>
+    <PackageReference Include="KvNode.Embedded" Version="$(basename "$package" .nupkg | cut -d . -f 3-)" />
+    <PackageReference Include="StackExchange.Redis" Version="$(version_of StackExchange.Redis)" />
+    <PackageReference Include="xunit.v3" Version="$(version_of xunit.v3)" />
+    <!-- Without it, xunit hangs under Wine. -->
+    <RuntimeHostConfigurationOption Include="Switch.System.Reflection.ForceEmitInvoke" Value="true" />
+  </ItemGroup>
+</Project>
+END
+    (cd "$work/project" && publish_for_windows . "$work/windows" --runtime win-x64 --self-contained)
+    change_lmdb wine "$work/windows/kvnode-lmdb.dll" "$work/windows/kvnode-lmdb.dll"
+    isolated timeout 300 "$portable/wine" "$work/windows/tests.exe" -noColor | tee "$work/log"
+    grep -q 'Total: 1, Errors: 0, Failed: 0, Skipped: 0' "$work/log"
+}
+
+# Wine may reach no other machine. Its server must end within the namespace, or the next program would join it from outside.
+isolated() { # command...
+    # shellcheck disable=SC2016
+    unshare --net bash -c 'ip link set lo up && "$@"; code=$?; /usr/lib/wine/wineserver --kill; exit $code' isolated "$@"
+}
+
 mkdir -p "$portable"
 need_dotnet
-case "$*" in
+case ${1:-} in
     linux) prepare_linux ;;
     wine) prepare_wine ;;
-    *) die 64 "usage: tests/portable.sh linux|wine|library" ;;
+    library) try_library "$(realpath "${2:-$root/artifacts/library}")" ;;
+    isolated) isolated "${@:2}" ;;
+    *) die 64 "usage: tests/portable.sh linux|wine|library [FOLDER]|isolated COMMAND..." ;;
 esac

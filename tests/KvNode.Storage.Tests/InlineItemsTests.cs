@@ -209,7 +209,7 @@ public sealed class InlineItemsTests : IDisposable
     public void ACheckFindsMalformedItems(string payload, bool isSound)
     {
         var directory = Path.Combine(_directory.Path, "other");
-        using (var disk = DiskKeyspace.Open(Store.FolderIn(directory), new DiskOptions()))
+        using (var disk = DiskKeyspace.Open(NamedState.FilesOf(directory), new DiskOptions()))
         {
             using var writer = disk.BeginWrite();
             writer.PutStored(0, "map"u8, Convert.FromHexString($"21 0000000000000001 {payload}".Replace(" ", "")));
@@ -278,7 +278,7 @@ public sealed class InlineItemsTests : IDisposable
 
     private uint LevelOf(string name)
     {
-        using var raw = RawStore.Open(Store.FolderIn(Path.Combine(_directory.Path, name)));
+        using var raw = RawStore.Open(NamedState.FilesOf(Path.Combine(_directory.Path, name)));
         Assert.True(raw.TryGet(Layout.SystemRecords, Layout.LevelKey, out var level));
         return BinaryPrimitives.ReadUInt32BigEndian(level);
     }

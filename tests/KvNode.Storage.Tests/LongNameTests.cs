@@ -166,7 +166,7 @@ public sealed class LongNameTests : IDisposable
 
     private static uint LevelOf(string directory)
     {
-        using var raw = RawStore.Open(Store.FolderIn(directory));
+        using var raw = RawStore.Open(NamedState.FilesOf(directory));
         Assert.True(raw.TryGet(Layout.SystemRecords, Layout.LevelKey, out var level));
         return BinaryPrimitives.ReadUInt32BigEndian(level);
     }

@@ -143,12 +143,12 @@ public sealed class StoreDamageTests : IDisposable
         // The applied index stands first in the record. A wrong one would apply entries twice, or leave some out.
         Fill();
         var data = File.ReadAllBytes(DataFile);
-        byte[] state = [.. "state"u8, 0, 0, 0, 0, 0, 0, 0, 1];
+        byte[] state = [.. "state"u8, .. new byte[PageFile.RoomOfKey(5) - 5], 0, 0, 0, 0, 0, 0, 0, 1];
         var at = data.AsSpan().LastIndexOf(state);
         Assert.True(at > 0);
-        for (at = data.AsSpan().IndexOf(state); at >= 0 && data[at + 12] == 1; at = data.AsSpan().IndexOf(state))
+        for (at = data.AsSpan().IndexOf(state); at >= 0 && data[at + state.Length - 1] == 1; at = data.AsSpan().IndexOf(state))
         {
-            data[at + 12] = 2;
+            data[at + state.Length - 1] = 2;
         }
 
         File.WriteAllBytes(DataFile, data);

@@ -42,6 +42,8 @@ public sealed class NodeProcess : IDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(60);
 
+    private bool _isUnderWine;
+
     private NodeProcess(ChildProcess process, NodeOptions options, int port)
     {
         Process = process;
@@ -162,7 +164,8 @@ public sealed class NodeProcess : IDisposable
     /// <summary>SIGTERM, and the exit code.</summary>
     public int Terminate()
     {
-        Process.Signal(Posix.SignalTerminate);
+        // Wine turns SIGINT into Ctrl+C, and SIGTERM into nothing that a program could handle.
+        Process.Signal(_isUnderWine ? Posix.SignalInterrupt : Posix.SignalTerminate);
         return Process.WaitForExit(StopTimeout);
     }
 
@@ -204,8 +207,10 @@ public sealed class NodeProcess : IDisposable
                 return false;
             }
 
+            // Wine numbers its processes by itself.
+            _isUnderWine = lines.Any(static line => line.StartsWith("os:Microsoft Windows", StringComparison.Ordinal));
             var process = lines.Single(static line => line.StartsWith("process_id:", StringComparison.Ordinal));
-            return process == $"process_id:{Process.Pid}" ? true : throw new NodeStartException(
+            return _isUnderWine || process == $"process_id:{Process.Pid}" ? true : throw new NodeStartException(
                 0, $"port {Port} is in use: another node, {process}, answers there");
         }
         catch (Exception failure) when (failure is IOException or TimeoutException or System.Net.Sockets.SocketException)

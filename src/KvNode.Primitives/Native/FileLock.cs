@@ -72,7 +72,7 @@ public static unsafe class FileLock
     {
         try
         {
-            using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using var file = OperatingSystem.IsWindows() ? File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete) : Unix.OpenToRead(path);
             return ReadNote(file);
         }
         catch (IOException)

@@ -63,6 +63,9 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>Told when LMDB cannot read on for a read transaction, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
 
+    /// <summary>On the portable path: the last commit has failed, so nobody knows which meta page the disk has.</summary>
+    public bool IsInDoubt { get; private set; }
+
     /// <summary>Bytes of address space the map takes.</summary>
     public long MapBytes { get; }
 
@@ -163,10 +166,12 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         lock (_committing)
         {
             var needsSync = Platform.IsPortable && transaction.IsOutermostWrite();
+            IsInDoubt |= needsSync;
             var result = transaction.Commit();
             if (needsSync && result == MDBResultCode.Success)
             {
                 SyncMetaPage();
+                IsInDoubt = false;
             }
 
             if ((int)result is Linux.ENOSPC or Linux.EDQUOT && _flags != null)

@@ -18,7 +18,7 @@ public sealed class CompactionTests : IDisposable
 
     private string Data => Path.Combine(_directory.Path, "data");
 
-    private string DataFile => Path.Combine(Data, "lmdb", "data.mdb");
+    private string DataFile => Store.DataFileIn(Data);
 
     public void Dispose() => _directory.Dispose();
 
@@ -35,11 +35,14 @@ public sealed class CompactionTests : IDisposable
         var before = Digest(store);
         store.Compact();
         var status = store.Status;
-        Assert.InRange(new FileInfo(DataFile).Length, 1, full / 20);
-        Assert.Equal((status.FileBytes, status.FileBytes), (new FileInfo(DataFile).Length, status.Compaction.NewFileBytes));
         Assert.InRange(status.FreeBytes, 0, status.LiveBytes / 4);
         Assert.Equal(before, Digest(store));
         AssertNoCopyIsLeft();
+
+        // On the portable path an open file is as long as its map.
+        store.Dispose();
+        Assert.InRange(new FileInfo(DataFile).Length, 1, full / 20);
+        Assert.Equal((status.FileBytes, status.FileBytes), (new FileInfo(DataFile).Length, status.Compaction.NewFileBytes));
     }
 
     /// <summary>A compaction waits for the removals, and then measures the store. On a full disk it would refuse if it measured too early.</summary>
@@ -399,7 +402,7 @@ public sealed class CompactionTests : IDisposable
             Assert.Empty(Store.Verify(image, TestLayouts.All).Findings);
             using var found = NamedState.Open(image);
             Assert.Equal(digest, Digest(found));
-            Assert.Equal(["data.mdb", "lock.mdb"], NamedState.Names(Path.Combine(image, "lmdb")));
+            NamedState.AssertOnlyOneStoreIn(image);
         }
 
         void TakeImage()
@@ -468,7 +471,7 @@ public sealed class CompactionTests : IDisposable
         AssertReopensAs(store, Digest(store));
     }
 
-    private void AssertNoCopyIsLeft() => Assert.Equal(["data.mdb", "lock.mdb"], NamedState.Names(Path.Combine(Data, "lmdb")));
+    private void AssertNoCopyIsLeft() => NamedState.AssertOnlyOneStoreIn(Data);
 
     private void AssertReopensAs(Store store, StoreDigest digest)
     {

@@ -58,9 +58,9 @@ internal sealed class FilePlaces
         var kind = $"{tree} {(isLeaf ? "leaf" : "branch")}";
         Add($"{kind} number", page, PageFile.FlagsAt);
         Add($"{kind} header", page + PageFile.FlagsAt, PageFile.HeaderBytes - PageFile.FlagsAt);
-        for (var at = page + PageFile.HeaderBytes; at < page + PageFile.ReadShort(_data, page + PageFile.OffsetsEndAt); at += 2)
+        for (var at = page + PageFile.HeaderBytes; at < page + PageFile.ReadPlace(_data, page + PageFile.OffsetsEndAt); at += 2)
         {
-            var node = page + PageFile.ReadShort(_data, at);
+            var node = page + PageFile.ReadPlace(_data, at);
             var key = PageFile.KeyOf(_data, node).ToArray();
             Add($"{kind} offset", at, 2, key);
             Add($"{kind} node", node, PageFile.NodeBytes, key);
@@ -96,7 +96,7 @@ internal sealed class FilePlaces
         else if (flags == PageFile.DataIsTree && PageFile.RootOf(_data.AsSpan(data)) is var root and not PageFile.NoPage)
         {
             AddTreeRecord("main", data);
-            AddPage(Encoding.ASCII.GetString(key), root);
+            AddPage(Encoding.ASCII.GetString(key).TrimEnd('\0'), root);
         }
         else
         {

@@ -10,15 +10,14 @@ internal static class EmptyFile
     /// <summary>An empty file of LMDB has two meta pages, and each names the size.</summary>
     public static void Create(string directory, int pageBytes)
     {
-        const int SizeAt = 40;
         _ = Directory.CreateDirectory(directory);
         LmdbEnvironment.Open(directory, EnvironmentOpenFlags.NoThreadLocalStorage, 1 << 20, 1 << 20, 8).Dispose();
         var path = Path.Combine(directory, "data.mdb");
         var (own, other) = (File.ReadAllBytes(path), new byte[2 * pageBytes]);
         for (var page = 0; page < 2; page++)
         {
-            own.AsSpan(page * own.Length / 2, PageFile.MetaBytes).CopyTo(other.AsSpan(page * pageBytes));
-            BinaryPrimitives.WriteInt32LittleEndian(other.AsSpan((page * pageBytes) + SizeAt), pageBytes);
+            own.AsSpan(page * Environment.SystemPageSize, PageFile.MetaBytes).CopyTo(other.AsSpan(page * pageBytes));
+            BinaryPrimitives.WriteInt32LittleEndian(other.AsSpan((page * pageBytes) + PageFile.FreeListAt), pageBytes);
         }
 
         File.WriteAllBytes(path, other);
@@ -28,7 +27,7 @@ internal static class EmptyFile
     public static bool HasBlindSplits(int pageBytes)
     {
         NativeLibraries.Require();
-        _ = LightningDB.Native.Lmdb.mdb_version(out _, out _, out var patch);
-        return pageBytes == 4096 || patch < 30;
+        _ = LightningDB.Native.Lmdb.mdb_version(out var major, out _, out var patch);
+        return pageBytes == 4096 || (major == 0 && patch < 30);
     }
 }

@@ -61,13 +61,13 @@ public sealed class HiddenKeyTests : IDisposable
         var pageBytes = Environment.SystemPageSize;
         var branch = Enumerable.Range(2, (data.Length / pageBytes) - 2).Select(page => page * pageBytes).Single(start =>
             data[start + PageFile.FlagsAt] == PageFile.BranchPage && data.AsSpan(start, pageBytes).IndexOf("key"u8) >= 0);
-        var leaf = pageBytes * (int)PageFile.ChildOf(data, branch + PageFile.ReadShort(data, branch + PageFile.HeaderBytes + 2));
+        var leaf = pageBytes * (int)PageFile.ChildOf(data, branch + PageFile.ReadPlace(data, branch + PageFile.HeaderBytes + 2));
         return BytesOf(branch, skipped: 0).Concat(BytesOf(leaf, skipped: 6));
 
         IEnumerable<int> BytesOf(int page, int skipped)
         {
-            var head = Enumerable.Range(page, PageFile.ReadShort(data, page + PageFile.OffsetsEndAt)).ToList();
-            var nodes = head.Skip(PageFile.HeaderBytes).Where(static at => at % 2 == 0).Select(at => page + PageFile.ReadShort(data, at));
+            var head = Enumerable.Range(page, PageFile.ReadPlace(data, page + PageFile.OffsetsEndAt)).ToList();
+            var nodes = head.Skip(PageFile.HeaderBytes).Where(static at => at % 2 == 0).Select(at => page + PageFile.ReadPlace(data, at));
             return head.Concat(nodes.SelectMany(node => Enumerable.Range(node, PageFile.DataAt(data, node) - node).Skip(skipped)));
         }
     }

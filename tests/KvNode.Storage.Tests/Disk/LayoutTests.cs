@@ -162,7 +162,7 @@ public sealed class LayoutTests
             using var cursor = transaction.OpenCursor(transaction.MainDatabase);
             for (var more = cursor.MoveFirst(); more; more = cursor.MoveNext())
             {
-                names.Add(cursor.Key.ToArray());
+                names.Add(cursor.Key.TrimEnd((byte)0).ToArray());
             }
         }
 

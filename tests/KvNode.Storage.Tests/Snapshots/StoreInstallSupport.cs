@@ -108,7 +108,7 @@ internal static class NamedState
             Assert.Equal(engineState, durable.EngineState.ToArray());
             Assert.Equal(found.InstalledAt == 0 ? 0 : Term(found.InstalledAt), durable.InstalledTerm);
             Assert.Equal(["LOCK", "lmdb"], Names(directory));
-            Assert.Equal(["data.mdb", "lock.mdb"], Names(Path.Combine(directory, "lmdb")));
+            AssertOnlyOneStoreIn(directory);
         }
 
         Assert.Empty(Store.Verify(directory, TestLayouts.All).Findings);
@@ -123,6 +123,21 @@ internal static class NamedState
         MapBytes = mapBytes,
         Fatal = static _ => { },
     });
+
+    public static void AssertOnlyOneStoreIn(string directory)
+    {
+        var folder = FilesOf(directory);
+        Assert.Equal(["data.mdb", "lock.mdb"], Names(folder));
+        if (folder != Store.FolderIn(directory))
+        {
+            // The portable path deletes a replaced store after its last reader.
+            string[] expected = ["current", Path.GetFileName(folder)];
+            CompactionSupport.Until(() => Names(Store.FolderIn(directory)).SequenceEqual(expected, StringComparer.Ordinal));
+        }
+    }
+
+    /// <summary>The folder that has LMDB's two files.</summary>
+    public static string FilesOf(string directory) => Path.GetDirectoryName(Store.DataFileIn(directory))!;
 
     public static string[] Names(string directory) =>
         Directory.GetFileSystemEntries(directory).Select(path => Path.GetFileName(path)!).Order(StringComparer.Ordinal).ToArray();

@@ -28,14 +28,21 @@ internal static partial class Unix
     /// <inheritdoc cref="Sync(SafeFileHandle, string)"/>
     public static void SyncDirectory(string path)
     {
+        using var directory = OpenToRead(path);
+        Sync(directory, path);
+    }
+
+    /// <summary>Unlike .NET, it opens a directory too, and takes no lock.</summary>
+    /// <exception cref="IOException">The system refused.</exception>
+    public static SafeFileHandle OpenToRead(string path)
+    {
         int descriptor;
         while ((descriptor = Open(path, Linux.O_RDONLY)) < 0)
         {
             ThrowUnlessInterrupted("open", path);
         }
 
-        using var directory = new SafeFileHandle(descriptor, ownsHandle: true);
-        Sync(descriptor, path);
+        return new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
     /// <summary>Ends the process without its handlers of an exit.</summary>

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 using System.Runtime.InteropServices;
 using KvNode.Native;
 using KvNode.Storage.Lmdb;
@@ -22,8 +23,9 @@ internal sealed class DiskKeyspace : IDisposable
 {
     private const string DataFile = StoreFolder.DataFile;
 
-    // The portable path makes the file as long as the map, so its map begins small.
-    private const long PortableMapBytesMin = 16L << 20;
+    // The portable path makes the file as long as the map, so its map begins small, and smaller still on a full disk.
+    private const long PortableMapBytes = 16L << 20;
+    private const long EmptyMapBytes = 1L << 20;
 
     // LMDB writes at most 64 pages at once, or one long value: after a short write less than that is free. The margin
     // is for what others free or take meanwhile.
@@ -326,6 +328,7 @@ internal sealed class DiskKeyspace : IDisposable
         _disposed = true;
         _pool.CloseForEver("the store is closed");
         _environment.Dispose();
+        CutOffUnusedEnd();
         _dataFile.Dispose();
     }
 
@@ -340,6 +343,22 @@ internal sealed class DiskKeyspace : IDisposable
             _dataFile.Dispose();
             closed();
         }).Start);
+    }
+
+    /// <summary>The portable path has made the file as long as the map. After a failed commit the disk may have a later meta page than we know.</summary>
+    private void CutOffUnusedEnd()
+    {
+        try
+        {
+            if (Platform.IsPortable && !_environment.IsInDoubt && RandomAccess.GetLength(_dataFile) > _usedBytes)
+            {
+                RandomAccess.SetLength(_dataFile, _usedBytes);
+            }
+        }
+        catch (IOException)
+        {
+            // Windows refuses while another program maps the file. The end only takes space.
+        }
     }
 
     private void ThrowIfWriting()
@@ -495,8 +514,8 @@ internal sealed class DiskKeyspace : IDisposable
         var floor = Math.Max(options.MapBytesFloor, fileBytes * 2);
         if (Platform.IsPortable)
         {
-            mapBytes = Math.Max(fileBytes, Math.Min(mapBytes, PortableMapBytesMin));
-            floor = mapBytes;
+            mapBytes = Math.Max((long)BitOperations.RoundUpToPowerOf2((ulong)fileBytes), Math.Min(mapBytes, PortableMapBytes));
+            floor = file.Exists ? fileBytes : EmptyMapBytes;
         }
 
         return LmdbEnvironment.Open(directory, OpenFlags, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
