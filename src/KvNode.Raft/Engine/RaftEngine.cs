@@ -368,6 +368,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Fetcher = new LogFetcher(log, machine, _mailbox, Fail),
                 Snapshots = _transfers,
                 Held = seatHost.Held,
+                SharedPool = _scope.IsGuest ? _questions.Pool : null,
                 AddressOf = _seats.Book.AddressOf,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
                 Now = Now,

@@ -14,6 +14,9 @@ internal sealed class HostQuestions
     // It begins anywhere: an answer to a question from before a restart must not be taken for a new one's.
     private ulong _last = (ulong)Random.Shared.NextInt64();
 
+    /// <summary>Times the wait of the answers for a thread.</summary>
+    public PoolWatch Pool { get; } = new();
+
     /// <inheritdoc cref="IConsensusEngine.AskHostAsync"/>
     public async ValueTask<byte[]?> AskAsync(IPeerTransport links, ulong member, ReadOnlyMemory<byte> question)
     {
@@ -49,14 +52,18 @@ internal sealed class HostQuestions
     }
 
     /// <summary>Answers another member's host. The caller reads from a connection, so it does not wait for that.</summary>
-    public static void Answer(IPeerTransport links, IReplicatedStateMachine machine, ulong member, ulong number, byte[] question) =>
+    public void Answer(IPeerTransport links, IReplicatedStateMachine machine, ulong member, ulong number, byte[] question)
+    {
+        Pool.OnQueued();
         NodeWork.Queue(
             asker =>
             {
+                Pool.OnBegun();
                 if (links.SendNote(asker, new NoteTag(NoteKind.Answer, number), machine.AnswerHost(question)))
                 {
                     links.Flush();
                 }
             },
             member);
+    }
 }

@@ -6,8 +6,8 @@ namespace KvNode.Raft.Engine;
 /// <summary>
 /// Decides when this node should not lead, and hands the lead to a better voter. Raft replaces only a leader that is silent. A leader whose
 /// disk is full, for example, goes on sending heartbeats, so it would stay for ever and refuse every write, while two healthy followers stand by.
-/// The other reasons are a disk that is much slower than the others', a port that no member can connect to, and a voter that reaches more
-/// members or has a better standing.
+/// The other reasons are a disk that is much slower than the others', a port that no member can connect to, a blocked thread pool, and a
+/// voter that reaches more members or has a better standing.
 /// </summary>
 /// <remarks>Within a turn.</remarks>
 /// <param name="warn">Gets a warning for the log.</param>
@@ -29,9 +29,16 @@ internal sealed class LeaderHandover(
     // A node that has handed over because of its disk is not given the lead for its reach or its standing, for so many election timeouts.
     private const int SlowLeaderTimeouts = 60;
 
+    // A node declines the lead for so many election timeouts after its pool was blocked. A starved pool runs an item now and then.
+    private const int BlockedPoolTimeouts = 10;
+
+    // A handover that fails holds up writes for an election timeout. A leader with a blocked pool tries again after so many.
+    private const int PoolRetryTimeouts = 3;
+
     private readonly long _electionTimeoutNs = (long)options.ElectionTimeout.TotalNanoseconds;
     private bool _isLeavingForDisk;
     private long _leaderSince;
+    private long _nextPoolHandover = long.MinValue;
     private DiskRace _race;
     private PortWatch _port;
 
@@ -87,6 +94,22 @@ internal sealed class LeaderHandover(
         if (core.IsLeader && core.TransferTarget == 0 && BestSuccessor() is not 0 and var voter && _port.TryBeginHandover(time.Now))
         {
             HandOver(voter, "because no member can connect to this node's port: check the network");
+        }
+    }
+
+    /// <summary>At each tick while <see cref="PoolWatch"/> finds the pool blocked. A leader stays if the other voters decline too.</summary>
+    public void OnPoolBlocked()
+    {
+        core.DeclineLead(BlockedPoolTimeouts);
+        if (!core.IsLeader || core.TransferTarget != 0 || time.Now < _nextPoolHandover)
+        {
+            return;
+        }
+
+        if (BestSuccessor() is not 0 and var voter && core.Standings.IsWilling(voter))
+        {
+            _nextPoolHandover = time.Now + (PoolRetryTimeouts * _electionTimeoutNs);
+            HandOver(voter, "because the thread pool of this process is blocked: check the application");
         }
     }
 

@@ -236,7 +236,7 @@ public sealed partial class RaftEngine
             switch (tag.Kind)
             {
                 case NoteKind.Question:
-                    HostQuestions.Answer(engine._links!, engine._machine!, from, tag.Number, note.ToArray());
+                    engine._questions.Answer(engine._links!, engine._machine!, from, tag.Number, note.ToArray());
                     break;
                 case NoteKind.Answer:
                     engine._questions.OnAnswer(tag.Number, note);

@@ -32,6 +32,9 @@ internal sealed record DriverParts
 
     public HeldEntries Held { get; init; } = new();
 
+    /// <summary>Null: the node does not share its thread pool with an application.</summary>
+    public PoolWatch? SharedPool { get; init; }
+
     /// <inheritdoc cref="SeatBook.AddressOf"/>
     public Func<ulong, Membership, string?> AddressOf { get; init; } = static (node, members) => members.Addresses.GetValueOrDefault(node);
 

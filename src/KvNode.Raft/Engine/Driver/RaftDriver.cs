@@ -322,6 +322,11 @@ internal sealed class RaftDriver
         }
 
         _handover.WatchPort();
+        if (_parts.SharedPool?.Tick(_options.Tick) == true)
+        {
+            _handover.OnPoolBlocked();
+        }
+
         DrainIf(_changes.TryPromote(View.Peers));
         _retention.Trim();
         _writes.Retry();
