@@ -15,7 +15,8 @@ internal sealed class S3Http : HttpClientFactory
     /// <summary>A page of a listing has a thousand names, each of 1 KiB at most.</summary>
     private const int AnswerBytesMax = 16 << 20;
 
-    private static readonly HttpClient Client = new(new WholeAnswers(HttpDialer.NewHandler(ArchiveLimits.RequestTimeout))) { Timeout = Timeout.InfiniteTimeSpan };
+    private static readonly HttpClient Client =
+        new(new WholeAnswers(MutedMeters.Mute(HttpDialer.NewHandler(ArchiveLimits.RequestTimeout)))) { Timeout = Timeout.InfiniteTimeSpan };
 
     public override HttpClient CreateHttpClient(IClientConfig clientConfig) => Client;
 

@@ -78,7 +78,7 @@ internal sealed class MirrorHttpClient : IDisposable
         _generation = _tls?.Generation ?? 0;
         var handler = HttpDialer.NewHandler(TimeSpan.FromMilliseconds(ConnectMilliseconds), _tls is { } tls ? tls.OutsideOptions : null);
         handler.UseProxy = false;
-        var client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        var client = new HttpClient(MutedMeters.Mute(handler)) { Timeout = Timeout.InfiniteTimeSpan };
         client.DefaultRequestHeaders.Authorization = _address.Login.Length > 0 ? AuthenticationHeaderValue.Parse(_address.Login) : null;
         return client;
     }

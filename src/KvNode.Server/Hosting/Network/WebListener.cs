@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Server.Http;
 using KvNode.Server.Sessions;
@@ -19,7 +20,10 @@ namespace KvNode.Server.Hosting;
 internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsyncDisposable
 {
     private readonly RequestDelegate _answer;
-    private readonly KestrelServer _server;
+    private readonly IServer _server;
+
+    // The server itself, or its container.
+    private readonly IDisposable _owner;
     private readonly ILogger _log;
     private readonly LogRateLimiter _defects = new(TimeSpan.FromSeconds(10), TimeProvider.System);
 
@@ -28,10 +32,21 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
         _answer = answer;
         _log = log;
 
-        _server = new KestrelServer(
-            Options.Create(Settings(endPoint, callers, tls)),
-            new SocketTransport(room, callers.Loops),
-            NullLoggerFactory.Instance);
+        var settings = Settings(endPoint, callers, tls);
+        var transport = new SocketTransport(room, callers.Loops);
+
+        // The native program is never a guest. The first condition tells its compiler so, which then leaves the container out.
+        if (RuntimeFeature.IsDynamicCodeSupported && NodeScope.Current.IsGuest)
+        {
+            var services = GuestKestrel.Build(settings, transport);
+            _server = services.GetRequiredService<IServer>();
+            _owner = services;
+        }
+        else
+        {
+            _server = new KestrelServer(Options.Create(settings), transport, NullLoggerFactory.Instance);
+            _owner = _server;
+        }
     }
 
     /// <summary>The address on which it listens, with the real port when 0 was asked for.</summary>
@@ -60,7 +75,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
     {
         using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
         await _server.StopAsync(grace.Token);
-        _server.Dispose();
+        _owner.Dispose();
     }
 
     /// <summary>A connection's requests come one after another, and share one context.</summary>
