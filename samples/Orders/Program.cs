@@ -4,9 +4,9 @@ using StackExchange.Redis;
 var builder = WebApplication.CreateBuilder(new WebApplicationOptions { Args = args, ContentRootPath = AppContext.BaseDirectory });
 builder.Services.AddKvNode(builder.Configuration.GetRequiredSection("KvNode"));
 
-// Each instance talks to its own node. The cluster may have no quorum yet, so the client must keep trying.
+// Each instance talks to its own node. A command waits through an election.
 builder.Services.AddSingleton<IConnectionMultiplexer>(static services =>
-    ConnectionMultiplexer.Connect($"{services.GetRequiredService<KvNodeServer>().EndPoint},abortConnect=false,asyncTimeout=30000"));
+    ConnectionMultiplexer.Connect($"{services.GetRequiredService<KvNodeServer>().ConnectionString},asyncTimeout=30000"));
 
 var app = builder.Build();
 app.MapHealthChecks("/health");

@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace KvNode.Embedded;
 
 /// <summary>The node of <c>AddKvNode</c>. It takes the first and the last step of the host's life, so that all other services can use it.</summary>
-internal sealed class HostedNode(KvNodeOptions options) : IHostedLifecycleService, IHealthCheck, IAsyncDisposable, IDisposable
+internal sealed class HostedNode(IOptions<KvNodeOptions> options) : IHostedLifecycleService, IHealthCheck, IAsyncDisposable, IDisposable
 {
     private readonly Lock _lock = new();
     private volatile Task<KvNodeServer>? _starting;
@@ -56,7 +57,7 @@ internal sealed class HostedNode(KvNodeOptions options) : IHostedLifecycleServic
     {
         lock (_lock)
         {
-            return _starting ??= KvNodeServer.StartAsync(options, cancellation);
+            return _starting ??= KvNodeServer.StartAsync(options.Value, cancellation);
         }
     }
 }

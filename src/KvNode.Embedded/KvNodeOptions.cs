@@ -35,6 +35,9 @@ public sealed class KvNodeOptions
     /// <remarks>Leading dashes and letter case do not matter in a name, and an underscore counts as a dash.</remarks>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>The tags of the health check <c>kvnode</c>, such as <c>ready</c>. Only <c>AddKvNode</c> reads them.</summary>
+    public ISet<string> HealthCheckTags { get; } = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
+
     internal static string[] ToArguments(KvNodeOptions options)
     {
         (string Name, string? Value)[] properties =

@@ -21,6 +21,8 @@ internal sealed class Nodes : IDisposable
         return client.Call(command) is var reply && reply.Items is null ? reply.Text : string.Join(' ', reply.Texts());
     }
 
+    public static void Until(Func<bool> isDone, string expected) => Assert.True(SpinWait.SpinUntil(isDone, Patience), $"in vain: {expected}");
+
     public string Path(string name) => _directory.Sub(name);
 
     public KvNodeOptions Options(string name = "a", string? join = null, string address = "127.0.0.1:0") =>

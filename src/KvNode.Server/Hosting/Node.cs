@@ -99,6 +99,13 @@ internal sealed class Node : IAsyncDisposable
         _failing = _scope.Failing.Register(() => _engine.Fail(_scope.Cause!));
     }
 
+    /// <summary>Raised on the thread pool, in no fixed order.</summary>
+    public event Action<LeaderChange> LeaderChanged
+    {
+        add => _engine.LeaderChanged += value;
+        remove => _engine.LeaderChanged -= value;
+    }
+
     /// <summary>Completes, with a reason for the log, when the node can be of use only as a new one, or a repair takes its next step. Its owner disposes it,
     /// calls <see cref="ForgetIfUnused"/> and starts another.</summary>
     public Task<string> Restart => field ??= Task.WhenAny(_repair.Restart, WhenStrandedAsync()).Unwrap();

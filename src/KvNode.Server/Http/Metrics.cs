@@ -21,9 +21,10 @@ internal static class Metrics
     private const int HistogramBounds = 12;
 
     public static Task AnswerAsync(HttpResponse response, INodeControl node) =>
-        HttpBody.WriteAsync(response, "text/plain; version=0.0.4; charset=utf-8", Encoding.UTF8.GetBytes(Write(node)));
+        HttpBody.WriteAsync(response, "text/plain; version=0.0.4; charset=utf-8", Encoding.UTF8.GetBytes(Write(node, includesProcess: true)));
 
-    private static string Write(INodeControl node)
+    /// <param name="includesProcess">False: the memory and the CPU time of the process are left out, because the library's host measures these itself.</param>
+    public static string Write(INodeControl node, bool includesProcess)
     {
         var text = new MetricsText();
         text.Begin("kvnode_info", "gauge", "The version of the program.");
@@ -39,7 +40,11 @@ internal static class Metrics
 
         WriteClients(text, node);
         LatencyMetrics.WriteRequests(text, node.Stats);
-        WriteProcess(text);
+        if (includesProcess)
+        {
+            WriteProcess(text);
+        }
+
         WriteRaft(text, node.Status, isReady: Health.Problem(node) is null);
         WriteMembers(text, node.Status);
         text.Counter("kvnode_raft_copies_seen_total", "Processes that have started on a copy of a member's directory, and have asked this node in vain.", node.Metrics.CopiesSeen);

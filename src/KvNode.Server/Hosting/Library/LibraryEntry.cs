@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.IO.Pipelines;
 using System.Net;
+using System.Threading.Channels;
 using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Hosting;
@@ -10,12 +11,29 @@ internal static class LibraryEntry
 {
     static LibraryEntry() => Features.Install();
 
-    public static async Task<(IPEndPoint EndPoint, Task Completion, Func<string?> Problem, Func<ValueTask> Stop)> StartAsync(
+    public static async Task<(IPEndPoint EndPoint, string ConnectionString, Task Completion, Func<string?> Problem, Func<ValueTask> Stop,
+        Func<bool> IsStopping, Func<bool> IsLeader, ChannelReader<bool> RoleNews, Func<string> ReadMetrics)> StartAsync(
         string[] flags, ILogger log, CancellationToken cancellation)
     {
         CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
         var node = await LibraryNode.StartAsync(flags, log, cancellation);
-        return (node.EndPoint, node.Completion, node.Problem, node.DisposeAsync);
+        return (node.EndPoint, node.ConnectionString, node.Completion, node.Problem, node.DisposeAsync, node.IsStopping, node.IsLeader, node.RoleNews, node.ReadMetrics);
+    }
+
+    /// <summary>Checks the flags as a start does, and opens no port or directory.</summary>
+    /// <exception cref="ArgumentException">A flag is unknown or wrong.</exception>
+    public static void CheckFlags(string[] flags)
+    {
+        var culture = CultureInfo.CurrentCulture;
+        CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+        try
+        {
+            _ = LibraryNode.OptionsOf(flags);
+        }
+        finally
+        {
+            CultureInfo.CurrentCulture = culture;
+        }
     }
 
     /// <remarks>The conversion blocks, and a stream such as an HTTP response allows only asynchronous writes. A pipe joins the two.</remarks>

@@ -1,5 +1,8 @@
 using System.Net;
+using System.Threading.Channels;
 using KvNode.Commands;
+using KvNode.Raft;
+using KvNode.Server.Admin;
 using KvNode.Server.Http;
 
 namespace KvNode.Server.Hosting;
@@ -8,19 +11,30 @@ namespace KvNode.Server.Hosting;
 internal sealed class LibraryNode : IAsyncDisposable
 {
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Channel<bool> _roleNews = Channel.CreateBounded<bool>(1);
     private readonly NodeRunner _runner;
+
+    // The running node's scope, which has the counters of its commands. A repair begins a new one.
+    private volatile ExecutionContext? _scope;
 
     private LibraryNode(PortChoice port, ILogger target)
     {
         var log = new LogRelay(target, port.Options.LogLevel);
         _runner = new NodeRunner(port.Options, log);
         EndPoint = port.EndPoint;
+        ConnectionString = ConnectionStringOf(port);
         Completion = Task.Run(() => RunAsync(port, log));
     }
 
     public IPEndPoint EndPoint { get; }
 
+    /// <summary>In the syntax of StackExchange.Redis.</summary>
+    public string ConnectionString { get; }
+
     public Task Completion { get; }
+
+    /// <summary>Has an item whenever <see cref="IsLeader"/> may have changed, and ends when the node has stopped.</summary>
+    public ChannelReader<bool> RoleNews => _roleNews.Reader;
 
     /// <summary>Returns as <see cref="StartWait"/> says. After an exception nothing of the node is left.</summary>
     public static async Task<LibraryNode> StartAsync(string[] flags, ILogger log, CancellationToken cancellation)
@@ -44,12 +58,39 @@ internal sealed class LibraryNode : IAsyncDisposable
     /// <summary>As <c>/readyz</c>; null when the node is ready. Any thread.</summary>
     public string? Problem()
     {
-        if (_runner.IsStopping || Completion.IsCompleted)
+        if (IsStopping())
         {
             return "the node has stopped";
         }
 
         return _runner.Node is { } node ? Health.Problem(node.Control) : "the node is starting";
+    }
+
+    /// <summary>Stays true after the stop. Any thread.</summary>
+    public bool IsStopping() => _runner.IsStopping || Completion.IsCompleted;
+
+    /// <summary>Any thread.</summary>
+    public bool IsLeader() => _runner.Node?.Control.Status.Role == RaftRole.Leader;
+
+    /// <summary>The text of <c>/metrics</c>, without the metrics of the process. It is empty while the node restarts or stops. Any thread.</summary>
+    public string ReadMetrics()
+    {
+        var text = "";
+        if (IsStopping() || _runner.Node is not { } node || _scope is not { } scope)
+        {
+            return text;
+        }
+
+        try
+        {
+            ExecutionContext.Run(scope, _ => text = Metrics.Write(node.Control, includesProcess: false), state: null);
+        }
+        catch (Exception e) when (e is ObjectDisposedException or IOException)
+        {
+            // The node has closed its store meanwhile, or reports the damage itself.
+        }
+
+        return text;
     }
 
     /// <summary>Any thread, any number of times. Only <see cref="Completion"/> tells of a failure.</summary>
@@ -59,7 +100,8 @@ internal sealed class LibraryNode : IAsyncDisposable
         await Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static NodeOptions OptionsOf(string[] flags)
+    /// <exception cref="ArgumentException">A flag is unknown or wrong.</exception>
+    public static NodeOptions OptionsOf(string[] flags)
     {
         var options = NodeFlags.Parse(flags);
         if (!options.HasTcp)
@@ -75,6 +117,23 @@ internal sealed class LibraryNode : IAsyncDisposable
             DataDirectory = Path.GetFullPath(options.DataDirectory),
             LogDirectory = Path.GetFullPath(options.LogDirectory),
         };
+    }
+
+    /// <summary>A member may start before its quorum, so the client has to keep trying.</summary>
+    private static string ConnectionStringOf(PortChoice port)
+    {
+        var text = $"{port.EndPoint},abortConnect=false";
+        var security = port.Options.Security;
+        if (security.HasTls)
+        {
+            // The certificate has the name by which the members know this node.
+            text += $",ssl=true,sslHost={ClusterCommands.Split(port.Options.Advertise).Host}";
+        }
+
+        // The syntax has no escapes: the client splits the text at each comma, and trims the values.
+        var password = security.Password;
+        var canBeWritten = password.Length > 0 && !password.Contains(',', StringComparison.Ordinal) && password.AsSpan().Trim().Length == password.Length;
+        return canBeWritten ? $"{text},password={password}" : text;
     }
 
     /// <summary>The host cannot name the program's exceptions in a catch.</summary>
@@ -93,6 +152,9 @@ internal sealed class LibraryNode : IAsyncDisposable
             _ = await _runner.RunAsync(() =>
             {
                 port.Save(log);
+                _scope = ExecutionContext.Capture();
+                _runner.Node!.LeaderChanged += change => _roleNews.Writer.TryWrite(true);
+                _ = _roleNews.Writer.TryWrite(true);
                 _ = _listening.TrySetResult();
             });
         }
@@ -102,6 +164,8 @@ internal sealed class LibraryNode : IAsyncDisposable
         }
         finally
         {
+            _scope = null;
+            _roleNews.Writer.Complete();
             port.Dispose();
             await log.DisposeAsync();
         }
