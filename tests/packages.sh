@@ -157,7 +157,7 @@ try_lmdb_of_tool() { # directory
     expect "the tool's native files" "lmdb/arm64/liblmdb.so.0 lmdb/x64/liblmdb.so.0" "$(find "$folder" -type f -name '*lmdb*' -printf '%P\n' | sort | xargs)"
     expect_lmdb "the .NET tool for x86-64" "$folder/lmdb/x64/liblmdb.so.0"
     expect_lmdb "the .NET tool for arm64" "$folder/lmdb/arm64/liblmdb.so.0"
-    expect_licenses "the .NET tool" "$1/LICENSE.txt"
+    expect_package_page "the .NET tool" "$1" README.md
 
     # LightningDB by itself would load this file.
     cp "$folder/lmdb/$own/liblmdb.so.0" "$folder/liblmdb.so"

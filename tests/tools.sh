@@ -115,6 +115,20 @@ expect_lmdb() { # package file
 # The lock file also has the projects, and the tools of the build.
 packages_of_program() { sed -n 's/^      "\([A-Z].*\)": {/\1/p' "$root/src/KvNode.Server/packages.lock.json" | grep -v Analyzer; }
 
+# The site of a NuGet package shows its icon, its licenses and one page, on which only absolute links and anchors work.
+expect_package_page() { # package directory page
+    local part
+    expect "the icon and the license of $1" '<icon>icon.png</icon> <license type="file">LICENSE.txt</license>' \
+        "$(grep -ohE '<(icon|license)[ >].*>' "$2"/*.nuspec | sort | paste -sd ' ')"
+    expect "the type of the icon of $1" PNG "$(head -c 4 "$2/icon.png" | tail -c 3)"
+    [ -s "$2/$3" ] || die 1 "$1 lacks $3"
+    expect "relative links in $1" "" "$(grep -oE '\]\([^):#][^):]*\)' "$2/$3")"
+    for part in liblmdb0 $(packages_of_program); do
+        grep -q "^==== $part" "$2/LICENSE.txt" || die 1 "$1 lacks the license of $part"
+    done
+    grep -qF 'The OpenLDAP Public License' "$2/LICENSE.txt" || die 1 "$1 lacks the text of LMDB's license"
+}
+
 # Names the .deb of ./build.sh release to the rehearsal.
 export_package() {
     KVNODE_DEB=${KVNODE_DEB:-$(compgen -G "$root/artifacts/release/kvnode_*.deb")}

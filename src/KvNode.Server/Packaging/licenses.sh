@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the licenses of all parts of the program. It fails for a part whose license it does not know.
 #   licenses.sh FILE         for the native program: FILE has the arguments of its compiler, which name each assembly
-#   licenses.sh FILE CACHE   for the library: FILE is the program's deps.json, and CACHE is NuGet's folder of packages
+#   licenses.sh FILE CACHE   for the NuGet packages: FILE is the program's deps.json, and CACHE is NuGet's folder of packages
 set -euo pipefail
 
 own=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../../LICENSE

@@ -8,6 +8,7 @@
 #   LICENSE                             the licences of all parts, which each package and image has too
 #   image/                              the context for "docker build"; the tarball and the .deb have it too
 # "./build.sh release" runs this file, and takes no time when nothing has changed. "./build.sh native" and "./build.sh library" make one part.
+# KVNODE_REPOSITORY_URL names the project on GitHub, for the links of the NuGet packages. A workflow there needs no such variable.
 set -euo pipefail
 
 packaging=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)
@@ -21,6 +22,8 @@ native_objects=$root/artifacts/obj/KvNode.Server.native/release
 linked_program=$root/artifacts/bin/KvNode.Server.native/release/native/kvnode
 linked_stamp=$root/artifacts/linked.stamp
 tested_lmdb=0.9.24
+repository_url=${KVNODE_REPOSITORY_URL:-${GITHUB_REPOSITORY:+${GITHUB_SERVER_URL:-}/$GITHUB_REPOSITORY}}
+repository_url=${repository_url%/}
 
 # need_archive file package: a static library, where the linker finds it.
 need_archive() {
@@ -76,6 +79,25 @@ unlink_sources() ( # directory
     done
 )
 
+# The site of a package shows one page, so a relative link leads nowhere. It goes to the version's tag in the repository, or becomes text without one.
+copy_package_page() { # page directory
+    local version
+    install -D -m 644 "$root/$1" "$2/$1" || return
+    if [ -z "$repository_url" ]; then
+        unlink_sources "$2"
+        return
+    fi
+    version=$(sed -n 's|.*<VersionPrefix>\(.*\)</VersionPrefix>|\1|p' "$root/Directory.Build.props")
+    sed -Ei "s,\]\(([^):#][^):]*)\),]($repository_url/blob/v$version/${1%"${1##*/}"}\1),g; s,(/blob/v[^/]+/)[^/)]+/\.\./,\1,g" "$2/$1"
+}
+
+# Both packages hold the assemblies of the program's Release build, and LMDB.
+copy_package_files() { # page directory
+    copy_package_page "$1" "$2" &&
+        "$packaging/icon.sh" >"$2/icon.png" &&
+        "$packaging/licenses.sh" "$root/artifacts/bin/KvNode.Server/release/kvnode.deps.json" "$(nuget_cache)" >"$2/LICENSE.txt"
+}
+
 # Debian's LMDB for another architecture. apt gets a state of its own, so this needs no root and changes nothing on the machine.
 download_lmdb() ( # architecture file
     work=$(mktemp -d)
@@ -100,22 +122,20 @@ copy_lmdb() { # the path before .NET's name of an architecture, and the path aft
 }
 
 make_tool() {
-    install -D -m 644 --target-directory "$new/tool" "$root/README.md" &&
-        cp "$new/LICENSE" "$new/tool/LICENSE.txt" &&
+    copy_package_files README.md "$new/tool" &&
         copy_lmdb "$new/tool/lmdb/" /liblmdb.so.0 &&
-        unlink_sources "$new/tool" &&
-        quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:ToolFiles="$new/tool" &&
+        quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:ToolFiles="$new/tool" \
+            -p:PackageProjectUrl="$repository_url" &&
         rm -r "$new/tool"
 }
 
 make_library() { # directory
     local files=$1/files project=$root/src/KvNode.Embedded
-    install -D -m 644 --target-directory "$files/docs" "$root/docs/library.md" &&
-        unlink_sources "$files" &&
+    quietly dotnet_tool build "$project" "${options[@]}" &&
+        copy_package_files docs/library.md "$files" &&
         copy_lmdb "$files/runtimes/linux-" /native/libkvnode-lmdb.so &&
-        quietly dotnet_tool build "$project" "${options[@]}" &&
-        "$packaging/licenses.sh" "$root/artifacts/bin/KvNode.Server/release/kvnode.deps.json" "$(nuget_cache)" >"$files/LICENSE.txt" &&
-        quietly dotnet_tool pack "$project" "${options[@]}" --no-restore --output "$1" -p:BuildProjectReferences=false -p:LibraryFiles="$files" &&
+        quietly dotnet_tool pack "$project" "${options[@]}" --no-restore --output "$1" -p:BuildProjectReferences=false -p:LibraryFiles="$files" \
+            -p:PackageProjectUrl="$repository_url" &&
         rm -r "$files"
 }
 
@@ -224,6 +244,7 @@ make_release() {
 contents() {
     sources
     linked_libraries
+    echo "$repository_url"
     (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE && find docs deploy -type f -printf '%p %s %T@\n' | LC_ALL=C sort)
 }
 
