@@ -52,10 +52,21 @@ public sealed partial class ConnectTests : IDisposable
         Assert.All(Blocks("csharp").SelectMany(static block => block.Split('\n')), line => Assert.Contains(line, compiled, StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void TheHealthCheckIsThatOfTheLibrarysTest()
+    {
+        var source = File.ReadAllText(Path.Combine(Repository.Root, "tests", "library", "frameworks", "Service.cs"));
+        Assert.All(Assert.Single(BlocksIn(Page()[1], "csharp")).Split('\n'), line => Assert.Contains(line, source, StringComparison.Ordinal));
+    }
+
+    /// <returns>The part about connections, and the part about health checks.</returns>
+    private static string[] Page() => File.ReadAllText(Path.Combine(Repository.Root, "docs", "clients.md")).Split("## Health checks");
+
+    private static string[] BlocksIn(string text, string language) => [.. text.Split($"```{language}\n").Skip(1).Select(static rest => rest.Split("```")[0])];
+
     private static string[] Blocks(string language)
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "clients.md"));
-        string[] blocks = [.. page.Split($"```{language}\n").Skip(1).Select(static rest => rest.Split("```")[0])];
+        var blocks = BlocksIn(Page()[0], language);
         Assert.Equal(2, blocks.Length);
         return blocks;
     }

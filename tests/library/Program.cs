@@ -41,6 +41,11 @@ using (own)
 var libraries = File.ReadLines("/proc/self/maps").Select(line => Path.GetFileName(line)).Where(name => name.Contains("lmdb.so"));
 Console.WriteLine($"libraries: {string.Join(' ', libraries.Distinct().Order())}");
 
+// Nobody disposes this node, so the exit of the process has to delete its directory.
+var temporary = await KvNodeServer.StartTemporaryAsync();
+var temporaryClient = await ConnectionMultiplexer.ConnectAsync($"{temporary.ConnectionString},connectTimeout=60000,asyncTimeout=60000");
+Console.WriteLine($"temporary: {await temporaryClient.GetDatabase().StringIncrementAsync("count")}");
+
 static bool Has(RedisResult reply, string text) => reply.Length < 0 ? $"{reply}" == text : ((RedisResult[])reply!).Any(item => Has(item, text));
 
 Task<KvNodeServer> StartAsync(string name, string? join) => KvNodeServer.StartAsync(
