@@ -10,6 +10,7 @@
 #                                   clients     client libraries
 #                                   containers  the image, the Compose file and the chart
 #                                   rehearsal   the packaged program as production runs it, and Conformance on it
+#                                   portable    the path of Windows and macOS: forced on Linux, and under Wine
 #                                   release     the packages as people install them, the way back to the last release, the oldest SDK, a later LMDB
 #   ./test.sh Storage Tidy          the test projects whose name contains one of these words
 #   ./test.sh quick Server [CLASS]  the loop of edit and test: see tests/quick.sh
@@ -23,8 +24,9 @@ cd "$root"
 [ "${1:-}" != vm ] || exec tests/vm/run.sh "${@:2}"
 source tests/processes.sh
 source tests/report.sh
+source tests/portable/stage.sh
 
-all_stages=(unit smoke lint cluster clients containers rehearsal release)
+all_stages=(unit smoke lint cluster clients containers rehearsal portable release)
 process_projects=(KvNode.Conformance KvNode.Crash.Tests KvNode.Cluster.Tests)
 stages=()
 projects=()
@@ -69,7 +71,7 @@ wants() {
 
 install_tools() {
     need_basic_tools
-    if wants cluster clients containers rehearsal release "${process_projects[@]}" KvNode.Clients.Tests KvNode.Rehearsal; then
+    if wants cluster clients containers rehearsal portable release "${process_projects[@]}" KvNode.Clients.Tests KvNode.Rehearsal; then
         need_test_tools
     fi
     ! wants lint KvNode.Tidy || need_lint_tools
@@ -132,6 +134,7 @@ build_variants() {
         step build native ./build.sh native || return
     fi
     ! wants cluster KvNode.Cluster.Tests || step build next-program compile_variant NextClusterLevel || return
+    ! wants portable || build_portable || return
     ! wants lint || step lint without-transfer compile_variant WithoutTransfer || true
 }
 
@@ -240,6 +243,7 @@ run_stages() {
     export KVNODE_BIN=${KVNODE_BIN:-$root/artifacts/native/kvnode}
     run_process_tests
     run_deployment_tests
+    ! wants portable || run_portable_tests
     await "$idle"
 }
 

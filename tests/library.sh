@@ -23,8 +23,6 @@ finish() {
 }
 trap finish EXIT
 
-version_of() { sed -n "s/.*Include=\"$1\" Version=\"\([^\"]*\)\".*/\1/p" "$root/Directory.Packages.props"; }
-
 # The project has a cache of its own, because NuGet would keep an earlier build of this version.
 make_project() { # name sdk sources packages...
     local name

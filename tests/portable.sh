@@ -24,6 +24,7 @@ prepare_linux() {
 #!/usr/bin/env bash
 # Peers need a secret on the portable path.
 [[ "\$*" = *--cluster-secret* || "\$*" = *--tls-ca* ]] || export KVNODE_CLUSTER_SECRET=\${KVNODE_CLUSTER_SECRET-the secret of the tests}
+[ -n "\${KVNODE_CLUSTER_SECRET:-}" ] || unset KVNODE_CLUSTER_SECRET
 KVNODE_PORTABLE_LMDB="$portable/liblmdb.so" exec "$program" "\$@"
 END
 }
@@ -65,7 +66,7 @@ try_library() { # the folder of the package
     package=$(compgen -G "$1/KvNode.Embedded.*.nupkg") || die 66 "$1 has no package: run ./build.sh library first"
     work=$(mktemp -d)
     trap 'rm -rf --one-file-system "$work"' EXIT
-    install -D -m 644 --target-directory "$work/project" "$root/tests/portable/LibraryTests.cs" "$root/global.json"
+    install -D -m 644 --target-directory "$work/project" "$root/tests/KvNode.AnySystem.Tests/LibraryTests.cs" "$root/global.json"
     cat >"$work/project/tests.csproj" <<END
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
@@ -91,7 +92,7 @@ END
     (cd "$work/project" && publish_for_windows . "$work/windows" --runtime win-x64 --self-contained)
     change_lmdb wine "$work/windows/kvnode-lmdb.dll" "$work/windows/kvnode-lmdb.dll"
     isolated timeout 300 "$portable/wine" "$work/windows/tests.exe" -noColor | tee "$work/log"
-    grep -q 'Total: 1, Errors: 0, Failed: 0, Skipped: 0' "$work/log"
+    grep -q 'Total: [1-9][0-9]*, Errors: 0, Failed: 0, Skipped: 0' "$work/log"
 }
 
 # Wine may reach no other machine. Its server must end within the namespace, or the next program would join it from outside.

@@ -113,6 +113,8 @@ expect_lmdb() { # package file
 }
 
 # The lock file also has the projects, and the tools of the build.
+version_of() { sed -n "s/.*Include=\"$1\" Version=\"\([^\"]*\)\".*/\1/p" "$root/Directory.Packages.props"; }
+
 packages_of_program() { sed -n 's/^      "\([A-Z].*\)": {/\1/p' "$root/src/KvNode.Server/packages.lock.json" | grep -v Analyzer; }
 
 # The site of a NuGet package shows its icon, its licenses and one page, on which only absolute links and anchors work.

@@ -64,7 +64,6 @@ public sealed class KvNodeServer : IAsyncDisposable, IDisposable
     /// <exception cref="ArgumentException">A setting is unknown or wrong.</exception>
     /// <exception cref="IOException">The port or a directory is in use, the files are damaged or cannot be opened, or the cluster refuses the node.</exception>
     /// <exception cref="TimeoutException">A new node could not join through the one member of <see cref="KvNodeOptions.Join"/>.</exception>
-    /// <exception cref="PlatformNotSupportedException">The system is not Linux.</exception>
     public static async Task<KvNodeServer> StartAsync(KvNodeOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);

@@ -11,7 +11,6 @@ public static class KvNodeSnapshot
     /// <returns>A task that completes when all commands are written.</returns>
     /// <exception cref="InvalidDataException">The file is damaged or no snapshot. Or it is a shard's, and the output lacks slots that were being handed over.</exception>
     /// <exception cref="IOException">The file is missing or cannot be read.</exception>
-    /// <exception cref="PlatformNotSupportedException">The system is not Linux.</exception>
     public static Task WriteRedisCommandsAsync(string path, Stream output, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(path);

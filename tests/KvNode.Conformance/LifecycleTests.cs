@@ -395,7 +395,7 @@ public sealed class LifecycleTests : IDisposable
             try
             {
                 using var client = new RespClient(port);
-                Assert.Equal("+PONG", client.Text("PING"));
+                Testing.Waiting.Until(() => client.Text("PING") == "+PONG", "the node does not end its loading");
                 return;
             }
             catch (System.Net.Sockets.SocketException)

@@ -125,8 +125,8 @@ public sealed class StoreDamageTests : IDisposable
         // Both have the same length, so each record is well formed where the other one was.
         Fill();
         var data = File.ReadAllBytes(DataFile);
-        var first = data.AsSpan().IndexOf("mf1hash 77"u8) + 3;
-        var second = data.AsSpan().IndexOf("mf2hash 78"u8) + 3;
+        var first = data.AsSpan().IndexOf("hash 77"u8);
+        var second = data.AsSpan().IndexOf("hash 78"u8);
         var length = "hash 77".Length + RecordChecksum.Bytes;
         var moved = data[first..(first + length)];
         data.AsSpan(second, length).CopyTo(data.AsSpan(first));

@@ -17,6 +17,12 @@ public static class Platform
     /// <summary>The version of the OpenSSL that .NET uses; null where it uses the system's own TLS.</summary>
     public static long? OpenSslVersion => OperatingSystem.IsLinux() ? System.Security.Cryptography.SafeEvpPKeyHandle.OpenSslVersion : null;
 
+    /// <summary>A Unix socket can have a name that is no file.</summary>
+    public static bool HasAbstractSockets => !IsPortable;
+
+    /// <summary>A socket can listen on a port to which another one is only bound.</summary>
+    public static bool SharesBoundPorts => !IsPortable;
+
     /// <summary>The files under <c>/proc</c> describe this process.</summary>
     public static bool HasProcFiles => !IsPortable;
 }

@@ -3,7 +3,7 @@
 #   kvnode                              the native program: one file that needs glibc only
 #   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, its completions, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
-#   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for x86-64 and arm64
+#   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for Linux, Windows and macOS on x86-64 and arm64
 #   KvNode.Embedded.VERSION.nupkg       the library, with the same LMDB
 #   LICENSE                             the licences of all parts, which each package and image has too
 #   image/                              the context for "docker build"; the tarball and the .deb have it too
@@ -129,11 +129,22 @@ make_tool() {
         rm -r "$new/tool"
 }
 
+# The program's build has the LMDB of Windows and macOS, as in lmdb/win-x64/lmdb.dll.
+copy_portable_lmdb() { # the package's runtimes
+    local file name
+    for file in "$root"/artifacts/bin/KvNode.Server/release/lmdb/{win,osx}-*/*; do
+        name=kvnode-${file##*/}
+        [[ $name = *.dll ]] || name=lib$name
+        install -D -m 644 "$file" "$1/$(basename "${file%/*}")/native/$name" || return
+    done
+}
+
 make_library() { # directory
     local files=$1/files project=$root/src/KvNode.Embedded
     quietly dotnet_tool build "$project" "${options[@]}" &&
         copy_package_files docs/library.md "$files" &&
         copy_lmdb "$files/runtimes/linux-" /native/libkvnode-lmdb.so &&
+        copy_portable_lmdb "$files/runtimes" &&
         quietly dotnet_tool pack "$project" "${options[@]}" --no-restore --output "$1" -p:BuildProjectReferences=false -p:LibraryFiles="$files" \
             -p:PackageProjectUrl="$repository_url" &&
         rm -r "$files"

@@ -76,6 +76,9 @@ internal sealed class PageFile : IDisposable
     /// <summary>Pages that the file should have.</summary>
     public ulong Pages => ReadLong(_meta, LastPageAt) + 1;
 
+    /// <summary>The number of the last commit.</summary>
+    public ulong Transaction => ReadLong(_meta, TransactionAt);
+
     public ReadOnlySpan<byte> FreeList => _meta.AsSpan(FreeListAt, TreeBytes);
 
     public ReadOnlySpan<byte> Main => _meta.AsSpan(FreeListAt + TreeBytes, TreeBytes);

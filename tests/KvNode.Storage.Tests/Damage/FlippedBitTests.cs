@@ -118,7 +118,7 @@ public sealed class FlippedBitTests : IDisposable
     public void TheScrubFindsAWrongRecordInTheIndexOfExpiry()
     {
         var entry = _places.Last(static place => place.Kind == "e value" && ExpiryKey.ExpireAt(place.Key) < StartMs + MonthMs + 300);
-        ExpectReport(Flip(entry.At - 1, 0), static store => Read(store, static view => $"{new RangeHasher().Hash(view, default).Records}"));
+        ExpectReport(Flip(entry.At - PageFile.RoomOfKey(entry.Key.Length) + entry.Key.Length - 1, 0), static store => Read(store, static view => $"{new RangeHasher().Hash(view, default).Records}"));
     }
 
     [Fact]

@@ -1,11 +1,13 @@
 using System.IO.Hashing;
 using System.Net.Sockets;
 using System.Text;
+using KvNode.Native;
 
 namespace KvNode.Raft.Transport;
 
 /// <summary>Shows the other processes of this machine that this node has a peer at an address. An empty node there needs no timeout to learn of its cluster.</summary>
-/// <remarks>The mark is an abstract Unix socket, so it lasts exactly as long as its process, even a frozen one. It proves nothing, and only makes a node wait.</remarks>
+/// <remarks>The mark is an abstract Unix socket, so it lasts exactly as long as its process, even a frozen one. It proves nothing, and only makes a node wait.
+/// Only Linux has such sockets.</remarks>
 internal sealed class MemberMark : IDisposable
 {
     // So many members can mark one address.
@@ -35,7 +37,7 @@ internal sealed class MemberMark : IDisposable
     private static Socket? OpenAny(string address, Action<Socket, UnixDomainSocketEndPoint> open)
     {
         var hash = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(address));
-        for (var slot = 0; slot < Slots; slot++)
+        for (var slot = 0; slot < Slots && Platform.HasAbstractSockets; slot++)
         {
             Socket? socket = null;
             try

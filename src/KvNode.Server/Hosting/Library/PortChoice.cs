@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Native;
 using KvNode.Raft.Engine;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
@@ -35,6 +36,11 @@ internal sealed class PortChoice : IDisposable
             {
                 choice._reservation = choice.TryReserveSaved(endPoint.Address) ?? choice.ReserveAny(endPoint);
                 choice.Options = choice.WithPortOf(choice._reservation);
+                if (!Platform.SharesBoundPorts)
+                {
+                    // Windows and macOS hand out ports in turn, so nobody else gets this one soon.
+                    choice._reservation.Dispose();
+                }
             }
 
             choice.EndPoint = new IPEndPoint(options.Listen.IsEveryAddress ? IPAddress.Loopback : endPoint.Address, choice.Options.Listen.Port);

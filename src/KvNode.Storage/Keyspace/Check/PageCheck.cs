@@ -98,6 +98,14 @@ internal sealed class PageCheck
         }
     }
 
+    private unsafe bool IsOfLaterCommit(byte[] header)
+    {
+        fixed (byte* start = header)
+        {
+            return new Page(start).IsNewerThan(_file.Transaction);
+        }
+    }
+
     private static int NodeAt(byte[] page, int index) => PageFile.ReadPlace(page, PageFile.HeaderBytes + (index * sizeof(ushort)));
 
     private void Walk(ReadOnlySpan<byte> tree, PageScope scope)
@@ -283,7 +291,7 @@ internal sealed class PageCheck
             return false;
         }
 
-        if (PageFile.ReadLong(beginning, 0) != number || PageFile.ReadShort(beginning, PageFile.FlagsAt) != kind)
+        if (PageFile.ReadLong(beginning, 0) != number || PageFile.ReadShort(beginning, PageFile.FlagsAt) != kind || IsOfLaterCommit(beginning))
         {
             Report(number, "another page is in its place");
             return false;

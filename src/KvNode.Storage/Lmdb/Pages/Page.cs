@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using KvNode.Native;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -18,6 +19,9 @@ internal readonly unsafe struct Page(byte* start)
     public int Count => (OffsetsEnd - PageFile.HeaderBytes) >> 1;
 
     public ulong Number => *(ulong*)Start;
+
+    /// <summary>LMDB 1.0 takes a page of a later transaction than the last committed one for its own copy, and writes into the map.</summary>
+    public bool IsNewerThan(ulong transaction) => Platform.IsPortable && ((ulong*)Start)[1] > transaction;
 
     public int NodesBegin => PageFile.OffsetsBase + *(ushort*)(Start + PageFile.NodesBeginAt);
 
@@ -145,6 +149,9 @@ internal readonly unsafe struct Node(byte* start)
     public bool HasOwnPages => (Flags & PageFile.DataOnOwnPages) != 0;
 
     public ulong ValuePage => Unsafe.ReadUnaligned<ulong>(Data);
+
+    /// <summary>LMDB 1.0 has the count of a value's own pages in the node too, behind their first number and their transaction.</summary>
+    public bool DeniesValuePages(ulong count) => Platform.IsPortable && Unsafe.ReadUnaligned<ulong>(Data + (2 * sizeof(ulong))) != count;
 
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
     public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);

@@ -44,6 +44,8 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     /// <summary>A <see cref="ColdPageException"/> or damage has ended somebody's work since <see cref="Begin"/>.</summary>
     public bool WasInterrupted { get; set; }
 
+    private ulong LastTransaction => Math.Max(*(ulong*)(File.Start + PageFile.TransactionAt), *(ulong*)(File.Start + File.PageBytes + PageFile.TransactionAt));
+
     /// <summary>The transaction has been renewed.</summary>
     /// <param name="state">Its number.</param>
     public void Begin(nuint state)
@@ -149,7 +151,8 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
         var needed = (ulong)PageFile.PagesOfValue(OwnPagesOf(node).Length, File.PageBytes);
         var first = new Page(AddressOf(node.ValuePage));
         var kept = *(uint*)(first.Start + PageFile.OffsetsEndAt);
-        var isSound = first.Number == node.ValuePage && first.Flags == PageFile.ValuePage && kept >= needed;
+        var isSound = first.Number == node.ValuePage && first.Flags == PageFile.ValuePage && kept >= needed
+            && !first.IsNewerThan(LastTransaction) && !node.DeniesValuePages(kept);
 
         // A value that became shorter may have kept its pages. A page that begins with its own number is not one of them.
         for (var number = node.ValuePage + needed; isSound && number < node.ValuePage + kept; number++)
@@ -234,7 +237,7 @@ internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transac
     [MethodImpl(MethodImplOptions.NoInlining)]
     public void Check(Page page)
     {
-        if (!page.IsSound(File.PageBytes) || _checked.IsFreeOfNodes(page.Number))
+        if (!page.IsSound(File.PageBytes) || page.IsNewerThan(LastTransaction) || _checked.IsFreeOfNodes(page.Number))
         {
             ThrowDamaged(MDBResultCode.Corrupted);
         }
