@@ -43,7 +43,7 @@ public sealed class LibraryTests
     private static Task<KvNodeServer> StartMemberAsync(string? join) => KvNodeServer.StartTemporaryAsync(
         options =>
         {
-            options.ClusterSecret = "the secret of this test";
+            options.Flags["cluster-secret"] = "the secret of this test";
             options.Join = join;
         },
         TestContext.Current.CancellationToken);

@@ -395,7 +395,7 @@ public sealed class LifecycleTests : IDisposable
             try
             {
                 using var client = new RespClient(port);
-                Testing.Waiting.Until(() => client.Text("PING") == "+PONG", "the node does not end its loading");
+                Assert.True(SpinWait.SpinUntil(() => client.Text("PING") == "+PONG", TimeSpan.FromSeconds(60)), "the node does not end its loading");
                 return;
             }
             catch (System.Net.Sockets.SocketException)

@@ -22,9 +22,7 @@ public sealed partial class NativeConstantTests
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>
     private static readonly string[] OwnNumbers =
     [
-        "EventsMax", "HugePageBytes", "NanosecondsPerMillisecond", "ProcessIdBytesMax", "UnacknowledgedMilliseconds", "KeepAliveSeconds",
-        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey", "AttributeWords",
-        "FirstOwnDescriptor",
+        "HugePageBytes", "NanosecondsPerMillisecond", "NoteBytesMax", "AttributeWords", "FirstOwnDescriptor",
     ];
 
     [Theory]
@@ -46,7 +44,7 @@ public sealed partial class NativeConstantTests
     [Fact]
     public void CodeThatSpeaksWithCHasNoOtherNumbers()
     {
-        var files = SourceTree.Under(["src"], ".cs").Where(static file => file != Table && SpeaksWithC().IsMatch(CodeOf(file))).ToArray();
+        var files = SourceTree.Under(["src"], ".cs").Where(static file => file != Table && !IsOfOtherSystems(file) && SpeaksWithC().IsMatch(CodeOf(file))).ToArray();
         Assert.Contains("src/KvNode.Primitives/Native/Libc.cs", files);
         SourceTree.ExpectNone(
             from file in files
@@ -61,6 +59,16 @@ public sealed partial class NativeConstantTests
         SourceTree.Under(["src"], ".cs").Where(static file => file != Table), static line => ErrorNumber().IsMatch(line)));
 
     [Fact]
+    public void OnlyPrimitivesAndTheStoreAskForTheOperatingSystem()
+    {
+        string[] seam = ["src/KvNode.Primitives/", "src/KvNode.Storage/Lmdb/", "src/KvNode.Storage/Keyspace/Store/Store", "src/KvNode.Storage/Keyspace/Disk/DiskKeyspace.cs"];
+        string[] questions = ["OperatingSystem.Is", "IsOSPlatform", "Platform.IsPortable", "DriveInfo("];
+        SourceTree.ExpectNone(SourceTree.LinesWhere(
+            SourceTree.Under(["src"], ".cs").Where(file => !seam.Any(start => file.StartsWith(start, StringComparison.Ordinal))),
+            line => questions.Any(question => line.Contains(question, StringComparison.Ordinal))));
+    }
+
+    [Fact]
     public void InstructionsOfOneProcessorAreUsedOnlyWhereItHasThem() => SourceTree.ExpectNone(
         from file in SourceTree.Under(["src"], ".cs")
         let code = CodeOf(file)
@@ -68,6 +76,10 @@ public sealed partial class NativeConstantTests
         from family in Intrinsic().Matches(code).Select(static match => match.Groups["family"].Value).Distinct(StringComparer.Ordinal)
         where !code.Contains($"{family}.IsSupported", StringComparison.Ordinal)
         select $"{file} uses {family} without asking IsSupported");
+
+    /// <summary>No headers of Windows and macOS are at hand.</summary>
+    private static bool IsOfOtherSystems(string file) =>
+        file.StartsWith("src/KvNode.Primitives/Native/Portable/", StringComparison.Ordinal) || file == "src/KvNode.Primitives/Native/SystemError.cs";
 
     private static IEnumerable<PropertyInfo> AbiProperties() => typeof(LinuxAbi).GetProperties(BindingFlags.Public | BindingFlags.Instance);
 
