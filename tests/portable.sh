@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prepares the tests of the portable path in artifacts/portable. "./test.sh portable" runs them.
-#   tests/portable.sh linux     liblmdb.so, and the script kvnode, which runs the program of ./build.sh on the portable path
-#   tests/portable.sh wine      the program for Windows, Wine's prefix, and the script kvnode-wine, which runs it
+#   tests/portable.sh linux                 liblmdb.so, and the script kvnode, which runs the program of ./build.sh on the portable path
+#   tests/portable.sh wine                  the program for Windows, and the script kvnode-wine, which runs it
 #   tests/portable.sh library [FOLDER]      after "wine": a new xunit project uses the package of ./build.sh library under Wine
 #   tests/portable.sh isolated COMMAND...   runs a command that uses Wine in a network of its own
 set -euo pipefail
@@ -11,6 +11,7 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 
 portable=$root/artifacts/portable
 wine=/usr/lib/wine/wine64
+wine_server=/usr/lib/wine/wineserver
 export WINEPREFIX=$portable/prefix WINEDEBUG=-all
 
 write_script() { install -m 755 /dev/stdin "$portable/$1"; } # name
@@ -40,11 +41,7 @@ prepare_wine() {
     publish_for_windows "$root/src/KvNode.Server" "$portable/windows" -p:ReleaseKind=windows
     change_lmdb wine "$portable/windows/lmdb/win-x64/lmdb.dll" "$portable/windows/lmdb/win-x64/lmdb.dll"
 
-    # Without these two libraries Wine downloads nothing.
-    if [ ! -d "$WINEPREFIX" ]; then
-        WINEDLLOVERRIDES='mscoree=;mshtml=' quietly isolated sh -c "$wine winecfg -v win10 && /usr/lib/wine/wineserver --wait" ||
-            die 1 "Wine does not start (see above)"
-    fi
+    mkdir -p "$WINEPREFIX"
 
     # On drive Z: a program would see /proc. .NET dies under Wine if it maps its code twice.
     write_script wine <<END
@@ -95,11 +92,18 @@ END
     grep -q 'Total: [1-9][0-9]*, Errors: 0, Failed: 0, Skipped: 0' "$work/log"
 }
 
-# Wine may reach no other machine. Its server must end within the namespace, or the next program would join it from outside.
-isolated() { # command...
-    # shellcheck disable=SC2016
-    unshare --net bash -c 'ip link set lo up && "$@"; code=$?; /usr/lib/wine/wineserver --kill; exit $code' isolated "$@"
+# Wine may reach no other machine, so it gets a network of its own. Its server starts first: a node that started it would share its output with it,
+# and a test would wait for the end of that output.
+with_wine_server() { # command...
+    ip link set lo up
+    trap '"$wine_server" --kill; "$wine_server" --wait' EXIT
+    "$wine_server" --persistent >/dev/null 2>&1
+    # Without these two libraries a new prefix downloads nothing.
+    WINEDLLOVERRIDES='mscoree=;mshtml=' "$wine" winecfg -v win10 >/dev/null 2>&1 </dev/null || die 1 "Wine does not start"
+    "$@"
 }
+
+isolated() { unshare --net "$root/tests/portable.sh" with-wine-server "$@"; } # command...
 
 mkdir -p "$portable"
 need_dotnet
@@ -108,5 +112,6 @@ case ${1:-} in
     wine) prepare_wine ;;
     library) try_library "$(realpath "${2:-$root/artifacts/library}")" ;;
     isolated) isolated "${@:2}" ;;
+    with-wine-server) with_wine_server "${@:2}" ;;
     *) die 64 "usage: tests/portable.sh linux|wine|library [FOLDER]|isolated COMMAND..." ;;
 esac

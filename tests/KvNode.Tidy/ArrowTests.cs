@@ -78,7 +78,7 @@ public sealed partial class ArrowTests
     };
 
     /// <summary>The packages that the parts below the server may use.</summary>
-    private static readonly string[] Packages = ["K4os.Compression.LZ4", "K4os.Compression.LZ4.Streams", "LightningDB", "System.IO.Hashing"];
+    private static readonly string[] Packages = ["Pipelines.Sockets.Unofficial", "K4os.Compression.LZ4", "K4os.Compression.LZ4.Streams", "LightningDB", "System.IO.Hashing"];
 
     /// <summary>Where the base framework's own assemblies are, and no package.</summary>
     private static readonly string RuntimeDirectory = Path.GetDirectoryName(typeof(object).Assembly.Location)!;

@@ -61,7 +61,11 @@ public sealed partial class NativeConstantTests
     [Fact]
     public void OnlyPrimitivesAndTheStoreAskForTheOperatingSystem()
     {
-        string[] seam = ["src/KvNode.Primitives/", "src/KvNode.Storage/Lmdb/", "src/KvNode.Storage/Keyspace/Store/Store", "src/KvNode.Storage/Keyspace/Disk/DiskKeyspace.cs"];
+        string[] seam =
+        [
+            "src/KvNode.Primitives/", "src/KvNode.Storage/Lmdb/", "src/KvNode.Storage/Keyspace/Store/StoreFiles.cs",
+            "src/KvNode.Storage/Keyspace/Disk/StoreFolder.cs", "src/KvNode.Storage/Keyspace/Disk/DiskKeyspace.cs",
+        ];
         string[] questions = ["OperatingSystem.Is", "IsOSPlatform", "Platform.IsPortable", "DriveInfo("];
         SourceTree.ExpectNone(SourceTree.LinesWhere(
             SourceTree.Under(["src"], ".cs").Where(file => !seam.Any(start => file.StartsWith(start, StringComparison.Ordinal))),

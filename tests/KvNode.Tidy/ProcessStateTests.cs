@@ -69,13 +69,13 @@ public sealed class ProcessStateTests
 
     /// <summary>A node uses <see cref="NodeWork"/> and <see cref="PrivateFiles"/>. Only the program, its tools and these files do otherwise.</summary>
     [Theory]
-    [InlineData(@"new Thread\(|Thread \w+ = new\(", "NodeWork FatalExit LogSink")]
+    [InlineData(@"new Thread\(|Thread \w+ = new\(", "NodeWork FatalExit LogSink LargeStackThread")]
     [InlineData(@"QueueUserWorkItem|async void", "NodeWork LoopExit")]
     [InlineData(@"(new Timer|\.CreateTimer|\bTimer \w+ = new)\((?!\s*NodeWork\.Guard)", "RunningTime ServiceNotifier StatusWriter")]
     [InlineData(@"\bDirectory\.CreateDirectory\([^,]*?;|\bFile\.(Create\(|WriteAll|AppendAll|OpenWrite)|(\bFile\.Open\w*|new FileStream)\([^{;]*FileMode\.(\w*Create|Append)", "PrivateFiles")]
     [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch MemoryCommands KvNodeHost")]
-    [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "Program KvNodeHost HomeDirectory Keypad SocketEngine")]
-    [InlineData(@"\bConsole\.|new FatalExit", "Application FatalExit LogSink OpenFiles Platform TransferFeatures FilePart StatusWriter")]
+    [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "PortableCalls Program KvNodeHost HomeDirectory Keypad SocketEngine")]
+    [InlineData(@"\bConsole\.|new FatalExit", "Application FatalExit LogSink OpenFiles TransferFeatures FilePart StatusWriter")]
     public void ANodeLeavesItsProcessAlone(string pattern, string exceptions) => SourceTree.ExpectNone(
         SourceTree.Under(["src"], ".cs")
             .Where(file => !file.Contains("/Tools/", StringComparison.Ordinal) && !exceptions.Split(' ').Contains(Path.GetFileNameWithoutExtension(file), StringComparer.Ordinal))

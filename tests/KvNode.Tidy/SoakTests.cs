@@ -14,7 +14,11 @@ public sealed partial class SoakTests
             .Where(static file => SourceTree.Read(file) is var text && LongForm().IsMatch(text) && !text.Contains("[Trait(\"Soak\", \"Parsers\")]", StringComparison.Ordinal))
             .ToList();
         Assert.NotEmpty(files);
-        SourceTree.ExpectNone(files.Where(file => !listed.Contains(Path.GetFileNameWithoutExtension(file))));
+
+        // The stage "portable" has explicit tests too.
+        var portable = SourceTree.Read("tests/portable/tests.txt") + SourceTree.Read("tests/portable/stage.sh");
+        SourceTree.ExpectNone(files.Select(static file => Path.GetFileNameWithoutExtension(file))
+            .Where(name => !listed.Contains(name) && !Regex.IsMatch(portable, $@"\b{name}\b", RegexOptions.None, TimeSpan.FromMinutes(1))));
     }
 
     [GeneratedRegex(@"^(soaks|upgrades)=""(?<names>[^""]*)""", RegexOptions.Multiline | RegexOptions.ExplicitCapture)]

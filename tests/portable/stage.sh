@@ -1,5 +1,7 @@
-# shellcheck shell=bash disable=SC2154
+#!/usr/bin/env bash
 # The stage "portable" of test.sh, which sources this file.
+# shellcheck disable=SC2154
+set -euo pipefail
 
 portable=$root/artifacts/portable
 
@@ -20,10 +22,11 @@ run_listed() {
     run_tests portable "KvNode.$2.$1" "KvNode.$2" -explicit on -trait- Kind=Timing "${filter[@]}"
 }
 
-run_portable_on_linux() { # project...
+run_portable_on_linux() {
     local project
-    for project in "$@"; do
-        KVNODE_BIN=$portable/kvnode KVNODE_PORTABLE_LMDB=$portable/liblmdb.so run_listed Portable "$project" linux ${KVNODE_PORTABLE_NIGHTLY:+nightly}
+    KVNODE_PORTABLE_LMDB=$portable/liblmdb.so run_listed Portable Storage.Tests linux ${KVNODE_PORTABLE_NIGHTLY:+nightly}
+    for project in Conformance Crash.Tests Cluster.Tests; do
+        KVNODE_BIN=$portable/kvnode run_listed Portable "$project" linux ${KVNODE_PORTABLE_NIGHTLY:+nightly}
     done
 }
 
@@ -41,6 +44,6 @@ run_portable_tests() {
         return
     fi
     start run_under_wine
-    start run_portable_on_linux Storage.Tests Conformance Crash.Tests Cluster.Tests
+    start run_portable_on_linux
     await_started
 }

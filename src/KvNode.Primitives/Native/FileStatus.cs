@@ -21,9 +21,6 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
     /// <inheritdoc cref="Of(string, bool)"/>
     public static FileStatus? Of(int descriptor) => Read(descriptor, [0], AT_EMPTY_PATH);
 
-    /// <summary>As makedev(3), which is a macro in musl.</summary>
-    private static ulong DeviceOf(ulong major, ulong minor) => ((major & ~0xFFFUL) << 32) | ((major & 0xFFF) << 8) | ((minor & ~0xFFUL) << 12) | (minor & 0xFF);
-
     private static FileStatus? Read(int descriptor, ReadOnlySpan<byte> path, int flags)
     {
         if (Platform.IsPortable)
@@ -44,7 +41,7 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
         var hasBirth = (*(uint*)(status + offsetof_statx__stx_mask) & STATX_BTIME) != 0;
         var birth = status + offsetof_statx__stx_btime;
         return new FileStatus(
-            DeviceOf(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
+            MakeDevice(*(uint*)(status + offsetof_statx__stx_dev_major), *(uint*)(status + offsetof_statx__stx_dev_minor)),
             *(ulong*)(status + offsetof_statx__stx_ino),
             *(uint*)(status + offsetof_statx__stx_uid),
             *(uint*)(status + offsetof_statx__stx_gid),

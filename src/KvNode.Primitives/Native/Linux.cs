@@ -128,6 +128,9 @@ public static class Linux
     public const int TCP_USER_TIMEOUT = 18;
     public const int TCP_INFO = 11;
     public const int offsetof_tcp_info__tcpi_min_rtt = 148;
+
+    /// <summary>As makedev(3), which is a macro in musl.</summary>
+    public static ulong MakeDevice(ulong major, ulong minor) => ((major & ~0xFFFUL) << 32) | ((major & 0xFFF) << 8) | ((minor & ~0xFFUL) << 12) | (minor & 0xFF);
 }
 
 /// <summary>The numbers of Linux that depend on the processor.</summary>

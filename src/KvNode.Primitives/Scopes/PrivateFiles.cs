@@ -1,5 +1,6 @@
 using System.Runtime.Versioning;
-using KvNode.Native;
+using System.Security.AccessControl;
+using System.Security.Principal;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode;
@@ -26,7 +27,7 @@ public static class PrivateFiles
             _ = CreateDirectory(parent, mode);
         }
 
-        return OperatingSystem.IsWindows() ? Windows.CreatePrivateDirectory(path) : Directory.CreateDirectory(path, mode);
+        return OperatingSystem.IsWindows() ? CreateWithAccessList(path) : Directory.CreateDirectory(path, mode);
     }
 
     /// <summary>As <see cref="File.Create(string)"/>.</summary>
@@ -57,5 +58,22 @@ public static class PrivateFiles
         }
 
         return new FileStream(path, options);
+    }
+
+    /// <summary>Makes a directory that only this user, the system and the administrators can enter. Its files inherit that.</summary>
+    [SupportedOSPlatform("windows")]
+    private static DirectoryInfo CreateWithAccessList(string path)
+    {
+        using var user = WindowsIdentity.GetCurrent();
+        SecurityIdentifier[] allowed = [user.User!, new(WellKnownSidType.LocalSystemSid, null), new(WellKnownSidType.BuiltinAdministratorsSid, null)];
+        var security = new DirectorySecurity();
+        security.SetAccessRuleProtection(isProtected: true, preserveInheritance: false);
+        foreach (var identity in allowed)
+        {
+            security.AddAccessRule(new FileSystemAccessRule(
+                identity, FileSystemRights.FullControl, InheritanceFlags.ContainerInherit | InheritanceFlags.ObjectInherit, PropagationFlags.None, AccessControlType.Allow));
+        }
+
+        return security.CreateDirectory(path);
     }
 }

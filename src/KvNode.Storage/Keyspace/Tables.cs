@@ -56,8 +56,8 @@ internal static class Tables
         _ => Numbered("d"u8, table),
     };
 
-    /// <summary>The key in LMDB's main database of each table, and of <see cref="SystemRecords"/>.</summary>
-    public static byte[][] TreeKeys { get; } = Array.ConvertAll(NameAll(), static name => Lmdb.PageFile.TreeKeyOf(name));
+    /// <summary><see cref="Name"/> of each table, and of <see cref="SystemRecords"/>.</summary>
+    public static byte[][] Names { get; } = NameAll();
 
     /// <summary>Names of the records in <c>sys</c> that hold the tables' empty keys, which LMDB cannot store.</summary>
     public static byte[][] EmptyKeyNames { get; } = NameEmptyKeys();

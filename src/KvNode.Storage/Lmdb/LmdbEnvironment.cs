@@ -12,6 +12,9 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>Reads a store that nobody writes, and leaves its lock file alone.</summary>
     public const EnvironmentOpenFlags ReadOnlyFlags = EnvironmentOpenFlags.ReadOnly | EnvironmentOpenFlags.NoLock | EnvironmentOpenFlags.NoThreadLocalStorage;
 
+    public const string DataFile = "data.mdb";
+    public const string LockFile = "lock.mdb";
+
     private const int DatabasesMax = 72;
 
     // The place of "me_map" in MDB_env.
@@ -204,7 +207,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>Makes the data file as long as the map. LMDB on Windows would lengthen it by calls that Wine lacks.</summary>
     private static void CoverMap(string directory, EnvironmentOpenFlags flags, long mapBytes)
     {
-        var path = Path.Combine(directory, StoreFolder.DataFile);
+        var path = Path.Combine(directory, DataFile);
         if (!File.Exists(path))
         {
             // LMDB writes its meta pages only into an empty file.
@@ -242,7 +245,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             }
         }
 
-        return new MappedFile(Path.Combine(_directory, StoreFolder.DataFile), start, _pageBytes, (ulong)(UsedBytes / _pageBytes));
+        return new MappedFile(Path.Combine(_directory, DataFile), start, _pageBytes, (ulong)(UsedBytes / _pageBytes));
     }
 
     private static LmdbEnvironment Open(string directory, EnvironmentOpenFlags flags, EnvironmentConfiguration configuration, LockTable? locks, Action<Exception>? damaged)

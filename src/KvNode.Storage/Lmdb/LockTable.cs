@@ -7,8 +7,8 @@ namespace KvNode.Storage.Lmdb;
 /// SIGBUS, also to a reader. No other process shares the table, because <see cref="DirectoryLock"/> keeps them out. The portable path leaves the table in its file.</remarks>
 internal sealed unsafe class LockTable : IDisposable
 {
-    private const string LockFile = "lock.mdb";
-    private const string DataFile = "data.mdb";
+    private const string LockFile = LmdbEnvironment.LockFile;
+    private const string DataFile = LmdbEnvironment.DataFile;
 
     // The place of "me_txns" in MDB_env.
     private const int TableAt = 64;

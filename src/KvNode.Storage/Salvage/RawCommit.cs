@@ -17,7 +17,7 @@ internal sealed class RawCommit
     private readonly byte[] _meta;
 
     // LMDB's record of each table's tree, and of sys; null: it is lost.
-    private readonly byte[]?[] _trees = new byte[]?[Tables.TreeKeys.Length];
+    private readonly byte[]?[] _trees = new byte[]?[DiskDatabases.TreeKeys.Length];
 
     private RawCommit(RawFile file, byte[] meta)
     {
@@ -184,10 +184,10 @@ internal sealed class RawCommit
     private void FindTrees()
     {
         var nodes = Nodes(MainRoot, default, prefix: [], depth: 0).ToList();
-        var byName = Enumerable.Range(0, _trees.Length).OrderBy(static tree => Tables.TreeKeys[tree], KeyComparer.Instance).ToList();
+        var byName = Enumerable.Range(0, _trees.Length).OrderBy(static tree => DiskDatabases.TreeKeys[tree], KeyComparer.Instance).ToList();
         for (var position = 0; position < byName.Count; position++)
         {
-            var name = Tables.TreeKeys[byName[position]];
+            var name = DiskDatabases.TreeKeys[byName[position]];
             var named = nodes.FindAll(node => node?.Key.SequenceEqual(name) == true);
             var found = named is [var only] ? only : null;
             if (found is null && nodes.Count == byName.Count)

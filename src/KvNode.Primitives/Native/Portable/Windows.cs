@@ -1,8 +1,5 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
-using System.Runtime.Versioning;
-using System.Security.AccessControl;
-using System.Security.Principal;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Native;
@@ -59,23 +56,6 @@ internal static partial class Windows
 
         var error = Marshal.GetLastPInvokeError();
         throw new IOException($"{new Win32Exception(error).Message} : '{directory}'", error);
-    }
-
-    /// <summary>Makes a directory that only this user, the system and the administrators can enter. Its files inherit that.</summary>
-    [SupportedOSPlatform("windows")]
-    public static DirectoryInfo CreatePrivateDirectory(string path)
-    {
-        using var user = WindowsIdentity.GetCurrent();
-        SecurityIdentifier[] allowed = [user.User!, new(WellKnownSidType.LocalSystemSid, null), new(WellKnownSidType.BuiltinAdministratorsSid, null)];
-        var security = new DirectorySecurity();
-        security.SetAccessRuleProtection(isProtected: true, preserveInheritance: false);
-        foreach (var identity in allowed)
-        {
-            security.AddAccessRule(new FileSystemAccessRule(
-                identity, FileSystemRights.FullControl, InheritanceFlags.ContainerInherit | InheritanceFlags.ObjectInherit, PropagationFlags.None, AccessControlType.Allow));
-        }
-
-        return security.CreateDirectory(path);
     }
 
     /// <summary>Ends the process without its handlers of an exit.</summary>

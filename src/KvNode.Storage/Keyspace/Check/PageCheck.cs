@@ -251,7 +251,7 @@ internal sealed class PageCheck
             case 0:
                 return length >= 0 && length <= page.Length - data;
             case PageFile.DataIsTree when length == PageFile.TreeBytes && length <= page.Length - data:
-                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(Tables.TreeKeys[Tables.SystemRecords])));
+                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(DiskDatabases.TreeKeys[Tables.SystemRecords])));
                 return true;
             case PageFile.DataOnOwnPages when length >= 0 && PageFile.ValueLinkBytes <= page.Length - data:
                 CheckValue(PageFile.ReadLong(page, data), length);

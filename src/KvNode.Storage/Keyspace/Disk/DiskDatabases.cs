@@ -18,6 +18,9 @@ internal readonly struct DiskDatabases
         _tables = tables;
     }
 
+    /// <summary>For each of <see cref="Tables.Names"/>, its key in LMDB's main database.</summary>
+    public static byte[][] TreeKeys { get; } = Array.ConvertAll(Tables.Names, static name => PageFile.TreeKeyOf(name));
+
     public LightningDatabase System { get; }
 
     /// <summary>The handle of one of <see cref="Tables"/>.</summary>

@@ -16,8 +16,8 @@ namespace KvNode.Storage;
 /// </remarks>
 internal static class StoreFolder
 {
-    public const string DataFile = "data.mdb";
-    public const string LockFile = "lock.mdb";
+    public const string DataFile = LmdbEnvironment.DataFile;
+    public const string LockFile = LmdbEnvironment.LockFile;
 
     private const string CurrentFile = "current";
     private const string Prefix = "store-";
