@@ -7,7 +7,10 @@ namespace KvNode.Native;
 /// <param name="Device">Of the file system, as <c>st_dev</c> has it.</param>
 public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint User, uint Group, uint Links, bool IsRegular)
 {
-    // An older musl has no function for statx.
+    // An older musl lacks this function. That of glibc also works on a kernel without the system call.
+    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
+        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.TryExport("statx");
+
     private static readonly delegate* unmanaged<nint, nint, byte*, nint, nuint, byte*, nint> SyscallPointer =
         (delegate* unmanaged<nint, nint, byte*, nint, nuint, byte*, nint>)Libc.Export("syscall");
 
@@ -32,7 +35,10 @@ public readonly unsafe record struct FileStatus(ulong Device, ulong Inode, uint 
         fixed (byte* name = path)
         {
             const uint Wanted = STATX_TYPE | STATX_NLINK | STATX_UID | STATX_GID | STATX_INO | STATX_BTIME;
-            if (SyscallPointer(LinuxAbi.Current.SYS_statx, descriptor, name, flags, Wanted, status) != 0)
+            var result = StatusPointer is null
+                ? SyscallPointer(LinuxAbi.Current.SYS_statx, descriptor, name, flags, Wanted, status)
+                : StatusPointer(descriptor, name, flags, Wanted, status);
+            if (result != 0)
             {
                 return null;
             }

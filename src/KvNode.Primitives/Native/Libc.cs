@@ -340,6 +340,9 @@ public static unsafe class Libc
 
     internal static nint Export(string name) => Platform.IsPortable ? PortableCalls.Refusal : NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), name);
 
+    /// <returns>0: this C library lacks the function, or this is the portable path.</returns>
+    internal static nint TryExport(string name) => !Platform.IsPortable && NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), name, out var address) ? address : 0;
+
     private static byte[] PathBytes(string path) => System.Text.Encoding.UTF8.GetBytes(path + '\0');
 }
 

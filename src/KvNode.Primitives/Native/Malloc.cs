@@ -1,12 +1,10 @@
-using System.Runtime.InteropServices;
-
 namespace KvNode.Native;
 
 /// <summary>The allocator of the C library, which LMDB, OpenSSL and long commands use.</summary>
 public static unsafe class Malloc
 {
-    private static readonly delegate* unmanaged<nuint, int> TrimPointer = (delegate* unmanaged<nuint, int>)Find("malloc_trim");
-    private static readonly delegate* unmanaged<int, int, int> OptionPointer = (delegate* unmanaged<int, int, int>)Find("mallopt");
+    private static readonly delegate* unmanaged<nuint, int> TrimPointer = (delegate* unmanaged<nuint, int>)Libc.TryExport("malloc_trim");
+    private static readonly delegate* unmanaged<int, int, int> OptionPointer = (delegate* unmanaged<int, int, int>)Libc.TryExport("mallopt");
 
     /// <summary>A freed block of this size or more goes back to the kernel at once.</summary>
     /// <remarks>By itself glibc raises that size up to 32 MiB. Each of its arenas then keeps such a block, which <see cref="Trim"/> does not free.</remarks>
@@ -27,6 +25,4 @@ public static unsafe class Malloc
             _ = TrimPointer(0);
         }
     }
-
-    private static nint Find(string name) => !Platform.IsPortable && NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), name, out var address) ? address : 0;
 }

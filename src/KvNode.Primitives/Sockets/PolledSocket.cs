@@ -67,14 +67,14 @@ public sealed class PolledSocket
     /// <summary>Begins the polling.</summary>
     /// <param name="events">Null: only tasks wait for the socket.</param>
     /// <exception cref="IOException">It cannot be polled; it is closed.</exception>
-    public void Start(ISocketEvents? events)
+    public void Start(ISocketEvents? events, bool isListening = false)
     {
         (_events, _key) = (events, Loop.NewKey());
         try
         {
             if (Platform.IsPortable)
             {
-                StartPortably();
+                StartPortably(isListening);
                 return;
             }
 
@@ -231,13 +231,13 @@ public sealed class PolledSocket
         Tell((events & SocketEvents.Writable) != SocketEvents.None || _isEnding, (events & SocketEvents.Readable) != SocketEvents.None || _isEnding);
     }
 
-    private void StartPortably()
+    private void StartPortably(bool isListening)
     {
         void Raise(SocketEvents events) => ((EventQueue)Loop.Events).Add(_key, events);
 
-        // The loop may close the socket as soon as it knows it.
-        _piped = _socket.Connected ? new PipedSocket(_socket, Raise) : null;
-        _accepted = _piped is null ? new AcceptQueue(_socket, Raise) : null;
+        // These come first, because the loop may close the socket as soon as it knows it.
+        _piped = isListening ? null : new PipedSocket(_socket, Raise);
+        _accepted = isListening ? new AcceptQueue(_socket, Raise) : null;
         Loop.Add(_key, this, file: 0);
         _piped?.Start();
     }

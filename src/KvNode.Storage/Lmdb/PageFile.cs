@@ -96,9 +96,17 @@ internal sealed class PageFile : IDisposable
     /// <summary>The file was written by the LMDB of the other path.</summary>
     public static bool HasOtherLayout(string path)
     {
-        using var file = new PageFile(path);
-        var magic = new byte[sizeof(uint)];
-        return file.TryRead(0, Platform.IsPortable ? HeaderBytesOfLinux : PortableHeaderBytes, magic) && BinaryPrimitives.ReadUInt32LittleEndian(magic) == Magic;
+        try
+        {
+            using var file = new PageFile(path);
+            var magic = new byte[sizeof(uint)];
+            return file.TryRead(0, Platform.IsPortable ? HeaderBytesOfLinux : PortableHeaderBytes, magic) && BinaryPrimitives.ReadUInt32LittleEndian(magic) == Magic;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The caller meets the error again when it opens the store, and knows what to do about it.
+            return false;
+        }
     }
 
     public void Dispose() => _file.Dispose();

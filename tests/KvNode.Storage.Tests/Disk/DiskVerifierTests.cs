@@ -129,7 +129,7 @@ public sealed class DiskVerifierTests
         // The header of each page, and the place of its first node.
         for (var page = 2 * Environment.SystemPageSize; page < sound.Length; page += Environment.SystemPageSize)
         {
-            for (var at = page; at < page + 18; at++)
+            for (var at = page; at < page + Lmdb.PageFile.HeaderBytes + sizeof(ushort); at++)
             {
                 foreach (var bits in (byte[])[0x01, 0x80, 0xFF])
                 {

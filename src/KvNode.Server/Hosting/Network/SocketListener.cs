@@ -24,7 +24,7 @@ internal sealed class SocketListener : IConnectionListener, ISocketEvents
         _loops = loops;
         EndPoint = socket.LocalEndPoint!;
         _polled = new PolledSocket(socket, SocketLoop.At(0));
-        _polled.Start(this);
+        _polled.Start(this, isListening: true);
     }
 
     public EndPoint EndPoint { get; }
