@@ -12,7 +12,9 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 portable=$root/artifacts/portable
 wine=/usr/lib/wine/wine64
 wine_server=/usr/lib/wine/wineserver
-export WINEPREFIX=$portable/prefix WINEDEBUG=-all
+
+# A prefix has a link to the root directory, which tools that walk the checkout would follow.
+export WINEPREFIX=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/wine WINEDEBUG=-all
 
 write_script() { install -m 755 /dev/stdin "$portable/$1"; } # name
 

@@ -75,13 +75,15 @@ print_test_log() {
 # count report attribute: one number of an xunit XML report.
 count() { sed -n "s/^.*<assembly [^>]* $2=\"\([0-9]*\)\".*$/\1/p" "$1" | head -n 1; }
 
+test_launcher=()
+
 # run_tests stage name project [filter...]: runs one test project, prints its line, adds to the sums. The array test_launcher may name a command that runs it.
 run_tests() {
     local stage=$1 name=$2 started=$SECONDS code=0
     local log=$results/$name.log report=$results/$name.xml
     # A background job ignores SIGINT, and the nodes must not inherit that.
     logged "$name" timeout --foreground --kill-after=20 "$project_seconds_max" env --default-signal=INT \
-        ${test_launcher[@]+"${test_launcher[@]}"} dotnet exec "artifacts/bin/$3/release/$3.dll" \
+        "${test_launcher[@]}" dotnet exec "artifacts/bin/$3/release/$3.dll" \
         -noLogo -noColor -reporter verbose -xml "$report" "${@:4}" </dev/null || code=$?
     local ok=0 bad=0 left=0 broken=0
     if [ -f "$report" ]; then

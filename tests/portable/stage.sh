@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The stage "portable" of test.sh, which sources this file.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034,SC2154
 set -euo pipefail
 
 portable=$root/artifacts/portable

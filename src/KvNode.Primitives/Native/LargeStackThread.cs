@@ -80,7 +80,7 @@ public sealed unsafe class LargeStackThread
         }
         catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
         {
-            throw new InsufficientMemoryException("the system refuses another thread", e);
+            throw Libc.OutOfMemory("the start of a thread", e);
         }
 
         void RunInScope()

@@ -310,7 +310,10 @@ public static unsafe class Libc
     }
 
     /// <summary>Callers handle it as they handle a full heap.</summary>
-    internal static Exception OutOfMemory(string call, int error) => new InsufficientMemoryException($"{call} failed: {new Win32Exception(error).Message}");
+    internal static Exception OutOfMemory(string call, int error) => OutOfMemory(call, new Win32Exception(error));
+
+    /// <inheritdoc cref="OutOfMemory(string, int)"/>
+    internal static Exception OutOfMemory(string call, Exception cause) => new InsufficientMemoryException($"{call} failed: {cause.Message}");
 
     private static nuint RoundUp(nuint value, nuint unit) => (value + unit - 1) / unit * unit;
 

@@ -48,7 +48,7 @@ internal static unsafe class PortableCalls
         }
         catch (OutOfMemoryException e)
         {
-            throw new InsufficientMemoryException($"the system refuses {bytes} bytes of memory", e);
+            throw Libc.OutOfMemory($"the allocation of {bytes} bytes", e);
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using KvNode.Native;
 using KvNode.Storage.Lmdb;
@@ -77,7 +78,7 @@ internal static class StoreFolder
             Libc.SyncDirectory(root);
         }
 
-        foreach (var folder in FoldersIn(root).Append(root).Where(folder => folder != current))
+        foreach (var folder in Array.FindAll([.. FoldersIn(root), root], folder => folder != current))
         {
             DeleteFiles(folder);
         }
@@ -104,7 +105,8 @@ internal static class StoreFolder
         Directory.Exists(root) ? Array.FindAll(Directory.GetDirectories(root), static folder => IsStoreName(Path.GetFileName(folder))) : [];
 
     private static bool IsStoreName(string name) =>
-        name.Length == Prefix.Length + IdDigits && name.StartsWith(Prefix, StringComparison.Ordinal) && name[Prefix.Length..].All(char.IsAsciiHexDigitLower);
+        name.Length == Prefix.Length + IdDigits && name.StartsWith(Prefix, StringComparison.Ordinal)
+        && uint.TryParse(name.AsSpan(Prefix.Length), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _);
 
     private static void DeleteFiles(string folder)
     {

@@ -1,5 +1,3 @@
-using KvNode.Native;
-
 namespace KvNode.Storage;
 
 /// <summary>Keeps the last part of the store's disk for deletions. A deletion needs space before it frees any: its entry goes into the log, and its

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Native;
 
 namespace KvNode.Storage;
 
