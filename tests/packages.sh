@@ -154,7 +154,7 @@ try_lmdb_of_tool() { # directory
     local folder own=x64
     [ "$(uname -m)" != aarch64 ] || own=arm64
     folder=$(echo "$1"/tools/*/any)
-    expect "the tool's native files" "lmdb/arm64/liblmdb.so.0 lmdb/x64/liblmdb.so.0" "$(find "$folder" -type f -name '*lmdb*' -printf '%P\n' | sort | xargs)"
+    expect "the tool's native files" "$(echo lmdb/{arm64/liblmdb.so.0,osx-{arm64,x64}/lmdb.dylib,win-{arm64,x64}/lmdb.dll,x64/liblmdb.so.0})" "$(find "$folder" -type f -name '*lmdb*' -printf '%P\n' | sort | xargs)"
     expect_lmdb "the .NET tool for x86-64" "$folder/lmdb/x64/liblmdb.so.0"
     expect_lmdb "the .NET tool for arm64" "$folder/lmdb/arm64/liblmdb.so.0"
     expect_package_page "the .NET tool" "$1" README.md
