@@ -124,7 +124,10 @@ internal sealed class Scrubber(IConsensusEngine engine, ScrubSteps steps, ScrubP
 
             var cost = await steps.Last.WaitAsync(stopping);
             next = passes.Next;
-            await PauseAsync(next is null ? cost.PauseMin : PauseAfter(cost, share));
+
+            // No request ends this part: the next step would replace the keys that the members are still fetching from each other.
+            await Task.Delay(cost.PauseMin, stopping);
+            await PauseAsync(next is null ? TimeSpan.Zero : PauseAfter(cost, share) - cost.PauseMin);
         }
     }
 
