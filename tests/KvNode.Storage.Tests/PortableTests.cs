@@ -66,6 +66,15 @@ public sealed class PortableTests : IDisposable
             store.Fill(100, Keys, valueBytes: 1000);
             store.RequestFlush();
             Until(() => store.Flusher.IsFlushing || store.DurableIndex == store.AppliedIndex);
+
+            // New readers get in between the attempts to grow.
+            for (var i = 0; i < 100; i++)
+            {
+                using var fresh = store.OpenView();
+                Assert.True(fresh.Exists(Key(0)));
+                Thread.Sleep(10);
+            }
+
             Assert.Equal(100, old.Count);
             Assert.True(old.Exists(Key(99)));
         }

@@ -8,10 +8,13 @@ public static unsafe class OwnProgram
 {
     private const int FirstOwnDescriptor = 3;
 
-    /// <summary>Ends all threads where they are, as an exit would. It returns on the portable path, if the system refuses, or if the arguments cannot be used twice.</summary>
+    /// <summary>False on the portable path, and if the arguments cannot be used twice.</summary>
+    public static bool CanRestart => !Platform.IsPortable && !Array.Exists(Environment.GetCommandLineArgs(), NamesPipe);
+
+    /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, and without <see cref="CanRestart"/>.</summary>
     public static void TryRestart()
     {
-        if (Platform.IsPortable || Array.Exists(Environment.GetCommandLineArgs(), NamesPipe))
+        if (!CanRestart)
         {
             return;
         }

@@ -35,11 +35,23 @@ internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null)
         var exitCode = CodeOf(cause);
         if (ordersRepair?.Invoke(cause) == true)
         {
-            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {StoreDamage.FindingOf(cause)}. The node restarts, and repairs the store from another member"));
-            OwnProgram.TryRestart();
+            RestartToRepair(StoreDamage.FindingOf(cause), exitCode);
         }
 
         Say(Journal.WithPriority(LogLevel.Critical, Text(cause, exitCode)));
+        Libc.ExitNow(exitCode);
+    }
+
+    [DoesNotReturn]
+    private static void RestartToRepair(string finding, int exitCode)
+    {
+        if (OwnProgram.CanRestart)
+        {
+            Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {finding}. The node restarts, and repairs the store from another member"));
+            OwnProgram.TryRestart();
+        }
+
+        Say(Journal.WithPriority(LogLevel.Critical, $"kvnode: fatal: {finding}. Start the node again, and it repairs the store from another member (exit code {exitCode})"));
         Libc.ExitNow(exitCode);
     }
 

@@ -51,6 +51,12 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
         // A relative link stays right when both directories are copied or moved together.
         var parent = Path.GetDirectoryName(link)!;
         _ = Directory.CreateSymbolicLink(link, Path.GetRelativePath(parent, target));
+        if (!IsLink(link))
+        {
+            // Wine reports success.
+            throw new IOException("this system makes no symbolic links");
+        }
+
         Libc.SyncDirectory(parent);
         return (link, target);
     }

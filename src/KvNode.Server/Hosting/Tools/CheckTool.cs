@@ -27,7 +27,17 @@ internal static class CheckTool
         RequireDirectory(logDirectory);
         Store.RequireOwnLayout(dataDirectory);
         RestoreTarget.RefuseUnfinished(dataDirectory);
-        OwnLog.CheckPresent(logDirectory);
+        try
+        {
+            OwnLog.CheckPresent(logDirectory);
+        }
+        catch
+        {
+            // A running node has its log elsewhere. The advice for a lost log would be harmful there.
+            DirectoryLock.HoldReadOnly(dataDirectory)?.Dispose();
+            throw;
+        }
+
         using var dataLock = DirectoryLock.Acquire(dataDirectory);
         using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
 

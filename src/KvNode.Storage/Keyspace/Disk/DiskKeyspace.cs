@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.InteropServices;
@@ -36,6 +37,9 @@ internal sealed class DiskKeyspace : IDisposable
 
     // The kernel's answers about its cache count for so long.
     private const int CacheLookMilliseconds = 1000;
+
+    private static readonly TimeSpan GrowAttemptTime = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan GrowPause = TimeSpan.FromMilliseconds(400);
 
     private string _directory;
     private readonly DiskOptions _options;
@@ -233,10 +237,10 @@ internal sealed class DiskKeyspace : IDisposable
             throw new FileNotFoundException($"'{DataPath}' is lost");
         }
 
-        if (!_pool.TryTakeAll(_options.GrowWaitMax))
+        if (!TryTakeReadersToGrow())
         {
             throw new DiskFullException((int)MDBResultCode.MapFull, "growing the map",
-                $"readers were not returned within {_options.GrowWaitMax.TotalSeconds:0.#} s");
+                $"readers were not returned within {_options.GrowWaitMax.TotalSeconds:0.#} s: a backup or a slow client holds an old state");
         }
 
         var before = _environment.MapBytes;
@@ -343,6 +347,29 @@ internal sealed class DiskKeyspace : IDisposable
             _dataFile.Dispose();
             closed();
         }).Start);
+    }
+
+    /// <summary>New readers wait while the pool takes the others in. The portable path grows often, also beside a backup that runs for minutes,
+    /// so there it lets them in between short attempts.</summary>
+    private bool TryTakeReadersToGrow()
+    {
+        if (!Platform.IsPortable)
+        {
+            return _pool.TryTakeAll(_options.GrowWaitMax);
+        }
+
+        var began = Stopwatch.GetTimestamp();
+        while (!_pool.TryTakeAll(GrowAttemptTime))
+        {
+            if (Stopwatch.GetElapsedTime(began) >= _options.GrowWaitMax)
+            {
+                return false;
+            }
+
+            Thread.Sleep(GrowPause);
+        }
+
+        return true;
     }
 
     /// <summary>The portable path has made the file as long as the map. After a failed commit the disk may have a later meta page than we know.</summary>
