@@ -241,11 +241,19 @@ public sealed class DiskFullTests : IDisposable
         Mount("128m");
         using var first = NodeProcess.Start(Path.Combine(_mount, "first"), "--wal-segment-size", "1mb");
         using var second = NodeProcess.Start(Path.Combine(_mount, "second"), "--wal-segment-size", "1mb", "--join", $"127.0.0.1:{first.Port}");
+        Waiting.Until(() => HasCaughtUp(second), "the second member does not catch up");
         using var client = second.Connect();
         var stored = FillToTheReserve(client);
         DeleteBesideWrites(client.Call("ROLE")[0].Text == "master" ? first : second, stored);
         SetWhenAccepted(client, "resumed", [1]);
         AssertServesReads(client, stored / 2);
+    }
+
+    /// <summary>A member forwards no write before that, and closes the connection after <c>-LOADING</c>.</summary>
+    private static bool HasCaughtUp(NodeProcess member)
+    {
+        using var client = member.Connect();
+        return client.Text("DEL", "none") == ":0";
     }
 
     /// <summary>A refusal may end once more, when the log gives up a segment. The last refused write is a script, which has no flag that says that it takes space.</summary>

@@ -145,7 +145,8 @@ public sealed class PeerHandshakeTests
             session = recorded[0].Received;
         }
 
-        _ = await called.Sink.WaitAsync<Told.Unreachable>();
+        // On a busy machine the caller may have needed a second connection. The end of the one that carried the heartbeats counts.
+        _ = await called.Sink.WaitAsync<Told.Unreachable>(from: called.Sink.All.ToList().FindLastIndex(static told => told is Told.Got));
         var before = called.Sink.All.Count;
         var answer = await TalkAsync(called, session);
         Assert.Equal(64 + 40, answer.Length);
