@@ -185,6 +185,7 @@ public sealed partial class CheckToolTests : IDisposable
     public async Task RunningNodeIsNotChecked()
     {
         await RunNodeAsync(_ => Assert.Throws<DirectoryLockedException>(() => Check()));
+        await RunNodeAsync(_ => Assert.Throws<DirectoryLockedException>(() => CheckTool.Run(Data, logDirectory: Data, TextWriter.Null)));
     }
 
     [Fact]
