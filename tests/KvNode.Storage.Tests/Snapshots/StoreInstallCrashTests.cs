@@ -127,6 +127,9 @@ public sealed class StoreInstallCrashTests : IDisposable
                 install.CommitFailpoint = () => CheckImage(number++, expected: [n - 1, n - 2, n - 3]);
                 Feed(install, File(n));
                 install.Commit();
+
+                // The portable path deletes the old store's folder in the background, and the copy must not meet that.
+                CompactionSupport.Until(() => Array.TrueForAll(store.Replaced.Disks, static closed => closed.IsCompleted));
                 CheckImage(number++, expected: [n]);
             }
             else
