@@ -183,10 +183,6 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         }
     }
 
-    /// <summary>As <see cref="ReadTexts"/>, without the fields that have NOINDEX.</summary>
-    public void ReadIndexedTexts(long number, Field[] fields, Action<Field, ReadOnlySpan<byte>> take) =>
-        ReadTexts(number, Array.FindAll(fields, static field => field.IsIndexed), take);
-
     /// <summary>The value of a field, or the first match of a path.</summary>
     /// <param name="flattens">An array stands for its first element.</param>
     public Value Read(in Document document, Field field, bool flattens = false)

@@ -7,6 +7,7 @@ namespace KvNode.Search.Queries;
 internal sealed class PairedPhrase(Field[] fields, List<PairedPhrase.Part> parts) : Clause
 {
     private readonly Intersection _all = new([.. parts.Where(static part => !part.EndsPair).Select(static part => part.Postings).OfType<Clause>()]);
+    private readonly Field[] _indexed = Array.FindAll(fields, static field => field.IsIndexed);
 
     public override IReadOnlyList<Clause> Ranked => [_all];
 
@@ -62,7 +63,7 @@ internal sealed class PairedPhrase(Field[] fields, List<PairedPhrase.Part> parts
     private bool IsIn(IndexView index, long number)
     {
         var isThere = false;
-        index.ReadIndexedTexts(number, fields, (field, text) =>
+        index.ReadTexts(number, _indexed, (field, text) =>
         {
             var word = new TextWords(text, index);
             while (!isThere && word.MoveNext())

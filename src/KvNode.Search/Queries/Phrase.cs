@@ -8,6 +8,7 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 {
     private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.Exact(word)))]);
     private readonly byte[] _joined = [0, .. words.SelectMany(static word => word.Append((byte)0))];
+    private readonly Field[] _indexed = Array.FindAll(fields, static field => field.IsIndexed);
     private readonly PhraseCheck _check = new(fields, words);
     private readonly List<byte> _text = [];
 
@@ -22,7 +23,7 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
     private bool IsIn(IndexView index, long number)
     {
         _text.Clear();
-        index.ReadIndexedTexts(number, fields, (_, value) => Add(index, value));
+        index.ReadTexts(number, _indexed, (_, value) => Add(index, value));
         index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
         return _text.AsSpan().IndexOf(_joined) >= 0;
     }
