@@ -48,7 +48,7 @@ internal static class NodeMeter
         return reading.Families.GetValueOrDefault(name)?.Samples ?? [];
     }
 
-    /// <summary>It also publishes the families that are new, such as those of the first search index.</summary>
+    /// <summary>Reads the nodes' metrics, and publishes an instrument for each new family, such as those of the first search index.</summary>
     private static Reading Read(IEnumerable<KeyValuePair<Func<string>, string>> nodes)
     {
         var families = new Dictionary<string, MetricFamily>(StringComparer.Ordinal);

@@ -30,7 +30,7 @@ internal sealed class TemporaryDirectory
         }
     }
 
-    /// <summary>It tries again for a while, because a virus scanner may hold a file that the node has just closed.</summary>
+    /// <summary>Deletes the directory, with retries, because a virus scanner may hold a file that the node has just closed.</summary>
     public async Task DeleteAsync()
     {
         for (var attempt = 1; Directory.Exists(Path); attempt++)

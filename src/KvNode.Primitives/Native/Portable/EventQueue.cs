@@ -37,6 +37,6 @@ internal sealed class EventQueue : SocketEventSource
 
     public override void Dispose()
     {
-        // It holds nothing of the system.
+        // The queue holds no handle of the system.
     }
 }
