@@ -1,7 +1,61 @@
 #!/usr/bin/env bash
 # The entry point of the image with the tag -redis. As Redis's, it starts as root, prepares /data, and runs the server without root.
+# SKIP_DROP_PRIVS=1 keeps root, and SKIP_FIX_PERMS=1 changes no file.
 set -euo pipefail
+shopt -s dotglob nullglob
 next=/usr/lib/kvnode/docker-entrypoint.sh
+
+say() { echo "kvnode: $1" >&2; }
+
+# is_of_server name: Redis or a node has such an entry in its directory.
+is_of_server() {
+    case ${1%.draft} in
+        *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position | compact) ;;
+        dump.kvnode* | config-applied | redis-loaded | redis-owner | log-dir | archive-target | move.reserve | store.reserve | replicas.tail | replicas.expired) ;;
+        repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
+        *) return 1 ;;
+    esac
+}
+
+# give path flag...: a file that is mounted read-only stays as it is. The node names any file that it needs and cannot use.
+give() {
+    { chown --no-dereference "${@:2}" "$owner" "$1" && { [ -L "$1" ] || chmod "${@:2}" u+rwX "$1"; }; } || say "'$1' keeps its owner or mode"
+}
+
+may_use() { [ -z "$("${as_owner[@]}" find "$1" ! -type l \( ! -readable -o ! -writable \) -print -quit 2>&1)" ]; }
+
+# As in Redis's image, nothing changes in a directory that another program uses too.
+fix_data() {
+    local path entries=()
+    for path in /data/*; do
+        if is_of_server "${path##*/}"; then
+            entries+=("$path")
+        elif [[ $path != @(/data/lost+found|*.conf|*.acl) ]]; then
+            say "'$path' is not a file of Redis or KvNode, so the owners in /data stay as they are"
+            return
+        fi
+    done
+    "${as_owner[@]}" test -r /data -a -w /data -a -x /data || give /data
+    for path in "${entries[@]}"; do
+        may_use "$path" || give "$path" --recursive
+    done
+}
+
+# The same rule holds for the configuration file. In /data, the server's own files are no reason to leave it.
+fix_config() {
+    local folder others
+    if [ ! -f "$1" ] || "${as_owner[@]}" test -r "$1"; then
+        return
+    fi
+    folder=$(dirname "$(realpath --no-symlinks "$1")")
+    others=("$folder"/*)
+    if [[ ${#others[@]} != 1 && $folder != /data ]]; then
+        say "'$folder' has other files, so the owner of '$1' stays as it is"
+        return
+    fi
+    "${as_owner[@]}" test -x "$folder" || give "$folder"
+    give "$1"
+}
 
 # A volume keeps its owner, so that the image that has made it can use it again. One of root goes to the user redis.
 drop_root() {
@@ -12,14 +66,16 @@ drop_root() {
     [[ $owner != *:0 ]] || owner=${owner%:*}:999
     as_owner=(setpriv --reuid "${owner%:*}" --regid "${owner#*:}" --clear-groups --no-new-privs)
     if ! "${as_owner[@]}" true 2>/dev/null; then
-        echo "kvnode: the node stays root, because the container may not change its user. Give it the user $owner" >&2
+        say "the node stays root, because the container may not change its user. Give it the user $owner"
         return
     fi
-    # A file that is mounted read-only stays as it is. The node names any file that it needs and cannot use.
-    find /data ! -uid "${owner%:*}" -exec chown --no-dereference "$owner" {} + || true
+    if [ -z "${SKIP_FIX_PERMS-}" ]; then
+        fix_data
+        [[ ${1##*/} == kvnode ]] || fix_config "${2-}"
+    fi
     HOME=/data exec "${as_owner[@]}" $next "$@"
 }
 
 case ${1-} in "" | -* | *.conf) set -- redis-server "$@" ;; esac
-case $EUID:${1##*/} in 0:redis-server | 0:valkey-server | 0:kvnode) drop_root "$@" ;; esac
+case $EUID:${SKIP_DROP_PRIVS-}:${1##*/} in 0::redis-server | 0::valkey-server | 0::kvnode) drop_root "$@" ;; esac
 exec $next "$@"

@@ -95,6 +95,22 @@ expect "the owner of root's volume, and of the node's files" "999 999" "$(inside
 expect "the order of the image for Redis's users" "collection-order redis" "$(inside docker-entrypoint.sh kvnode cli CONFIG GET collection-order | xargs)"
 stop_node
 
+inside sh -c 'mkdir /etc/mine && install -m 600 /dev/null /etc/mine/redis.conf && echo maxmemory 1gb >/etc/mine/redis.conf && chown -R 0:0 /data'
+start_node /etc/mine/redis.conf
+expect "a file that only root could read, and a volume that root has used" "999 999" "$(inside stat --format %u /etc/mine/redis.conf /data/wal | xargs)"
+stop_node
+
+inside sh -c 'install -m 600 -o 1234 /dev/null /data/other.db'
+start_node
+expect "the file of another service" 1234 "$(inside stat --format %u /data/other.db)"
+stop_node
+
+inside sh -c 'rm /data/other.db && chown 0 /data/LOCK /etc/mine/redis.conf'
+expect "SKIP_FIX_PERMS" "77 0" "$(inside env SKIP_FIX_PERMS=1 docker-entrypoint.sh 2>/dev/null || echo $?) $(inside stat --format %u /data/LOCK)"
+start_node env SKIP_DROP_PRIVS=1 docker-entrypoint.sh /etc/mine/redis.conf
+expect "SKIP_DROP_PRIVS" "0 0" "$(inside stat --format %u /etc/mine/redis.conf /data/LOCK | xargs)"
+stop_node
+
 if [ -n "$archive" ]; then
     tag=$(inside kvnode --version | tr ' ' :)
     quietly buildah push kvnode "docker-archive:$archive.tar:$tag"
