@@ -1,6 +1,6 @@
 using KvNode.Native;
 
-namespace KvNode.Commands.Users;
+namespace KvNode.Commands;
 
 /// <summary>Replaces a file of the operator's so that a crash leaves the old content or the new one.</summary>
 internal static class FileReplacement

@@ -74,6 +74,9 @@ public interface IReplicatedStateMachine
     /// <summary>No leader hands over to this node for its reach or its priority, because its state is damaged. Cheap; any thread.</summary>
     bool DeclinesLead => false;
 
+    /// <summary>The node's priority as a leader, in the place of the one that it has started with; null: that one holds. Cheap; any thread.</summary>
+    int? LeadPriority => null;
+
     /// <summary>The machine stands in for a state that is being repaired, and drops what it is given to apply. So the engine takes a snapshot although
     /// its log has all entries, and leaves the log as it is. The host then starts a new engine on the new state.</summary>
     bool IsStandIn => false;

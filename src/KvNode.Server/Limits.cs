@@ -391,6 +391,9 @@ internal static class Limits
     /// <summary>A node that stops flushes for so long. The chart and the unit allow 60 seconds for the whole stop.</summary>
     public static TimeSpan StopFlushTimeMax { get; } = TimeSpan.FromSeconds(25);
 
+    /// <summary>A start writes its pid file and ends the wait for a daemon after this time, even if it still loads.</summary>
+    public static TimeSpan UnannouncedStartTimeMax => TimeSpan.FromSeconds(30);
+
     /// <summary>The owner of a guest waits so long for its stop after a fatal error.</summary>
     public static TimeSpan FailedStopTimeMax { get; } = TimeSpan.FromSeconds(30);
 

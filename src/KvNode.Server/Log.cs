@@ -72,6 +72,19 @@ internal static partial class Log
     [LoggerMessage(1004, LogLevel.Information, "Listening on {Address}")]
     public static partial void Listening(ILogger logger, string address);
 
+    [LoggerMessage(1035, LogLevel.Warning,
+        "The filter of system calls would end the node at mincore, so reads from the disk delay other clients. To allow the call, add SystemCallFilter=mincore to the unit")]
+    public static partial void PageCacheHidden(ILogger logger);
+
+    [LoggerMessage(1036, LogLevel.Information, "CONFIG SET has changed these settings of this node: {Names}")]
+    public static partial void OwnSettingsChanged(ILogger logger, string names);
+
+    [LoggerMessage(1037, LogLevel.Information, "CONFIG REWRITE has written {Path}")]
+    public static partial void ConfigRewritten(ILogger logger, string path);
+
+    [LoggerMessage(1038, LogLevel.Information, "Listening without TLS on {Address}")]
+    public static partial void ListeningWithoutTls(ILogger logger, string address);
+
     [LoggerMessage(1005, LogLevel.Information, "Stopping: {Reason}")]
     public static partial void Stopping(ILogger logger, string reason);
 

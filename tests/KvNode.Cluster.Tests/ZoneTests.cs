@@ -30,6 +30,17 @@ public sealed class ZoneTests
     }
 
     [Fact]
+    public void APriorityOfConfigSetChangesOnlyItsNodeAndMovesTheLead()
+    {
+        using var cluster = Start(3, Calm);
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.SomeFollower(leader);
+        Assert.Equal("OK", Ask(follower, "CONFIG", "SET", "replica-priority", "1").Text);
+        Assert.Equal("100", Ask(leader, "CONFIG", "GET", "replica-priority")[1].Text);
+        cluster.WaitUntil(() => Ask(follower, "ROLE")[0].Text == "master", "the lead stays");
+    }
+
+    [Fact]
     public void AFarLeaderHandsOver()
     {
         using var cluster = Start(3, Calm with { Route = static (from, to) => new Route(from == 0 || to == 0 ? 35 : 0, LossShare: 0) });
@@ -47,11 +58,10 @@ public sealed class ZoneTests
         Assert.Equal("zürich 1", Ask(inZone, "HELLO", "3").Field("availability_zone")?.Text);
         Assert.Null(Ask(without, "HELLO", "2").Field("availability_zone"));
         Assert.Equal("zürich 1", Ask(inZone, "CONFIG", "GET", "availability-zone")[1].Text);
-        Assert.Contains("immutable", Ask(inZone, "CONFIG", "SET", "availability-zone", "b").Text, StringComparison.Ordinal);
 
         _ = without.Process.LogWith("voters are in the availability zone 'z");
         Assert.Equal("zürich 1", without.TryInfo()!.Fields["raft_critical_zone"]);
-        inZone.RestartWith("--availability-zone", "b");
+        Assert.Equal("OK", Ask(inZone, "CONFIG", "SET", "availability-zone", "b").Text);
         cluster.WaitUntil(() => without.TryInfo()?.Fields["raft_critical_zone"] is "", "the zone stays critical");
     }
 

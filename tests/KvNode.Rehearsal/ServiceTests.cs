@@ -159,6 +159,18 @@ public sealed class ServiceTests : IDisposable
         Assert.Contains("mincore", _stage.Refusals, StringComparer.Ordinal);
     }
 
+    /// <summary>The filter of Debian's redis-server.service, which ends a process at a call that it does not allow.</summary>
+    [Fact]
+    public void ANodeWorksUnderAFilterThatKills()
+    {
+        var machine = _stage.AddMachine();
+        machine.Edits.Add("SystemCallFilter=~mincore @privileged @resources");
+        machine.Edits.Add("SystemCallErrorNumber=kill");
+        _stage.Expect("mincore");
+        FillAndRestartCold(machine.Start());
+        Assert.Contains("SystemCallFilter=mincore", machine.Log, StringComparison.Ordinal);
+    }
+
     private static void FillAndRestartCold(Machine machine)
     {
         var values = Enumerable.Range(0, Keys).Select(static _ => Convert.ToHexString(System.Security.Cryptography.RandomNumberGenerator.GetBytes(10_000))).ToArray();

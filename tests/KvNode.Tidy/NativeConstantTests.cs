@@ -16,13 +16,13 @@ public sealed partial class NativeConstantTests
     private static readonly string[] Headers =
     [
         "errno.h", "fcntl.h", "malloc.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "linux/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
-        "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/statfs.h", "linux/magic.h", "sys/syscall.h", "poll.h", "unistd.h",
+        "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/statfs.h", "linux/magic.h", "sys/syscall.h", "poll.h", "unistd.h", "sys/prctl.h", "sys/wait.h",
     ];
 
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>
     private static readonly string[] OwnNumbers =
     [
-        "HugePageBytes", "NanosecondsPerMillisecond", "NoteBytesMax", "AttributeWords", "FirstOwnDescriptor",
+        "HugePageBytes", "NanosecondsPerMillisecond", "NoteBytesMax", "AttributeWords", "FirstOwnDescriptor", "ChildStackBytes", "SignalBits",
     ];
 
     [Theory]

@@ -22,6 +22,7 @@ public sealed class ProcessStateTests
         ["CommandTable.s_default"] = "it is set once, and the rows count for each node",
         ["LargeArrays.s_madeBytes"] = "the collector belongs to the process, and guests do not count",
         ["Libc.s_mappedBytes"] = "a gauge for tests, which no node reads",
+        ["PageCache.s_mayNotAsk"] = "the filter of system calls belongs to the process",
         ["DiskOptions.DefaultGuard"] = "only tests set it, before they open a store",
         ["Resolver.Lookups"] = "lookups in flight at the system's resolver",
         ["ClusterSettings.s_last"] = PureCache,
@@ -75,7 +76,7 @@ public sealed class ProcessStateTests
     [InlineData(@"\bDirectory\.CreateDirectory\([^,]*?;|\bFile\.(Create\(|WriteAll|AppendAll|OpenWrite)|(\bFile\.Open\w*|new FileStream)\([^{;]*FileMode\.(\w*Create|Append)", "PrivateFiles")]
     [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch MemoryCommands KvNodeHost")]
     [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "PortableCalls Program KvNodeHost HomeDirectory Keypad SocketEngine")]
-    [InlineData(@"\bConsole\.|new FatalExit", "Application FatalExit LogSink OpenFiles TransferFeatures FilePart StatusWriter")]
+    [InlineData(@"\bConsole\.|new FatalExit", "Application Daemon FatalExit LogFile LogSink RedisStandIn OpenFiles TransferFeatures FilePart StatusWriter")]
     public void ANodeLeavesItsProcessAlone(string pattern, string exceptions) => SourceTree.ExpectNone(
         SourceTree.Under(["src"], ".cs")
             .Where(file => !file.Contains("/Tools/", StringComparison.Ordinal) && !exceptions.Split(' ').Contains(Path.GetFileNameWithoutExtension(file), StringComparer.Ordinal))

@@ -205,7 +205,7 @@ static const struct { const char *verb; void (*run)(char *value); } steps[] = {
     { "record", record_in },      // FILE: gets the refused calls instead of standard error. It is the first step
     { "allow", filter_allow },    // CALL
     { "narrow", filter_narrow },  // SETTING of a unit that limits the arguments of calls, or a family of sockets
-    { "errno", filter_errno },    // NAME: a refused call fails with it. Without this step it ends the process
+    { "errno", filter_errno },    // NAME: a refused call fails with it. Without this step, or with "kill", it ends the process
     { "word", word },             // TEXT: the next word of the command
 };
 

@@ -79,7 +79,7 @@ void filter_narrow(char *setting)
 void filter_errno(char *name)
 {
     refusal = strcmp(name, "EPERM") == 0 ? EPERM : strcmp(name, "ENOSYS") == 0 ? ENOSYS : 0;
-    require(refusal != 0, name);
+    require(refusal != 0 || strcmp(name, "kill") == 0, name);
 }
 
 static int is_allowed(const char *call)

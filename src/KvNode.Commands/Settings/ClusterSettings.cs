@@ -205,11 +205,9 @@ internal sealed record ClusterSettings
     // Flags of the node decide most of them.
     private static readonly ClusterSetting[] FixedRows = Array.ConvertAll<string, ClusterSetting>(
     [
-        "appendfsync", "cluster-enabled", "dir", "bind", "port", "unixsocket", "maxclients",
-        "proto-max-bulk-len", "client-query-buffer-limit", "loglevel",
-        "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep", "replica-priority", "slave-priority", "availability-zone",
-        "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
-        "tls-ca-cert-file", "aclfile", "protected-mode", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
+        "cluster-enabled", "dir", "bind", "port", "tls-port", "unixsocket",
+        "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
+        "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "aclfile", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
         "backup-to", "backup-every", "backup-keep-days", "backup-key-file", "backup-addressing",
         "flush-bridges", "flush-extents", "store-slack", "auto-compact", "disk-reserve", "scrub-interval", "scrub-share", "compression", "peer-compression",
     ], ClusterSetting.Fixed);

@@ -38,6 +38,11 @@ public static class Linux
     public const int F_WRLCK = 1;
     public const int F_UNLCK = 2;
     public const int SIGURG = 23;
+    public const int SIGSYS = 31;
+    public const int __WALL = 0x40000000;
+    public const int PR_GET_DUMPABLE = 3;
+    public const int PR_SET_DUMPABLE = 4;
+    public const int PR_GET_SECCOMP = 21;
     public const int LOCK_EX = 2;
     public const int LOCK_NB = 4;
     public const int LOCK_UN = 8;

@@ -3,13 +3,38 @@ using System.Text;
 
 namespace KvNode.Native;
 
-/// <summary>Starts this program again in its own process, with execv(3). The process keeps its id, so a supervisor or a container sees no exit.</summary>
+/// <summary>The process of this program. A restart uses execv(3): the process keeps its id, so a supervisor or a container sees no exit.</summary>
 public static unsafe class OwnProgram
 {
     private const int FirstOwnDescriptor = 3;
 
     /// <summary>False on the portable path, and if the arguments cannot be used twice.</summary>
     public static bool CanRestart => !Platform.IsPortable && !Array.Exists(Environment.GetCommandLineArgs(), NamesPipe);
+
+    /// <summary>The name by which the program was called, which may be that of a link. Null on the portable path.</summary>
+    public static string? CalledName
+    {
+        get
+        {
+            try
+            {
+                return Platform.HasProcFiles ? Path.GetFileName(File.ReadAllText("/proc/self/cmdline").Split('\0')[0]) : null;
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                return null;
+            }
+        }
+    }
+
+    /// <summary>The signals of the terminal and of the caller's process group no longer reach this process: setsid(2). Only Linux does that.</summary>
+    public static void LeaveSession()
+    {
+        if (!Platform.IsPortable)
+        {
+            _ = ((delegate* unmanaged<int>)Libc.Export("setsid"))();
+        }
+    }
 
     /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, and without <see cref="CanRestart"/>.</summary>
     public static void TryRestart()

@@ -16,6 +16,12 @@ public static unsafe class PageCache
     private static readonly delegate* unmanaged<int, long, long, uint, int> SyncFileRangePointer =
         (delegate* unmanaged<int, long, long, uint, int>)Libc.Export("sync_file_range");
 
+    private static bool s_mayNotAsk;
+
+    /// <summary>Keeps <see cref="FindCached"/> from a call that would end the process. Call it before the first store opens.</summary>
+    /// <returns>True: it would.</returns>
+    public static bool AvoidFatalCall() => s_mayNotAsk = CallFilter.Kills((nint)MincorePointer);
+
     /// <summary>Tells for each page of a mapped file whether a read finds it in memory: mincore(2).</summary>
     /// <param name="start">The first byte of a page.</param>
     /// <param name="pages">Gets one byte for each page, with bit 0 set if the page is there. After an error all count as there.</param>
@@ -23,7 +29,7 @@ public static unsafe class PageCache
     {
         fixed (byte* answers = pages)
         {
-            if (Platform.IsPortable || MincorePointer(start, (nuint)pages.Length * (nuint)Environment.SystemPageSize, answers) != 0)
+            if (Platform.IsPortable || s_mayNotAsk || MincorePointer(start, (nuint)pages.Length * (nuint)Environment.SystemPageSize, answers) != 0)
             {
                 pages.Fill(1);
             }

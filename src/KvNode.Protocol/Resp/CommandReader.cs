@@ -78,7 +78,7 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
     // Copied out of the record: these are read for every command.
     private int _argumentsMax = limits.ArgumentsMax;
     private int _valueBytesMax = limits.ValueBytesMax;
-    private readonly int _commandBytesMax = limits.CommandBytesMax;
+    private int _commandBytesMax = limits.CommandBytesMax;
 
     private Step _step;
 
@@ -108,7 +108,7 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
         {
             field = value;
             _argumentsMax = value ? ProtocolLimits.StrangerArgumentsMax : _limits.ArgumentsMax;
-            _valueBytesMax = value ? ProtocolLimits.StrangerArgumentBytesMax : _limits.ValueBytesMax;
+            RefreshLimits();
         }
     }
 
@@ -120,6 +120,13 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
 
     /// <summary>Capacity of the buffers held at this moment; 0 while no command is half read.</summary>
     public int HeldBytes => _buffer.Length + _ranges.HeldBytes;
+
+    /// <summary>Takes the present sizes of its <see cref="RespLimits"/>.</summary>
+    public void RefreshLimits()
+    {
+        _valueBytesMax = IsOfStranger ? ProtocolLimits.StrangerArgumentBytesMax : _limits.ValueBytesMax;
+        _commandBytesMax = _limits.CommandBytesMax;
+    }
 
     /// <summary>
     /// Takes the next command off one contiguous piece of input: the quickest way, for a caller that walks the segments

@@ -4,7 +4,7 @@ namespace KvNode.Protocol.Resp;
 /// <remarks>
 /// Two kinds. Beyond the protocol's own limits (<see cref="BulkBytesMax"/>, <see cref="ArgumentsMax"/>,
 /// <see cref="LineBytesMax"/>) the stream makes no sense any more and the connection ends. Beyond this node's limits
-/// (<see cref="ValueBytesMax"/>, <see cref="CommandBytesMax"/>) one command is refused and the connection goes on.
+/// (<see cref="ValueBytesMax"/>, <see cref="CommandBytesMax"/>) one command is refused and the connection goes on. CONFIG SET changes these two.
 /// </remarks>
 internal sealed record RespLimits
 {
@@ -18,13 +18,13 @@ internal sealed record RespLimits
     public int LineBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>Longest single argument; <c>--max-value</c>.</summary>
-    public int ValueBytesMax { get; init; } = 64 * 1024 * 1024;
+    public int ValueBytesMax { get; set; } = 64 * 1024 * 1024;
 
     /// <summary>Longest command as RESP; never less than a value of <see cref="ValueBytesMax"/> needs.</summary>
     public int CommandBytesMax
     {
         get => Math.Max(field, Math.Min(ValueBytesMax, int.MaxValue - ProtocolLimits.CommandBytesAroundValue) + ProtocolLimits.CommandBytesAroundValue);
-        init;
+        set;
     } = 256 * 1024 * 1024;
 
     /// <summary>The reply to a command with too long an argument.</summary>

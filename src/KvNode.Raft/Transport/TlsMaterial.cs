@@ -20,7 +20,7 @@ public sealed class TlsMaterial : IDisposable
     private const int SubjectCharsMax = 200;
 
     // Certificate, key and perhaps authorities; empty if they came from elsewhere.
-    private readonly string[] _files;
+    private string[] _files;
     private readonly bool _hasSecret;
     private readonly Lock _renewing = new();
     private byte[] _digest = [];
@@ -98,6 +98,18 @@ public sealed class TlsMaterial : IDisposable
                 HasFailedRenewal = true;
                 throw;
             }
+        }
+    }
+
+    /// <summary>Uses and watches the files of another one from now on. Connections that are open keep what they have.</summary>
+    /// <param name="other">Do not dispose it afterwards.</param>
+    public void Adopt(TlsMaterial other)
+    {
+        lock (_renewing)
+        {
+            (_files, _digest, _now) = (other._files, other._digest, other._now);
+            HasFailedRenewal = false;
+            Generation++;
         }
     }
 

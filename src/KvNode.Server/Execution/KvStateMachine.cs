@@ -13,6 +13,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     : IReplicatedStateMachine, IDisposable
 {
     // Replies of entries that nobody on this node waits for.
+    private int _leadPriority = -1;
     private readonly RespWriter _discard = new() { WriteBytesMax = (int)Limits.OutputBufferBytes.Min };
 
     // One for the engine's turns, one for the apply thread.
@@ -61,6 +62,13 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public Action<byte[]>? ScrubApplied { get; set; }
 
     public bool DeclinesLead { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>CONFIG SET sets it.</summary>
+    public int? LeadPriority
+    {
+        get => Volatile.Read(ref _leadPriority) is >= 0 and var priority ? priority : null;
+        set => Volatile.Write(ref _leadPriority, value ?? -1);
+    }
 
     public EntryId Durable
     {

@@ -24,8 +24,10 @@ internal static class Application
 
     private static async Task<int> RunAsync(CommandLine line, string[] arguments)
     {
-        switch (Parse(line, arguments))
+        switch (RedisStandIn.VersionFor(arguments) is { } version ? new Invocation.Say(version + "\n") : Parse(line, RedisStandIn.ArgumentsOf(arguments)))
         {
+            case Invocation.RunNode { Options: { AsRedis: { } redis, Line: { } start } } when Daemon.IsWanted(redis):
+                return await Daemon.StartAsync(start);
             case Invocation.RunNode run:
                 return await KvNodeHost.RunAsync(run.Options, line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>()));
             case Invocation.ParseSnapshot parse:

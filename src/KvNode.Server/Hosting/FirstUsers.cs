@@ -80,6 +80,10 @@ internal sealed class FirstUsers
         (_password is null || users.Default.Rights.Passwords.Contains(_password[1..], StringComparer.Ordinal))
         && _listed.All(user => users.Find(Encoding.Latin1.GetBytes(user.Name))?.Rights.IsSameAs(user.Rights) == true);
 
+    /// <summary>These users give <c>default</c> the same passwords.</summary>
+    public bool HasPasswordsOf(UserRights ofDefault) => (_default ?? UserRights.OfDefault()) is var own
+        && own.HasNoPassword == ofDefault.HasNoPassword && own.Passwords.ToHashSet(StringComparer.Ordinal).SetEquals(ofDefault.Passwords);
+
     /// <summary>The commands that set the user default, and add the users that the cluster lacks.</summary>
     /// <returns>Null: together with those of the cluster they might exceed <see cref="CommandLimits.UsersBytesMax"/>.</returns>
     public List<byte[][]>? CommandsFor(UserDirectory users)

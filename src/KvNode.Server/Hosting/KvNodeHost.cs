@@ -13,21 +13,36 @@ internal static class KvNodeHost
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
         Malloc.KeepLessThan(ProtocolLimits.PooledBufferBytesMax);
-        var (sink, logging) = LogSink.Open(options);
+        var isCacheHidden = PageCache.AvoidFatalCall();
+        using var standIn = options.AsRedis is { } redis ? new RedisStandIn(options, redis) : null;
+        var (sink, logging) = LogSink.Open(options.LogFormat, standIn?.WriteLog);
         using var sinkEnd = sink;
         using var loggingEnd = logging;
-        var log = logging.CreateLogger("kvnode");
+        var runner = new NodeRunner(options, logging.CreateLogger("kvnode"));
+        var log = runner.Log;
+        if (isCacheHidden)
+        {
+            Log.PageCacheHidden(log);
+        }
+
         if (unknownVariables.Length > 0)
         {
             Log.UnknownVariables(log, string.Join(", ", unknownVariables));
         }
 
         using var service = new ServiceNotifier(log);
-        var runner = new NodeRunner(options, log);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
-        return await runner.RunAsync(service.Ready) ? ExitCodes.Ok : ExitCodes.Stale;
+        var running = runner.RunAsync(OnListening);
+        await (standIn?.AnnounceAsync(runner, running) ?? Task.CompletedTask);
+        return await running ? ExitCodes.Ok : ExitCodes.Stale;
+
+        void OnListening()
+        {
+            standIn?.OnListening();
+            service.Ready();
+        }
 
         // As in Redis, it ends nothing. Programs that renew certificates send it.
         void Renew(PosixSignalContext signal)

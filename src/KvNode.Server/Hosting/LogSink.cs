@@ -10,7 +10,7 @@ namespace KvNode.Server.Hosting;
 internal sealed class LogSink : ILoggerProvider
 {
     private readonly BlockingCollection<byte[]> _lines = new(Limits.LogLinesQueuedMax);
-    private readonly Stream _output;
+    private readonly Action<byte[]> _write;
     private readonly LogFormat _format;
     private readonly TimeProvider _clock;
     private readonly Thread _writer;
@@ -19,8 +19,13 @@ internal sealed class LogSink : ILoggerProvider
 
     /// <param name="output">Receives the lines; owned by the sink's thread until <see cref="Dispose"/> has returned.</param>
     public LogSink(Stream output, LogFormat format, TimeProvider clock)
+        : this(lines => WriteTo(output, lines), format, clock)
     {
-        _output = output;
+    }
+
+    private LogSink(Action<byte[]> write, LogFormat format, TimeProvider clock)
+    {
+        _write = write;
         _format = format;
         _clock = clock;
 
@@ -32,11 +37,15 @@ internal sealed class LogSink : ILoggerProvider
     /// <summary>Lines lost since the start. Any thread.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>A sink on standard error and a factory on it, at the level of the options. Dispose the factory, then the sink.</summary>
-    public static (LogSink Sink, ILoggerFactory Factory) Open(NodeOptions options)
+    /// <summary>The lines do not go to standard error, so the journal's priorities have no place in them.</summary>
+    private bool IsFile { get; init; }
+
+    /// <summary>A sink and a factory on it, for all levels: a <see cref="LogFilter"/> chooses. Dispose the factory, then the sink.</summary>
+    /// <param name="write">Takes the lines; null: standard error does.</param>
+    public static (LogSink Sink, ILoggerFactory Factory) Open(LogFormat format, Action<byte[]>? write)
     {
-        var sink = new LogSink(Console.OpenStandardError(), options.LogFormat, TimeProvider.System);
-        return (sink, LoggerFactory.Create(logging => Configure(logging, sink, options.LogLevel)));
+        var sink = write is null ? new LogSink(Console.OpenStandardError(), format, TimeProvider.System) : new LogSink(write, format, TimeProvider.System) { IsFile = true };
+        return (sink, LoggerFactory.Create(logging => Configure(logging, sink, LogLevel.Debug)));
     }
 
     /// <summary>This sink and no other; of the framework's own lines only warnings and worse.</summary>
@@ -55,7 +64,13 @@ internal sealed class LogSink : ILoggerProvider
         _ = _writer.Join(Limits.LogDrainMillisecondsMax);
     }
 
-    private byte[] Format(in LogLine line) => Journal.WithPriority(line.Level, line.Format(_format));
+    private static void WriteTo(Stream output, byte[] lines)
+    {
+        output.Write(lines);
+        output.Flush();
+    }
+
+    private byte[] Format(in LogLine line) => IsFile ? line.Format(_format) : Journal.WithPriority(line.Level, line.Format(_format));
 
     private void Add(in LogLine line)
     {
@@ -94,8 +109,7 @@ internal sealed class LogSink : ILoggerProvider
     {
         try
         {
-            _output.Write(line);
-            _output.Flush();
+            _write(line);
         }
         catch (IOException)
         {

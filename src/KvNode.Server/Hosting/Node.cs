@@ -51,6 +51,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemberProbes _probes;
     private readonly Admission _admission;
     private readonly Listeners _listeners;
+    private readonly OwnSettings _settings;
     private readonly AutoCompaction _compaction;
     private readonly Scrub _scrub;
     private readonly Periodic _periodic;
@@ -62,14 +63,15 @@ internal sealed class Node : IAsyncDisposable
     private ExpiryAlarm? _alarm;
 
     /// <param name="opened">Gets the parts that the caller must close if this throws.</param>
-    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, Action<Exception> fatal, ILogger log, Stack<IDisposable?> opened)
+    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, NodeOwner owner, Stack<IDisposable?> opened)
     {
+        var log = owner.Log;
         _options = options;
         _log = log;
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, options, log) : null;
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
-        _files = new FileWatch(options.DataDirectory, fatal, log);
+        _files = new FileWatch(options.DataDirectory, owner.Fatal, log);
         _logLock = LockLogDirectory(options, opened);
         _repair = new StoreRepair(options, log);
         _dataLock = _repair.IsRepairing ? DirectoryLock.Acquire(options.DataDirectory) : null;
@@ -88,6 +90,7 @@ internal sealed class Node : IAsyncDisposable
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
         _admission = new Admission(options, _engine, _store, _features, users, settings, mayHaveRemotePeers: !security.LoopbackOnly, log);
         _listeners = new Listeners(options, _clients, log);
+        _settings = new OwnSettings(options, owner.Changes, new OwnSettings.NodeParts(log, _listeners, _certificates, _machine, _news.Addresses, settings));
         _compaction = new AutoCompaction(_engine, _store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repair.Attach(_engine, _store, _machine, _executor.State.Users, _admission.Gate, _engine.Fail);
         _scrub = new Scrub(_engine, _store, _repair.Passes, _repair.Health, _repair, options.ScrubSharePercent, _engine.Fail, log);
@@ -123,10 +126,7 @@ internal sealed class Node : IAsyncDisposable
 
     private long MemoryBoundBytes => _options.Memory.BoundBytes(_store.WriteBufferBytes);
 
-    /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
-    /// <param name="stop">Its completion ends a load of Redis's files.</param>
-    /// <param name="fatal">The handler of fatal errors; null: the usual one.</param>
-    public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop = null, Action<Exception>? fatal = null)
+    public static async Task<Node> StartAsync(NodeOptions options, NodeOwner owner)
     {
         var scope = NodeScope.Current;
         Invariant.Check(options.IsGuest == scope.IsGuest, "a guest runs in a scope of its own");
@@ -135,7 +135,7 @@ internal sealed class Node : IAsyncDisposable
         scope.TextSpill = (options.DataDirectory, options.Memory.SpillFromBytes);
         try
         {
-            return await PrepareAndStartAsync(options, log, requestStop, stop, fatal ?? FatalExit.NewHandler());
+            return await PrepareAndStartAsync(options, owner);
         }
         catch when (scope.Cause is { } cause)
         {
@@ -145,8 +145,10 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, ILogger log, Action requestStop, Task? stop, Action<Exception> fatal)
+    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, NodeOwner owner)
     {
+        var log = owner.Log;
+
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
@@ -159,12 +161,12 @@ internal sealed class Node : IAsyncDisposable
                 throw new TextFileException(objection);
             }
 
-            await volume.LoadAsync(path, isAppendOnly, security.Tls, stop);
+            await volume.LoadAsync(path, isAppendOnly, security.Tls, owner.Stopping);
         }
 
         try
         {
-            return await StartAsync(options, security, users, fatal, log, requestStop);
+            return await StartAsync(options, security, users, owner);
         }
         catch (UnusedClusterException unused)
         {
@@ -178,18 +180,18 @@ internal sealed class Node : IAsyncDisposable
 
         NodeScope.Current.ThrowIfFailed();
         StateFiles.Delete(options);
-        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, fatal, log, requestStop);
+        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, owner);
     }
 
-    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, Action<Exception> fatal, ILogger log, Action requestStop)
+    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, NodeOwner owner)
     {
         Node node = null!;
-        await NodeWork.BlockAsync(() => node = Open(options, security, users, fatal, log));
+        await NodeWork.BlockAsync(() => node = Open(options, security, users, owner));
         try
         {
-            await using var loading = new ReplayListener(options, security.Tls, node._engine, log);
+            await using var loading = new ReplayListener(options, security.Tls, node._engine, owner.Log);
             await node.RecoverAsync(loading);
-            await node.ListenAsync(loading, requestStop);
+            await node.ListenAsync(loading, owner.RequestStop);
             node._scope.ThrowIfFailed();
             return node;
         }
@@ -200,12 +202,12 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, Action<Exception> fatal, ILogger log)
+    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, NodeOwner owner)
     {
         var opened = new Stack<IDisposable?>([security.Tls]);
         try
         {
-            return new Node(options, security, users, fatal, log, opened);
+            return new Node(options, security, users, owner, opened);
         }
         catch when (options.IsGuest)
         {
@@ -461,6 +463,7 @@ internal sealed class Node : IAsyncDisposable
         var proposer = NewProposer();
         var sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
         _control = NewControl(proposer, sizeLimit, requestStop);
+        _settings.Control = _control;
         var services = NewServices(proposer, _control, clientsMax);
         if (_repair.IsRepairing)
         {
@@ -511,7 +514,7 @@ internal sealed class Node : IAsyncDisposable
             Parts =
             [
                 _log, _probes, _news.Addresses, _condition, _admission.Rejoin, _admission.Gate, _engine, _engine.Acceptor, (Action<Exception>)_files.Fail, _security.Tls,
-                _repair.Health, _repair.Passes, .. _features.Parts,
+                _repair.Health, _repair.Passes, _settings, .. _features.Parts,
             ],
         };
 

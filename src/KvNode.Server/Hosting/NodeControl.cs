@@ -59,7 +59,7 @@ internal sealed class NodeControl(
 
     public long TimeMs => engine.TimeMs;
 
-    public IReadOnlyList<KeyValuePair<string, string>> Settings => settings;
+    public IReadOnlyList<KeyValuePair<string, string>> Settings { get; set; } = settings;
 
     public bool IsClusterMode => isClusterMode;
 
@@ -71,7 +71,7 @@ internal sealed class NodeControl(
 
     public SizeLimit? SizeLimit { get; init; }
 
-    public int ValueBytesMax { get; init; } = (int)CommandLimits.ValueBytes.Default;
+    public int ValueBytesMax { get; set; } = (int)CommandLimits.ValueBytes.Default;
 
     /// <summary>For <see cref="Part"/>.</summary>
     public object?[] Parts { get; init; } = [];

@@ -5,12 +5,15 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Runs a node from its start to its stop, for the program and for the library. It replaces a stranded node by a new one, and
 /// does the restarts of a <see cref="StoreRepair"/>.</summary>
-internal sealed class NodeRunner(NodeOptions options, ILogger log)
+internal sealed class NodeRunner(NodeOptions options, ILogger target)
 {
+    private readonly SettingChanges _changes = new();
     private readonly TaskCompletionSource<string> _stop = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly RepairFiles _repair = new(options.DataDirectory);
     private volatile Node? _node;
     private volatile bool _isRepairing;
+
+    public LogFilter Log { get; } = new(target) { LevelMin = options.LogLevel };
 
     /// <summary>Null while a node starts, and after the last one has stopped. Any thread.</summary>
     public Node? Node => _node;
@@ -58,14 +61,15 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
             node = await RunOneAsync(node, listening);
         }
 
-        Log.Stopped(log);
+        Server.Log.Stopped(Log);
         return node.IsDrained;
     }
 
     private async Task<Node> RunOneAsync(Node? earlier, Action listening)
     {
         _isRepairing = _repair.ReadMark() is { Stage: RepairStage.Due };
-        var node = await Node.StartAsync(options, log, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair));
+        var owner = new NodeOwner(Log, _changes, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair));
+        var node = await Node.StartAsync(_changes.ApplyTo(options), owner);
         await using (node)
         {
             _node = node;
@@ -73,7 +77,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
             listening();
             var end = await Task.WhenAny(node.Failed, _stop.Task, node.Restart);
             _node = end == node.Failed ? null : node;
-            Log.Stopping(log, end is Task<string> reason ? await reason : "a fatal error");
+            Server.Log.Stopping(Log, end is Task<string> reason ? await reason : "a fatal error");
         }
 
         _node = null;
@@ -101,7 +105,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            Log.RepairMustWait(log, e.Message);
+            Server.Log.RepairMustWait(Log, e.Message);
             return false;
         }
     }
@@ -111,12 +115,12 @@ internal sealed class NodeRunner(NodeOptions options, ILogger log)
         string[] ignored = [.. options.IgnoredSettings.Except(options.RedisFiles.SettingsInUse(options.DataDirectory), StringComparer.Ordinal)];
         if (ignored.Length > 0)
         {
-            Log.IgnoredSettings(log, string.Join(", ", ignored));
+            Server.Log.IgnoredSettings(Log, string.Join(", ", ignored));
         }
 
         foreach (var warning in options.Warnings)
         {
-            Log.SettingWarning(log, warning);
+            Server.Log.SettingWarning(Log, warning);
         }
     }
 }

@@ -43,7 +43,8 @@ internal static class Preflight
             Log.BackupKeys(log, keys.Ids);
         }
 
-        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Balancer, options.Http, options.SyncHttp, options.Sentinel.Listen])
+        ListenAddress?[] further = [options.Balancer, options.Http, options.SyncHttp, options.Sentinel.Listen];
+        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, .. options.PlainAddresses, .. further])
         {
             if (address is not null)
             {

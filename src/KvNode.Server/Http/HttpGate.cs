@@ -10,7 +10,7 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     private const string UnknownHost = "this server is not known by the name in the Host header";
 
     /// <summary><c>--protected-mode</c>.</summary>
-    public bool IsProtected { get; init; }
+    public bool IsProtected { get; set; }
 
     /// <inheritdoc cref="HttpSettings.Database"/>
     public int Database { get; init; }

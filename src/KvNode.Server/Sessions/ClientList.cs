@@ -19,7 +19,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     private volatile bool _stopping;
 
     /// <summary>The clients together may hold so much memory: unread commands, queued transactions, unsent replies. 0: no limit.</summary>
-    public long HeldBytesMax { get; init; }
+    public long HeldBytesMax { get; set; }
 
     public int Count => Volatile.Read(ref _count);
 

@@ -35,7 +35,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         (_services, _connection, _reader) = (services, connection, reader);
         Info = connection.Info;
-        Queued = new QueuedTransaction(services.RespLimits.CommandBytesMax, new ClientWatches(services.Executor.Watches.Keys));
+        Queued = new QueuedTransaction(services.RespLimits, new ClientWatches(services.Executor.Watches.Keys));
         Users = services.Executor.State.Users;
         Logout();
     }
@@ -294,6 +294,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <summary>Ends a reply mode of one command. It has been answered: a pass that runs such a command waits for its reply.</summary>
     public void BeginPass()
     {
+        _connection.Parser.RefreshLimits();
         while (Info.Subscriptions?.RemoveLeft() is { } channel)
         {
             TellUnsubscribed(channel);

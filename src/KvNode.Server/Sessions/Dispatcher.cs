@@ -181,6 +181,7 @@ internal static class Dispatcher
             return Turn.Next;
         }
 
+        spec = spec.Variant?.Invoke(args) ?? spec;
         var facts = new RouteFacts(
             IsInTransaction: client.Queued.IsOpen,
             HasOutstanding: !pass.Direct,

@@ -1,4 +1,5 @@
 using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
 
@@ -18,14 +19,14 @@ internal interface IBackloggedInput
 }
 
 /// <summary>Counts one client's backlog. When it or all backlogs together are at their limit, the socket's own buffer fills. Any thread.</summary>
-internal sealed class BacklogRoom(long bytesMax, ClientList clients, ClientConnection connection, ServerStats stats)
+internal sealed class BacklogRoom(RespLimits limits, ClientList clients, ClientConnection connection, ServerStats stats)
 {
     private long _bytes;
 
     public long Bytes => Volatile.Read(ref _bytes);
 
     // The eviction of clients looks only now and then, so the backlogs stop well before its limit.
-    public bool IsFull => Bytes >= bytesMax || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
+    public bool IsFull => Bytes >= limits.CommandBytesMax || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
 
     public void Add(long bytes)
     {
@@ -40,7 +41,8 @@ internal sealed class BacklogRoom(long bytesMax, ClientList clients, ClientConne
         if (!connection.Output.Closed)
         {
             _ = Interlocked.Increment(ref stats.ClientsClosedByQueryBuffer);
-            connection.CutOff(Bytes >= bytesMax ? "a blocked client has sent more than --query-buffer" : "the clients' memory has no room for a blocked client's input");
+            var isOwnLimit = Bytes >= limits.CommandBytesMax;
+            connection.CutOff(isOwnLimit ? "a blocked client has sent more than --query-buffer" : "the clients' memory has no room for a blocked client's input");
         }
     }
 }

@@ -12,7 +12,7 @@ namespace KvNode.Server.Sessions;
 /// The keys that a client watches, and its commands since MULTI as they go into the log: see <see cref="TransactionHeader"/>.
 /// </summary>
 /// <remarks>The session's. It holds no memory while the client has neither.</remarks>
-internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : IDisposable
+internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches) : IDisposable
 {
     // Counted for each local command beside its own bytes.
     private const int LocalBytes = 64;
@@ -120,7 +120,7 @@ internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : I
     public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, int databases, int argumentsMax)
     {
         _arguments += args.Count;
-        if (_arguments > argumentsMax || _length + _localBytes + args.Raw.Length > bytesMax - SelectBytesMax)
+        if (_arguments > argumentsMax || _length + _localBytes + args.Raw.Length > limits.CommandBytesMax - SelectBytesMax)
         {
             return false;
         }

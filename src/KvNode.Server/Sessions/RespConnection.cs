@@ -224,7 +224,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
     /// <summary>For a connection that is known to be a client's.</summary>
     public void AllowBacklog(Session session) =>
-        session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits.CommandBytesMax, clients, session.Connection, services.Stats);
+        session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits, clients, session.Connection, services.Stats);
 
     /// <summary>Protected mode: nobody has set a password, and the client does not call from the loopback address.</summary>
     public bool IsLockedOut(ConnectionContext connection) =>

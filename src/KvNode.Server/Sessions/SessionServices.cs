@@ -66,6 +66,12 @@ internal sealed record SessionServices(
 internal sealed record SessionSettings(
     long OutputBufferBytesMax, ReadLevel ReadLevel, int ClientsMax, TimeSpan KeepAlive, bool IsProtected = false, bool HangsUp = false)
 {
+    /// <summary>CONFIG SET changes it.</summary>
+    public int ClientsMax { get; set; } = ClientsMax;
+
+    /// <inheritdoc cref="ClientsMax"/>
+    public bool IsProtected { get; set; } = IsProtected;
+
     /// <summary>So many socket loops share the connections: <c>--threads</c>.</summary>
     public int Loops { get; init; } = 1;
 

@@ -226,7 +226,7 @@ public class CommandServerTests
     [InlineData("CONFIG SET save \"\" appendonly yes", 2, "+OK\r\n")]
     [InlineData("CONFIG SET maxmemory-policy oldest", 2,
         "-ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction\r\n")]
-    [InlineData("CONFIG REWRITE", 2, "+OK\r\n")]
+    [InlineData("CONFIG REWRITE", 2, "-ERR The server is running without a config file\r\n")]
     [InlineData("CONFIG RESETSTAT", 2, "+OK\r\n")]
     public void ConfigGetAnswersTheSettingsThatMatch(string line, int protocol, string reply) =>
         Assert.Equal(reply, new CommandRunner(protocol).Run(line));

@@ -78,6 +78,24 @@ public sealed class RedisSettingsTests : IDisposable
     }
 
     [Fact]
+    public void HarmlessSettingsOfRedis810AreListed() => Assert.Equal(
+        ["hash-min-template-entries", "backupdirname", "preload-file"], _folder.Options("hash-min-template-entries 4\nbackupdirname b\npreload-file \"\"").IgnoredSettings);
+
+    [Theory]
+    [InlineData("redis-server --port 6", 6)]
+    [InlineData("redis-server --port 7", 0)]
+    [InlineData("redis-server", 0)]
+    [InlineData("--port 6", 0)]
+    public void OnlyAPortThatTheOperatorGivesToRedisServerIsPlain(string line, int plain)
+    {
+        // The container image names its defaults by this variable.
+        _folder.Write("kvnode.conf", Tls + "port 6379");
+        var parsed = new CommandLine(name => name == "KVNODE_CONFIG" ? _folder.ConfigPath : null).Parse(line.Split(' '));
+        var options = Assert.IsType<Invocation.RunNode>(parsed).Options;
+        Assert.Equal((7, plain, line[0] != '-'), (options.Listen.Port, options.PlainPort, options.HasOnlyDefaultsFile));
+    }
+
+    [Fact]
     public void FlagsWinOverRedisNames()
     {
         var options = _folder.Options(Tls + "dir @DIR\nbind *", "--addr", "a:1", "--data", "other", "--tls-require-client-cert", "no");
@@ -119,6 +137,8 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("tls-key-file-pass x", "passphrase")]
     [InlineData("tls-ca-cert-dir /etc/ssl", "tls-ca-cert-file")]
     [InlineData("tls-auth-clients-user CN", "user default")]
+    [InlineData("tls-expected-peer-name a", "names the host")]
+    [InlineData("preload-file rdb:/backup/dump.rdb", "in the place of its own")]
     [InlineData("tls-cluster yes", "needs tls-port")]
     [InlineData("tls-port 7", "needs tls-cert-file")]
     [InlineData("bind ::*", "IPv4")]

@@ -9,6 +9,9 @@ internal sealed class Standings(CoreOptions options)
     private readonly Dictionary<ulong, Member> _members = [];
     private Membership _membership = Membership.Empty;
 
+    /// <summary>This node's priority from the next round on.</summary>
+    public int Priority { get; set; } = options.Priority;
+
     /// <summary>As of the last round, so the others compare the same values.</summary>
     public Standing Own { get; private set; } = Standing.Unknown with { Priority = options.Priority };
 
@@ -74,7 +77,7 @@ internal sealed class Standings(CoreOptions options)
             reach += member.Answers ? ReachSurvey.Weight(id, _membership) : 0;
         }
 
-        Own = new Standing(options.Priority, MeasureDistance(), reach, declines);
+        Own = new Standing(Priority, MeasureDistance(), reach, declines);
     }
 
     public void OnPing(in Message ping)

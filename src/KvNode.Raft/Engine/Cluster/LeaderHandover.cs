@@ -117,6 +117,7 @@ internal sealed class LeaderHandover(
     /// <returns>True: it has just done so, and the core has output.</returns>
     public bool WatchDisk()
     {
+        core.Standings.Priority = machine.LeadPriority ?? core.Standings.Priority;
         if (_isLeavingForDisk || persist.Refusal is not null || machine.WriteRefusal is not null || machine.DeclinesLead)
         {
             // Else the lead would go back and forth between the node with the better disk and the one with the better network.

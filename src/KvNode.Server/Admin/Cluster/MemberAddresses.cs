@@ -30,9 +30,9 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
     public string OwnSentinel { get; set; } = "";
 
     /// <summary>Empty: this node has no <c>--availability-zone</c>.</summary>
-    public string OwnZone { get; init; } = "";
+    public string OwnZone { get; set; } = "";
 
-    public int OwnPriority { get; init; }
+    public int OwnPriority { get; set; }
 
     /// <summary>The value of <c>--durability</c>.</summary>
     public string OwnDurability { get; init; } = "";

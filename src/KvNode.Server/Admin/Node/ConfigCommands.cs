@@ -11,7 +11,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>The settings of this node, which its flags decide, and those of the cluster, which CONFIG SET changes on all nodes.</summary>
+/// <summary>The rows of CONFIG, and the settings of the cluster, which CONFIG SET changes on all nodes. <see cref="OwnConfigCommands"/> has those of one node.</summary>
 internal static class ConfigCommands
 {
     private const CommandFlags OfAll = CommandFlags.Loading | CommandFlags.Stale;
@@ -34,8 +34,24 @@ internal static class ConfigCommands
             Complexity = "O(N) where N is the number of patterns.",
             Routing = new() { CatchesUp = static _ => true, IsRepeatable = true },
         },
-        new WriteCommand("CONFIG|SET", -4, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.AnyKey, "server",
-            "Changes settings of the cluster, on all nodes.", Set)
+        SetRow(),
+        new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
+            "Lets this node's statistics begin anew.", ResetStatistics),
+        new AsyncCommand("CONFIG|REWRITE", 2, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
+            "Writes the present settings into this node's configuration file.", OwnConfigCommands.RewriteAsync)
+        {
+            Routing = new() { CatchesUp = static _ => true },
+            Since = "2.8.0",
+        },
+        CommandHelp.Row("CONFIG", "server", "5.0.0"),
+    ];
+
+    private static WriteCommand SetRow()
+    {
+        const CommandFlags Flags = OfAll | CommandFlags.Admin | CommandFlags.NoScript;
+        const string Summary = "Changes settings of the cluster on all nodes, and those of a node at this one.";
+        AsyncCommand? ofNode = null;
+        var row = new WriteCommand("CONFIG|SET", -4, KeySpec.None, Flags | CommandFlags.AnyKey, "server", Summary, Set)
         {
             Syntax = "parameter value [parameter value ...]",
             Complexity = "O(N) where N is the number of settings.",
@@ -43,21 +59,24 @@ internal static class ConfigCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
-            Check = static (args, reply) => NamesNoImmutable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
+            Check = static (args, reply) => OwnConfigCommands.NamesOwnSetting(args)
+                || (NamesNoImmutable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
+            Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null,
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
             Budget = BudgetRule.Exempt,
-        },
-        new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
-            "Lets this node's statistics begin anew.", ResetStatistics),
-        new LocalCommand("CONFIG|REWRITE", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
-            "Does nothing: all nodes keep what CONFIG SET changes.", static (ref cx) => cx.Reply.Ok())
+        };
+        ofNode = new AsyncCommand(row.Name, row.Arity, KeySpec.None, Flags, "server", Summary, OwnConfigCommands.SetAsync)
         {
-            Since = "2.8.0",
-        },
-        CommandHelp.Row("CONFIG", "server", "5.0.0"),
-    ];
+            StandsFor = row,
+            IsSecret = row.IsSecret,
+
+            // The user may just have lost the right at another node.
+            Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
+        };
+        return row;
+    }
 
     private static void Get(ref LocalContext cx) => WriteMatching(ref cx, first: 2, AllSettings(cx.Node));
 

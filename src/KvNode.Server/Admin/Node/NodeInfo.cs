@@ -67,7 +67,15 @@ internal static class NodeInfo
         if (node.Setting("bind") is { } hosts)
         {
             var binds = string.Concat(hosts.Split(' ').Select(static host => $",bind={(host.Length == 0 ? "*" : host)}"));
-            to.Add(isTls ? "listener2" : "listener0", $"name={(isTls ? "tls" : "tcp")}{binds},port={node.Setting("port")}");
+            if (!isTls || node.Setting("port") != node.Setting("tls-port"))
+            {
+                to.Add("listener0", $"name=tcp{binds},port={node.Setting("port")}");
+            }
+
+            if (isTls)
+            {
+                to.Add("listener2", $"name=tls{binds},port={node.Setting("tls-port")}");
+            }
         }
 
         if (node.Setting("unixsocket") is { Length: > 0 } path)

@@ -19,7 +19,7 @@ internal sealed class LibraryNode : IAsyncDisposable
 
     private LibraryNode(PortChoice port, ILogger target)
     {
-        var log = new LogRelay(target, port.Options.LogLevel);
+        var log = new LogRelay(target);
         _runner = new NodeRunner(port.Options, log);
         EndPoint = port.EndPoint;
         ConnectionString = ConnectionStringOf(port);
@@ -151,7 +151,7 @@ internal sealed class LibraryNode : IAsyncDisposable
         {
             _ = await _runner.RunAsync(() =>
             {
-                port.Save(log);
+                port.Save(_runner.Log);
                 _scope = ExecutionContext.Capture();
                 _runner.Node!.LeaderChanged += change => _roleNews.Writer.TryWrite(true);
                 _ = _roleNews.Writer.TryWrite(true);

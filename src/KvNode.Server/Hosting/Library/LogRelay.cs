@@ -7,21 +7,19 @@ internal sealed class LogRelay : ILogger, IAsyncDisposable
 {
     private readonly Channel<Action> _lines = Channel.CreateBounded<Action>(Limits.LogLinesQueuedMax);
     private readonly ILogger _target;
-    private readonly LogLevel _levelMin;
     private readonly Task _relaying;
     private long _lost;
 
-    public LogRelay(ILogger target, LogLevel levelMin)
+    public LogRelay(ILogger target)
     {
         _target = target;
-        _levelMin = levelMin;
         _relaying = RelayAsync();
     }
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= _levelMin;
+    public bool IsEnabled(LogLevel logLevel) => logLevel != LogLevel.None;
 
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {

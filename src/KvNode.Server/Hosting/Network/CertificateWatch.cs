@@ -37,6 +37,31 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
         }
     }
 
+    /// <summary>Reads other files for CONFIG SET, and examines them as renewed ones.</summary>
+    /// <exception cref="SecurityFileException">The files are unusable.</exception>
+    public TlsMaterial Prepare(SecurityOptions files, NodeStatus status)
+    {
+        var next = files.LoadTls();
+        if (Examine(next, DateTimeOffset.UtcNow, status) is { } reason)
+        {
+            next.Dispose();
+            throw new SecurityFileException(reason);
+        }
+
+        return next;
+    }
+
+    /// <param name="next">A result of <see cref="Prepare"/>.</param>
+    public void Adopt(TlsMaterial next)
+    {
+        lock (_gate)
+        {
+            tls.Adopt(next);
+            (_problem, _nextLook, _nextWarning) = (null, DateTimeOffset.MinValue, DateTimeOffset.MinValue);
+            Log.CertificatesRenewed(log, $"{tls.ExpiresAt:u}");
+        }
+    }
+
     private bool HasPeers(NodeStatus status) => status.Members.Count > 1 || options.HasJoin || options.IsClusterMode;
 
     private void Renew(DateTimeOffset now, NodeStatus status)

@@ -16,12 +16,23 @@ namespace KvNode.Server.Hosting;
 internal sealed class ConnectionLimiter(int openMax)
 #pragma warning restore CA1001
 {
-    private readonly SemaphoreSlim _places = new(openMax, openMax);
+    private readonly SemaphoreSlim _places = new(openMax);
+    private volatile int _openMax = openMax;
 
     public PendingConnections PendingConnections { get; } = new();
 
     /// <summary>The open connections, and one for each end point that accepts.</summary>
-    public int Taken => openMax - _places.CurrentCount;
+    public int Taken => _openMax - _places.CurrentCount;
+
+    /// <summary>The limit never falls, because the places may be taken. One thread at a time.</summary>
+    public void RaiseTo(int limit)
+    {
+        if (limit - _openMax is > 0 and var further)
+        {
+            _openMax = limit;
+            _ = _places.Release(further);
+        }
+    }
 
     /// <summary>Takes the place of one connection. A little ahead of need: those asked to go take a moment to be gone.</summary>
     /// <exception cref="OperationCanceledException">Nobody listens any more.</exception>

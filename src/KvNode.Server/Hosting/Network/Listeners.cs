@@ -11,37 +11,96 @@ namespace KvNode.Server.Hosting;
 internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
 {
     private readonly List<WebListener> _webs = [];
+    private readonly List<Listener> _besides = [];
+    private readonly List<TlsConnections> _tls = [];
+    private readonly List<HttpGate> _gates = [];
+    private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private SessionServices? _services;
+    private SessionServices? _sentinelServices;
     private RespConnection? _connections;
     private Listener? _listener;
-    private Listener? _balancer;
-    private Listener? _sentinel;
     private Task? _stopping;
+
+    /// <summary>Clients of the first port are served while the others open.</summary>
+    public Task Started => _started.Task;
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
     {
-        var connections = _connections = new RespConnection(options.AppearsAsMaster ? services with { IsBalancerPort = true } : services, clients, log, peers);
-        var tls = TlsOf(servesPeers: false);
+        _services = services;
+        _connections = new RespConnection(options.AppearsAsMaster ? services with { IsBalancerPort = true } : services, clients, log, peers);
+        var tls = TlsOf(material, peers, servesPeers: false);
         _listener = await Listener.StartAsync(
-            options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, TlsOf(servesPeers: peers is not null),
+            options.HasTcp ? options.Listen : null, _connections, clients, services.Options.ClientsMax, TlsOf(material, peers, servesPeers: peers is not null),
             options.UnixSocketMode, await FurtherEndPointsAsync(options));
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(log, address);
         }
 
+        foreach (var plain in options.PlainAddresses)
+        {
+            var address = await StartBesideAsync(plain, services, tls: null);
+            Log.ListeningWithoutTls(log, address);
+        }
+
         if (options.Balancer is { } balancer)
         {
-            _balancer = await _listener.StartBesideAsync(balancer, new RespConnection(services with { IsBalancerPort = true }, clients, log, peers: null), tls);
-            Log.ListeningForBalancer(log, _balancer.Address);
+            var address = await StartBesideAsync(balancer, services with { IsBalancerPort = true }, tls);
+            Log.ListeningForBalancer(log, address);
         }
 
         if (options.Sentinel.Listen is { } sentinel)
         {
-            _sentinel = await _listener.StartBesideAsync(sentinel, new RespConnection(services.ForSentinelPort(), clients, log, peers: null), tls);
-            services.Node.Addresses!.OwnSentinel = options.Sentinel.AddressFor(options, ClusterCommands.Split(_sentinel.Address).Port);
-            Log.ListeningForSentinel(log, _sentinel.Address);
+            _sentinelServices = services.ForSentinelPort();
+            var address = await StartBesideAsync(sentinel, _sentinelServices, tls);
+            services.Node.Addresses!.OwnSentinel = options.Sentinel.AddressFor(options, ClusterCommands.Split(address).Port);
+            Log.ListeningForSentinel(log, address);
         }
 
+        await StartWebsAsync(services, tls);
+        _started.SetResult();
+    }
+
+    /// <summary>Takes the settings that CONFIG SET can change. Open connections stay. One thread at a time, after <see cref="Started"/>.</summary>
+    public void Apply(NodeOptions changed)
+    {
+        var clientsMax = OpenFiles.ClientsAllowed(changed.MaxClients, OpenFiles.Max(), changed.Threads);
+        _listener!.Room.RaiseTo(clientsMax + Limits.ConnectionsBesideClients);
+        _services!.Options.ClientsMax = clientsMax;
+        _sentinelServices?.Options.ClientsMax = clientsMax;
+        _services.Options.IsProtected = changed.Security.IsProtected;
+        _services.RespLimits.ValueBytesMax = changed.MaxValueBytes;
+        _services.RespLimits.CommandBytesMax = changed.QueryBufferBytes;
+        _gates.ForEach(gate => gate.IsProtected = changed.Security.IsProtected);
+        _tls.ForEach(tls => tls.MustShowCertificate = changed.Security.MustClientsShowCertificate);
+        clients.HeldBytesMax = changed.AllClientsBytes;
+    }
+
+    /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
+    public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
+
+    public Task StopAsync() => _stopping ??= StopAllAsync();
+
+    /// <returns>The real address.</returns>
+    private async Task<string> StartBesideAsync(ListenAddress address, SessionServices services, TlsConnections? tls)
+    {
+        _besides.Add(await _listener!.StartBesideAsync(address, new RespConnection(services, clients, log, peers: null), tls));
+        return _besides[^1].Address;
+    }
+
+    private TlsConnections? TlsOf(TlsMaterial? material, IPeerAcceptor? peers, bool servesPeers)
+    {
+        if (material is null)
+        {
+            return null;
+        }
+
+        _tls.Add(new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate, ServesPeers = servesPeers });
+        return _tls[^1];
+    }
+
+    private async Task StartWebsAsync(SessionServices services, TlsConnections? tls)
+    {
         var settings = options.HttpSettings;
         if (options.Http is { } http)
         {
@@ -57,21 +116,13 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
             await StartWebAsync(syncHttp, context => routes.AnswerAsync(services.Node, new FeatureRequest(context, gate)));
         }
 
-        TlsConnections? TlsOf(bool servesPeers) =>
-            material is null ? null : new(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate, ServesPeers = servesPeers };
-
         async Task StartWebAsync(ListenAddress address, RequestDelegate answer)
         {
-            var callers = new HttpCallers(services, connections, clients, log) { RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes) };
-            _webs.Add(await WebListener.StartAsync(address, callers, answer, _listener.Room, log, tls));
+            var callers = new HttpCallers(services, _connections!, clients, log) { RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes) };
+            _webs.Add(await WebListener.StartAsync(address, callers, answer, _listener!.Room, log, tls));
             Log.ListeningForHttp(log, _webs[^1].Address);
         }
     }
-
-    /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
-    public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
-
-    public Task StopAsync() => _stopping ??= StopAllAsync();
 
     private async Task StopAllAsync()
     {
@@ -81,17 +132,15 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
             await web.DisposeAsync();
         }
 
-        await Task.WhenAll(new[] { _sentinel, _balancer, _listener }.OfType<Listener>().Select(static listener => listener.StopAsync()));
+        await Task.WhenAll(_besides.Append(_listener).OfType<Listener>().Select(static listener => listener.StopAsync()));
     }
 
     private HttpGate GateOf(ListenAddress address)
     {
         _ = ListenAddress.TryParse(options.Advertise, out var advertised);
-        return new HttpGate(new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules)
-        {
-            IsProtected = options.Security.IsProtected,
-            Database = options.HttpSettings.Database,
-        };
+        var names = new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins);
+        _gates.Add(new HttpGate(names, options.HttpSettings.Rules) { IsProtected = options.Security.IsProtected, Database = options.HttpSettings.Database });
+        return _gates[^1];
     }
 
     public static async Task<EndPoint[]> FurtherEndPointsAsync(NodeOptions options)

@@ -19,7 +19,7 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
         bufferSize: Limits.TlsPieceBytes, leaveOpen: true, useZeroByteReads: true);
 
     /// <summary><c>--tls-require-client-cert</c>: nobody is served without one.</summary>
-    public bool MustShowCertificate { get; init; }
+    public bool MustShowCertificate { get; set; }
 
     /// <summary>The port hands each connection that begins with <see cref="PeerMagic"/> to the handshake of nodes.</summary>
     public bool ServesPeers { get; init; }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Commands.Settings;
 
 namespace KvNode.Server.Hosting;
@@ -5,6 +6,23 @@ namespace KvNode.Server.Hosting;
 /// <summary>Fits the buffers of clients to the node's memory. A size that the operator has set stays, and gets a warning if it does not fit.</summary>
 internal static class ClientBuffers
 {
+    public const string NoSizeOrShare = "argument must be a memory or percent value";
+
+    /// <summary>A value of <c>maxmemory-clients</c> as CONFIG GET shows it: bytes, or a percentage of <c>maxmemory</c>. Null: it is neither.</summary>
+    public static string? Normalize(string text) => text switch
+    {
+        [.. var digits, '%'] when byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var percent) && percent <= 100 => $"{percent}%",
+        _ => MemorySize.TryParse(text, out var bytes) ? $"{bytes}" : null,
+    };
+
+    /// <param name="text">A result of <see cref="Normalize"/>.</param>
+    public static long BytesOf(string text, long maxMemoryBytes) => text is [.. var digits, '%']
+        ? maxMemoryBytes / 100 * long.Parse(digits, CultureInfo.InvariantCulture)
+        : long.Parse(text, CultureInfo.InvariantCulture);
+
+    /// <param name="wantedBytes">Of <c>maxmemory-clients</c>; 0: it is not set.</param>
+    public static long WithinMemory(long wantedBytes, MemoryPlan memory) => wantedBytes > 0 ? Math.Min(wantedBytes, memory.ClientBytes) : memory.ClientBytes;
+
     /// <param name="isSet">Tells whether a flag is set anywhere.</param>
     /// <param name="classes">Null: the node has no <c>client-output-buffer-limit</c>.</param>
     public static NodeOptions Fit(NodeOptions options, Func<string, bool> isSet, ClassLimits? classes)
@@ -35,7 +53,7 @@ internal static class ClientBuffers
         {
             QueryBufferBytes = query,
             OutputBufferBytes = output,
-            AllClientsBytes = options.AllClientsBytes > 0 ? Math.Min(options.AllClientsBytes, memory.ClientBytes) : memory.ClientBytes,
+            AllClientsBytes = WithinMemory(options.AllClientsBytes, memory),
             Warnings = [.. warnings],
         };
     }

@@ -19,14 +19,17 @@ internal sealed class CommandLine
     private readonly Option<bool> _version = new("--version");
     private readonly RootCommand _root = new();
     private readonly Func<string, string?> _environment;
+    private readonly SettingFiles _files;
     private readonly FlagSources _sources;
     private readonly FlagTable _flags;
     private readonly FlagSpelling _spelling;
 
     /// <param name="environment">Looks an environment variable up; null when it is not set.</param>
-    public CommandLine(Func<string, string?> environment)
+    /// <param name="files">Null: all files are read as they are.</param>
+    public CommandLine(Func<string, string?> environment, SettingFiles? files = null)
     {
         _environment = environment;
+        _files = files ?? new SettingFiles();
         _sources = new FlagSources(environment);
         _flags = new FlagTable(_sources);
         var servers = new ServerTools(environment);
@@ -66,7 +69,12 @@ internal sealed class CommandLine
     public Invocation Parse(string[] arguments)
     {
         var invocation = HelpRequests.Answer(arguments, this) ?? (arguments is [CliArguments.Name, .. var words] ? ParseCli(words) : Parse(arguments, cli: null));
-        return invocation is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, Pages) : invocation;
+        return invocation switch
+        {
+            Invocation.Refuse refuse => Suggestions.Refuse(refuse.Reason, arguments, Pages),
+            Invocation.RunNode run => new Invocation.RunNode(run.Options with { Line = new StartLine(arguments, _environment, _files) }),
+            _ => invocation,
+        };
     }
 
     private void FillRoot()
@@ -103,7 +111,8 @@ internal sealed class CommandLine
             var flags = Settings.Where(static setting => !RedisSettings.ReadsFlag(setting.Flag)).ToDictionary(static setting => setting.Flag[2..], StringComparer.Ordinal);
             var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word));
             var own = _spelling.Normalize(ofRedis.Rest);
-            _sources.File = ConfigFile.Read(ConfigFile.Find(own, _flags.Config.Flag, _environment(_flags.Config.Variable)), ofRedis, _environment, flags, out var problem);
+            var path = ConfigFile.Find(own, _flags.Config.Flag, _environment(_flags.Config.Variable));
+            _sources.File = ConfigFile.Read(path, ofRedis, _environment, _files, flags, out var problem);
             return Read(own, problem, cli);
         }
         catch (TextFileException wrong)

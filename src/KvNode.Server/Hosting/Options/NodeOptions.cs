@@ -30,7 +30,7 @@ internal enum FollowerReply
     Moved,
 }
 
-/// <summary>Everything a node is started with: parsed, checked (<see cref="Problem"/>) and never changed again.</summary>
+/// <summary>Everything a node is started with: parsed and checked (<see cref="Problem"/>). CONFIG SET makes changed copies.</summary>
 internal sealed record NodeOptions
 {
     /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
@@ -53,6 +53,12 @@ internal sealed record NodeOptions
     /// <summary>Further addresses of <c>--addr</c>.</summary>
     public IReadOnlyList<ListenAddress> ListenToo { get; init; } = [];
 
+    /// <summary>Redis's <c>port</c> beside its <c>tls-port</c>; 0: none.</summary>
+    public int PlainPort { get; init; }
+
+    /// <summary>The addresses of <see cref="PlainPort"/>. They serve clients without TLS, and no other node.</summary>
+    public ListenAddress[] PlainAddresses => PlainPort == 0 ? [] : [.. ListenToo.Prepend(Listen).Select(address => new ListenAddress(address.Host, PlainPort))];
+
     /// <summary><c>--unix-socket</c>; empty for none.</summary>
     public string UnixSocket { get; init; } = "";
 
@@ -74,7 +80,7 @@ internal sealed record NodeOptions
     /// <inheritdoc cref="Sessions.SessionSettings.PortsOfOneAddress"/>
     public int[] PortsOfOneAddress() =>
     [
-        .. new[] { Listen, Balancer, Http, SyncHttp }.OfType<ListenAddress>().Concat(ListenToo).GroupBy(static address => address.Port)
+        .. new[] { Listen, Balancer, Http, SyncHttp }.OfType<ListenAddress>().Concat(ListenToo).Concat(PlainAddresses).GroupBy(static address => address.Port)
             .Where(static port => port.Count() == 1 && !port.First().IsEveryAddress).Select(static port => port.Key),
     ];
 
@@ -83,6 +89,15 @@ internal sealed record NodeOptions
 
     /// <summary>The full path of the file before the flags, or of <c>--config</c>; empty for none.</summary>
     public string ConfigFile { get; init; } = "";
+
+    /// <summary><see cref="ConfigFile"/> has the defaults of a container image, so CONFIG REWRITE leaves it alone.</summary>
+    public bool HasOnlyDefaultsFile { get; init; }
+
+    /// <summary>Null unless the command line begins with <c>redis-server</c>.</summary>
+    public RedisProcessOptions? AsRedis { get; init; }
+
+    /// <summary>Null: no parser has made these options.</summary>
+    public StartLine? Line { get; init; }
 
     /// <summary><c>--http-config</c>.</summary>
     public HttpSettings HttpSettings { get; init; } = HttpSettings.Default;
@@ -180,6 +195,9 @@ internal sealed record NodeOptions
     /// <summary>The most bytes in the buffers of all clients: <c>maxmemory-clients</c>, or the share of the memory.</summary>
     public long AllClientsBytes { get; init; }
 
+    /// <summary>The value of <c>maxmemory-clients</c>.</summary>
+    public string AllClientsText { get; init; } = "0";
+
     /// <summary><c>--snapshots-keep</c>.</summary>
     public int SnapshotsKeep { get; init; }
 
@@ -232,6 +250,9 @@ internal sealed record NodeOptions
 
     /// <summary><c>--log-level</c>.</summary>
     public LogLevel LogLevel { get; init; }
+
+    /// <summary>The word by which CONFIG SET has chosen <see cref="LogLevel"/>; null: it has not.</summary>
+    public string? LogLevelWord { get; init; }
 
     /// <summary><c>--log-format</c>.</summary>
     public LogFormat LogFormat { get; init; }

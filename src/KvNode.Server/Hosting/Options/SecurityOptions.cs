@@ -107,7 +107,22 @@ internal sealed record SecurityOptions
         var secrets = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile).Forms
             : RefusesPeers || HasTlsForClientsOnly ? [RandomNumberGenerator.GetBytes(SecretRing.SecretBytesMin)]
             : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret).Forms;
-        return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? ReadTls() : null };
+        return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? LoadTls() : null };
+    }
+
+    /// <summary>Reads only the certificate, its key and the authorities.</summary>
+    /// <inheritdoc cref="Load" path="/exception"/>
+    public TlsMaterial LoadTls()
+    {
+        try
+        {
+            return TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret);
+        }
+        catch (CryptographicException e)
+        {
+            throw new SecurityFileException(
+                $"--tls-cert '{CertificateFile}', --tls-key '{KeyFile}', --tls-ca '{AuthorityFile}': {e.Message}", e);
+        }
     }
 
     /// <summary>Reads the file of the secret again, if there is one. A file that cannot be used changes nothing.</summary>
@@ -158,19 +173,6 @@ internal sealed record SecurityOptions
         catch (IOException e)
         {
             throw new IOException($"{flag}: {e.Message}", e);
-        }
-    }
-
-    private TlsMaterial ReadTls()
-    {
-        try
-        {
-            return TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret);
-        }
-        catch (CryptographicException e)
-        {
-            throw new SecurityFileException(
-                $"--tls-cert '{CertificateFile}', --tls-key '{KeyFile}', --tls-ca '{AuthorityFile}': {e.Message}", e);
         }
     }
 }

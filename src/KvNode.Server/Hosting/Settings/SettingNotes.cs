@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Raft.Identity;
@@ -15,7 +16,8 @@ internal sealed class SettingNotes
     private const string FileName = "config-applied";
     private const string Version = "version 2";
 
-    private readonly SortedDictionary<string, (string Hash, bool IsOfFile)> _notes = new(StringComparer.Ordinal);
+    // Any thread may read it, and one at a time may change it.
+    private readonly ConcurrentDictionary<string, (string Hash, bool IsOfFile)> _notes = new(StringComparer.Ordinal);
     private readonly string _directory;
     private string[] _saved;
 
@@ -50,14 +52,15 @@ internal sealed class SettingNotes
 
     public void Set(string name, string text, bool isOfFile) => _notes[name] = (HashOf(text), isOfFile);
 
-    public void Remove(string name) => _notes.Remove(name);
+    public void Remove(string name) => _notes.TryRemove(name, out _);
 
     /// <param name="evenIfEmpty">The next start must know that there was a file without such settings.</param>
     /// <exception cref="IOException">The file cannot be written.</exception>
     public void Save(bool evenIfEmpty)
     {
-        string[] lines = [Version, .. _notes.Select(static note => $"{(note.Value.IsOfFile ? "" : "--")}{note.Key} {note.Value.Hash}")];
-        if ((evenIfEmpty || _notes.Count > 0 || _saved.Length > 0) && !lines.SequenceEqual(_saved, StringComparer.Ordinal))
+        var sorted = _notes.ToArray().OrderBy(static note => note.Key, StringComparer.Ordinal);
+        string[] lines = [Version, .. sorted.Select(static note => $"{(note.Value.IsOfFile ? "" : "--")}{note.Key} {note.Value.Hash}")];
+        if ((evenIfEmpty || !_notes.IsEmpty || _saved.Length > 0) && !lines.SequenceEqual(_saved, StringComparer.Ordinal))
         {
             DurableFile.Replace(_directory, FileName, Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
             _saved = lines;

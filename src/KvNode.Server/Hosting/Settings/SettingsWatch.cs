@@ -20,7 +20,6 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
-    private readonly WantedSettings _wanted;
     private readonly SettingNotes _notes;
     private readonly Store _store;
     private readonly ClusterState _state;
@@ -28,6 +27,10 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private readonly NodeOptions _options;
     private readonly CancellationTokenSource _stop = new();
     private readonly TaskCompletionSource _firstStored = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // CONFIG REWRITE changes the notes and the wanted settings on its own thread.
+    private readonly Lock _noting = new();
+    private volatile WantedSettings _wanted;
 
     /// <summary>Call it before the engine starts.</summary>
     /// <exception cref="IOException">The notes cannot be read or written.</exception>
@@ -76,6 +79,26 @@ internal sealed class SettingsWatch : IAsyncDisposable
         }
 
         Settled = SettleAsync(engine, proposer);
+    }
+
+    /// <summary>CONFIG REWRITE has written the cluster's values into the file. The next start must not take them for changes of the operator's,
+    /// because it would set them again for the whole cluster.</summary>
+    /// <param name="next">As that start will find them. Its other differences are the operator's.</param>
+    /// <returns>The wanted settings from now on.</returns>
+    /// <exception cref="IOException">The notes cannot be written.</exception>
+    public WantedSettings NoteRewritten(WantedSettings next)
+    {
+        lock (_noting)
+        {
+            var written = ConfigRewrite.Rows.Select(static row => row.Name).Where(name => next.OfFiles?.Contains(name) == true).ToList();
+            var values = _wanted.Values.ToDictionary(StringComparer.Ordinal);
+            written.ForEach(name => values[name] = next.Values[name]);
+            var ofFiles = (_wanted.OfFiles ?? Enumerable.Empty<string>()).Where(static name => name != Source).Concat(written).ToHashSet(StringComparer.Ordinal);
+            ofFiles.UnionWith(next.OfFiles?.Where(static name => name == Source) ?? []);
+            _wanted = _wanted with { Values = values, Source = next.Source, OfFiles = ofFiles };
+            Note(name => name == Source || written.Contains(name));
+            return _wanted;
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -232,19 +255,22 @@ internal sealed class SettingsWatch : IAsyncDisposable
     /// <summary>Brings the notes of some settings up to date.</summary>
     private void Note(Func<string, bool> isDone)
     {
-        foreach (var name in _notes.Names.Union(_wanted.Values.Keys, StringComparer.Ordinal).Concat([Source, Password]).Where(isDone).ToList())
+        lock (_noting)
         {
-            if ((name == Source ? _wanted.Source?.Address : name == Password ? _wanted.Password : _wanted.Values.GetValueOrDefault(name)) is { } text)
+            foreach (var name in _notes.Names.Union(_wanted.Values.Keys, StringComparer.Ordinal).Concat([Source, Password]).Where(isDone).ToList())
             {
-                _notes.Set(name, text, IsOfFile(name));
+                if ((name == Source ? _wanted.Source?.Address : name == Password ? _wanted.Password : _wanted.Values.GetValueOrDefault(name)) is { } text)
+                {
+                    _notes.Set(name, text, IsOfFile(name));
+                }
+                else if (IsGone(name))
+                {
+                    _notes.Remove(name);
+                }
             }
-            else if (IsGone(name))
-            {
-                _notes.Remove(name);
-            }
-        }
 
-        _notes.Save(evenIfEmpty: _wanted.OfFiles is not null);
+            _notes.Save(evenIfEmpty: _wanted.OfFiles is not null);
+        }
     }
 
     private void Compare()

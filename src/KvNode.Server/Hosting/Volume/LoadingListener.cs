@@ -18,7 +18,7 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
     private const int CommandBytesMax = 64 * 1024;
 
     private readonly CancellationTokenSource _stop = new();
-    private ConnectionServer _server = null!;
+    private readonly List<ConnectionServer> _servers = [];
 
     // Client libraries know Redis's words.
     private static ReadOnlySpan<byte> Loading => "LOADING Redis is loading the dataset in memory"u8;
@@ -40,15 +40,29 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
         var tls = material is null ? null : new TlsConnections(material, log, peers: null) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         var room = new ConnectionLimiter(OpenFiles.ClientsAllowed(options.MaxClients, OpenFiles.Max(), options.Threads));
         var listener = new LoadingListener(progress);
-        listener._server = await ConnectionServer.StartAsync([.. endPoints], listener.ServeAsync, new SocketTransport(room, loops: 1, options.UnixSocketMode), tls);
-        return listener;
+        var transport = new SocketTransport(room, loops: 1, options.UnixSocketMode);
+        try
+        {
+            listener._servers.Add(await ConnectionServer.StartAsync([.. endPoints], listener.ServeAsync, transport, tls));
+            foreach (var address in options.PlainAddresses)
+            {
+                listener._servers.Add(await ConnectionServer.StartAsync([await address.ResolveAsync()], listener.ServeAsync, transport, tls: null));
+            }
+
+            return listener;
+        }
+        catch
+        {
+            await listener.DisposeAsync();
+            throw;
+        }
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
-        await _server.StopAsync(grace.Token);
+        await Task.WhenAll(_servers.Select(server => server.StopAsync(grace.Token)));
         _stop.Dispose();
     }
 

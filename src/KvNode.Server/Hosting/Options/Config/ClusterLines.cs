@@ -61,7 +61,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         return new WantedSettings(_values, SourceOf(lines.Last("replicaof", "slaveof"))) { OfFiles = lines.HasFile ? _ofFiles : null };
     }
 
-    private static ClusterSetting? RowOf(string name)
+    /// <returns>Null: no setting of the cluster has this name, or this alias.</returns>
+    public static ClusterSetting? RowOf(string name)
     {
         var own = name switch
         {
@@ -74,7 +75,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         return Rows.FirstOrDefault(row => row.Name == own);
     }
 
-    private static WantedSource? SourceOf(ConfigLine? line) => line?.Parts() switch
+    /// <returns>Null: there is no such line, or it says <c>no one</c>.</returns>
+    public static WantedSource? SourceOf(ConfigLine? line) => line?.Parts() switch
     {
         null => null,
         [var no, var one] when Ascii.EqualsIgnoreCase(no, "no") && Ascii.EqualsIgnoreCase(one, "one") => null,

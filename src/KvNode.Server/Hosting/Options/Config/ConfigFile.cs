@@ -27,11 +27,14 @@ internal sealed class ConfigFile
 
     private readonly RedisArguments _arguments;
 
-    private ConfigFile(ConfigLines lines, IReadOnlyDictionary<string, ISetting> flags, RedisArguments arguments)
+    // The file of --config has the defaults of a container image, and no operator has named it.
+    private readonly bool _hasDefaults;
+
+    private ConfigFile(ConfigLines lines, IReadOnlyDictionary<string, ISetting> flags, RedisArguments arguments, bool hasDefaults)
     {
-        (_lines, _arguments) = (lines, arguments);
+        (_lines, _arguments, _hasDefaults) = (lines, arguments, hasDefaults);
         _listening = new RedisListening(lines, arguments.NamesRedis, _warnings);
-        _redis = new RedisSettings(lines, _listening.HasTls, _warnings, flags.Keys);
+        _redis = new RedisSettings(lines, _listening.HasTls, _warnings, flags.Keys) { NamesRedis = arguments.NamesRedis };
         _hasOnlyFlags = !arguments.NamesRedis && lines.All.All(line => line.Origin != ConfigOrigin.File || flags.ContainsKey(line.Name));
         if (lines.HasFile && lines.All.All(static line => line.Origin != ConfigOrigin.File))
         {
@@ -73,9 +76,10 @@ internal sealed class ConfigFile
     /// <param name="flags">By their names without dashes.</param>
     /// <returns>Null if there are no such settings, or after the problem has been found.</returns>
     public static ConfigFile? Read(
-        string? path, RedisArguments arguments, Func<string, string?> environment, IReadOnlyDictionary<string, ISetting> flags, out string? problem)
+        string? path, RedisArguments arguments, Func<string, string?> environment, SettingFiles files, IReadOnlyDictionary<string, ISetting> flags, out string? problem)
     {
         problem = null;
+        var hasDefaults = arguments.NamesRedis && path is not null && path == environment(flags["config"].Variable);
         string[] paths = path is null ? arguments.Files : [path, .. arguments.Files];
         var later = ClusterLines.Rows.Select(static row => (row.Name, Variable: ISetting.VariableOf(row.Name)))
             .Where(one => environment(one.Variable) is { Length: > 0 })
@@ -83,7 +87,9 @@ internal sealed class ConfigFile
             .Concat(arguments.Lines).ToList();
         try
         {
-            return paths.Length + later.Count > 0 || arguments.NamesRedis ? new ConfigFile(ConfigLines.Read(paths, later), flags, arguments) : null;
+            return paths.Length + later.Count > 0 || arguments.NamesRedis
+                ? new ConfigFile(ConfigLines.Read(files, paths, later, hasDefaults), flags, arguments, hasDefaults)
+                : null;
         }
         catch (Exception e) when (e is TextFileException or IOException or UnauthorizedAccessException)
         {
@@ -115,9 +121,12 @@ internal sealed class ConfigFile
         }
 
         var hasRedisArguments = _lines.All.Any(static line => line.Origin == ConfigOrigin.Argument && !RedisSettings.ReadsFlag($"--{line.Name}"));
+        var named = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : null;
         options = options with
         {
-            ConfigFile = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : options.ConfigFile,
+            ConfigFile = named ?? options.ConfigFile,
+            HasOnlyDefaultsFile = named is null && _hasDefaults,
+            AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines) : null,
             RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],

@@ -6,14 +6,16 @@ namespace KvNode.Server.Hosting;
 internal sealed class ConfigLines
 {
     private readonly List<ConfigLine> _lines = [];
+    private readonly SettingFiles _source;
     private int _files;
 
     // Redis changes its working directory at each `dir`. The node does not, so that the paths of flags keep their meaning.
     private string _directory = "";
 
-    private ConfigLines()
-    {
-    }
+    // So many lines at the start are those of the file of defaults.
+    private int _defaults;
+
+    private ConfigLines(SettingFiles source) => _source = source;
 
     public IReadOnlyList<ConfigLine> All => _lines;
 
@@ -22,13 +24,14 @@ internal sealed class ConfigLines
     /// <summary>The directory that the <c>dir</c> lines lead to; empty without one.</summary>
     public string RedisDirectory => Path.TrimEndingDirectorySeparator(_directory);
 
+    /// <param name="beginsWithDefaults">The first file has the defaults of a container image.</param>
     /// <exception cref="TextFileException">A line is wrong, or an included file cannot be read.</exception>
     /// <exception cref="IOException">One of these files cannot be read.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read one of these files.</exception>
-    public static ConfigLines Read(IEnumerable<string> paths, IEnumerable<ConfigLine> later)
+    public static ConfigLines Read(SettingFiles source, IEnumerable<string> paths, IEnumerable<ConfigLine> later, bool beginsWithDefaults = false)
     {
-        var lines = new ConfigLines();
-        foreach (var path in paths)
+        var lines = new ConfigLines(source);
+        foreach (var (index, path) in paths.Index())
         {
             if (path.Length == 0)
             {
@@ -36,6 +39,10 @@ internal sealed class ConfigLines
             }
 
             lines.Add(path);
+            if (index == 0 && beginsWithDefaults)
+            {
+                lines._defaults = lines._lines.Count;
+            }
         }
 
         foreach (var line in later)
@@ -48,6 +55,9 @@ internal sealed class ConfigLines
 
     /// <summary>The last line with one of these names; null if there is none.</summary>
     public ConfigLine? Last(params string[] names) => _lines.FindLast(line => names.Contains(line.Name));
+
+    /// <summary>The line is a default of the container image, which its user has not written.</summary>
+    public bool IsDefault(ConfigLine line) => _lines.IndexOf(line) < _defaults;
 
     /// <summary>Makes a path of one of Redis's settings relative to <c>dir</c>. An empty path stays empty.</summary>
     public string Resolve(string path) => path.Length == 0 ? "" : Path.Combine(_directory, path);
@@ -70,7 +80,7 @@ internal sealed class ConfigLines
     private void Add(string path)
     {
         _files++;
-        foreach (var text in TextFile.Read(path, Limits.SettingsFileBytesMax).Lines)
+        foreach (var text in _source.Read(path).Lines)
         {
             if (!text.IsBlankOrComment && text.Text.Trim() is not ([] or ['#', ..]))
             {

@@ -17,6 +17,9 @@ internal sealed record RedisFiles
     /// <summary>The one that Redis would load comes first.</summary>
     public string[] Names => IsAppendOnly == false ? [DumpName, AppendDirectory, AppendName] : [AppendDirectory, AppendName, DumpName];
 
+    /// <summary>Servers that share a directory differ in these.</summary>
+    public string NamesText => $"dbfilename {DumpName}, appenddirname {AppendDirectory}, appendfilename {AppendName}";
+
     /// <summary>Null: nothing tells how that Redis was started.</summary>
     private bool? IsAppendOnly { get; init; }
 

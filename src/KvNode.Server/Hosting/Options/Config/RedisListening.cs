@@ -9,7 +9,8 @@ namespace KvNode.Server.Hosting;
 /// <param name="namesRedis">The command line begins with <c>redis-server</c>, so Redis's address is the default.</param>
 internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<string> warnings)
 {
-    private const int PortOfRedis = 6379;
+    public const int PortOfRedis = 6379;
+
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     private static readonly ValueParser<int> PortNumber = ValueParsers.Number(new Bounds(0, PortOfRedis, ushort.MaxValue));
@@ -18,6 +19,9 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
 
     /// <summary>The names of the lines over which <c>--addr</c> has won in <see cref="Addresses"/>.</summary>
     public IEnumerable<string> Overridden { get; private set; } = [];
+
+    /// <summary>The port without TLS beside <c>tls-port</c>, as <see cref="Addresses"/> has found it; 0: none.</summary>
+    private int PlainPort { get; set; }
 
     private int TlsPort => lines.Last("tls-port")?.Parse(PortNumber) ?? 0;
 
@@ -43,7 +47,12 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
         var port = plain?.Parse(PortNumber) ?? own?[0].Port ?? PortOfRedis;
         if (HasTls && port > 0 && port != TlsPort)
         {
-            warnings.Add($"A node with certificates serves only TLS: it listens on tls-port {TlsPort}, and has no plain port {port}");
+            // Redis would also open its default port. A node opens only one that somebody has asked for.
+            PlainPort = namesRedis && plain is not null && !lines.IsDefault(plain) ? port : 0;
+            if (PlainPort == 0)
+            {
+                warnings.Add($"The node listens only on tls-port {TlsPort}. A plain port {port} needs the word redis-server, and the setting port");
+            }
         }
 
         port = HasTls ? TlsPort : port;
@@ -84,8 +93,14 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
             throw lines.Last("tls-port")!.Error("tls-port needs tls-ca-cert-file, or tls-auth-clients no");
         }
 
+        if (PlainPort > 0 && options.IsClusterMode)
+        {
+            warnings.Add($"CLUSTER and redirects name tls-port {TlsPort}, also to the clients of port {PlainPort}");
+        }
+
         return options with
         {
+            PlainPort = PlainPort,
             Security = security with { MustClientsShowCertificate = mustShow, RefusesPeers = refusesPeers },
             UnixSocketMode = SocketMode() ?? options.UnixSocketMode,
         };

@@ -5,7 +5,7 @@ namespace KvNode.Server.Hosting;
 /// <summary>The names of settings that Redis or Valkey has and a node does not use. The list tells them from mistyped names.</summary>
 internal static class RedisNames
 {
-    // CONFIG GET * of Redis 7.0, Redis 8.8 and Valkey 9.1 gives most of them. The others are hidden or retired there.
+    // CONFIG GET * of Redis 7.0, Redis 8.8 and Valkey 9.1 gives most of them. The others are hidden or retired there, and the last lines are newer.
     private const string Text =
         """
         active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
@@ -42,6 +42,9 @@ internal static class RedisNames
         tls-client-key-file-pass tls-dh-params-file tls-key-file tls-key-file-pass tls-prefer-server-ciphers tls-protocols tls-replication
         tls-session-cache-size tls-session-cache-timeout tls-session-caching unixsocketgroup use-exit-on-panic
         vset-force-single-threaded-execution watchdog-period
+        backup-sealed-ttl backupdirname cluster-bus-port-protected-mode config-rewrite-source-aware hash-max-template-entries hash-min-template-entries
+        hash-rdb-load-max-template-entries hash-rdb-load-min-template-entries hash-rdb-load-template-disassembly-threshold preload-file
+        repl-compression repl-compression-max-latency tls-expected-peer-name
         """;
 
     private static readonly HashSet<string> Names =

@@ -32,6 +32,9 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     public static IEnumerable<string> AllNames => UsedNames.Concat(RedisNames.All);
 
+    /// <summary>The command line begins with <c>redis-server</c>, so the lines of <see cref="RedisProcessOptions"/> count.</summary>
+    public bool NamesRedis { get; init; }
+
     /// <summary>The names of the lines without an effect.</summary>
     public IReadOnlyList<string> Ignored => _ignored;
 
@@ -62,7 +65,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         {
             _users.Add(new UserLine(line.Source, line.Words()));
         }
-        else if (line.Name != "maxmemory-clients" && !RedisListening.Reads(line.Name))
+        else if (line.Name != "maxmemory-clients" && !RedisListening.Reads(line.Name) && !(NamesRedis && RedisProcessOptions.Names.Contains(line.Name)))
         {
             Ignore(line);
         }
@@ -105,6 +108,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         {
             Security = options.Security with { UserLines = _users, GrantsAllChannels = _cluster.Settings.GrantsAllChannels },
             AllClientsBytes = lines.Last("maxmemory-clients") is { } clients ? BytesOfClients(clients) : 0,
+            AllClientsText = lines.Last("maxmemory-clients") is { } share ? ClientBuffers.Normalize(share.Value())! : "0",
             Wanted = _cluster.Finish(),
         };
     }
@@ -130,6 +134,8 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         ("tls-ca-cert-dir", not "") => "put the certificates of the authorities into the file of tls-ca-cert-file",
         ("tls-auth-clients-user", not "off") => "a certificate does not log a client in, so the client would be the user default",
         ("bind-source-addr" or "socket-mark-id", not ("" or "0")) => "a firewall or route that depends on it would not apply",
+        ("tls-expected-peer-name", not "") => "a node checks that the certificate of another one names the host that it has called",
+        ("preload-file", not "") => "Redis would load that file in the place of its own. Give a new node the file by dbfilename or appenddirname, or copy it with kvnode sync",
         ("unixsocketgroup", not "") => "the socket belongs to the node's own group",
         _ => null,
     };
@@ -169,13 +175,9 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         return held;
     }
 
-    /// <summary>A size, or a percentage of <c>maxmemory</c>.</summary>
-    private long BytesOfClients(ConfigLine line) => line.Value() switch
-    {
-        [.. var digits, '%'] when byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var percent) && percent <= 100 =>
-            _cluster.Settings.MaxMemoryBytes / 100 * percent,
-        var text => MemorySize.TryParse(text, out var bytes) ? bytes : throw line.Error($"{line.Name}: argument must be a memory or percent value"),
-    };
+    private long BytesOfClients(ConfigLine line) => ClientBuffers.Normalize(line.Value()) is { } text
+        ? ClientBuffers.BytesOf(text, _cluster.Settings.MaxMemoryBytes)
+        : throw line.Error($"{line.Name}: {ClientBuffers.NoSizeOrShare}");
 
     private string? PathOf(ConfigLine line) => lines.Resolve(line.Value()) is { Length: > 0 } path ? path : null;
 
@@ -221,8 +223,9 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         "loadmodule" when value.Contains("rejson.so", StringComparison.Ordinal) => "the commands of JSON are built in",
         "loadmodule" => "the module's commands do not exist",
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
-        "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground",
-        "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error",
+        "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground, unless its command line begins with redis-server",
+        "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error, unless its command line begins with redis-server",
+        "stream-idmp-duration" or "stream-idmp-maxsize" when value != "100" => "only XCFGSET changes the default of 100",
         "tls-cert-file" when value != "" => "as in Redis, it needs tls-port",
         _ => null,
     };

@@ -20,7 +20,7 @@ internal static class RedisDirectives
         new("--dbfilename", "NAME", "The RDB file that a new node loads."),
         new("--maxmemory-clients", "SIZE", "Total size of all client buffers, or a percentage of `--maxmemory`."),
         new("--unixsocketperm", "MODE", "Permissions of the Unix socket, in octal."),
-        new("--tls-port", "PORT", "Port for TLS. The node then has no plain port."),
+        new("--tls-port", "PORT", "Port for TLS. After the word `redis-server`, `--port` adds a plain port."),
         new("--tls-auth-clients", "yes|no|optional", "Whether clients of `--tls-port` need certificates."),
         new("--tls-cluster", "yes|no", "With `yes`, the node refuses to start without `--tls-port`."),
         new("--tls-cert-file", "FILE", "The certificate for `--tls-port`."),

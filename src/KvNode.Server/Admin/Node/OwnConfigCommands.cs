@@ -1,0 +1,88 @@
+using System.Text;
+using System.Text.Unicode;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The parts of CONFIG that concern one node: CONFIG REWRITE, and a CONFIG SET that names one of <see cref="IOwnSettings.Names"/>.</summary>
+/// <remarks>Such a CONFIG SET needs no leader, unless it also names settings of the cluster. These go to the log as a CONFIG SET of their own.</remarks>
+internal static class OwnConfigCommands
+{
+    public const string NoFile = "The server is running without a config file";
+
+    public static bool NamesOwnSetting(CommandArgs args)
+    {
+        for (var i = 2; i < args.Count; i += 2)
+        {
+            if (OwnNameOf(args[i]) is not null)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    public static async ValueTask SetAsync(AsyncContext cx)
+    {
+        if (cx.Args.Length % 2 != 0)
+        {
+            cx.Reply.Error(RespError.Syntax);
+            return;
+        }
+
+        var pairs = cx.Args[2..].Chunk(2).ToLookup(static pair => OwnNameOf(pair[0]) is not null);
+        byte[][] ofCluster = [.. pairs[false].SelectMany(static pair => pair)];
+        var answer = "+OK\r\n"u8.ToArray();
+        try
+        {
+            KeyValuePair<string, string>[] own = [.. pairs[true].Select(TextOf)];
+            await (cx.Node.Part<IOwnSettings>() ?? throw new SettingRefusedException(own[0].Key, "can't set immutable config")).ChangeAsync(own, ChangeClusterAsync);
+            cx.Reply.Raw(answer);
+        }
+        catch (SettingRefusedException refused)
+        {
+            RespError.SettingRefused(cx.Reply, refused.Name, refused.Message);
+        }
+
+        async Task<bool> ChangeClusterAsync()
+        {
+            answer = ofCluster.Length == 0 ? answer : await cx.RunAsync([cx.Args[0], cx.Args[1], .. ofCluster]);
+            return answer is [(byte)'+', ..];
+        }
+    }
+
+    public static async ValueTask RewriteAsync(AsyncContext cx)
+    {
+        if ((cx.Node.Part<IOwnSettings>() is { } settings ? await settings.RewriteAsync() : NoFile) is { } problem)
+        {
+            RespError.Because(cx.Reply, problem);
+        }
+        else
+        {
+            cx.Reply.Ok();
+        }
+    }
+
+    private static string? OwnNameOf(ReadOnlySpan<byte> word)
+    {
+        foreach (var name in IOwnSettings.Names)
+        {
+            if (Ascii.EqualsIgnoreCase(word, name))
+            {
+                return name;
+            }
+        }
+
+        return null;
+    }
+
+    private static KeyValuePair<string, string> TextOf(byte[][] pair)
+    {
+        var name = OwnNameOf(pair[0])!;
+        return pair[1].Length <= Commands.CommandLimits.SettingTextMax && Utf8.IsValid(pair[1]) && !pair[1].AsSpan().ContainsAnyInRange((byte)0, (byte)0x1F)
+            ? KeyValuePair.Create(name, Encoding.UTF8.GetString(pair[1]))
+            : throw new SettingRefusedException(name, "argument must be one short line of UTF-8");
+    }
+}

@@ -1,0 +1,7 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>The parts of a <see cref="NodeRunner"/> that each of its nodes uses.</summary>
+/// <param name="RequestStop">Asks the runner to dispose the node; for SHUTDOWN.</param>
+/// <param name="Stopping">Its completion ends a load of Redis's files.</param>
+/// <param name="Fatal">The handler of fatal errors.</param>
+internal sealed record NodeOwner(LogFilter Log, SettingChanges Changes, Action RequestStop, Task Stopping, Action<Exception> Fatal);

@@ -1,0 +1,171 @@
+using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Users;
+using KvNode.Server.Admin;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>One CONFIG REWRITE: decides which lines of a node's file change. A line whose value still holds stays as it was typed.</summary>
+/// <remarks>The file is the way back to Redis. So it gets no new line for a setting that Redis 7.0 lacks; the cluster keeps those by itself.
+/// Each member throws a <see cref="TextFileException"/> if somebody has made the file unusable since the start.</remarks>
+internal sealed class ConfigRewrite
+{
+    // Redis 7.4 refuses more.
+    private const int SamplesMax = 64;
+
+    /// <summary>The settings of the cluster that Redis 7.0 has too.</summary>
+    private static readonly string[] OfRedis =
+    [
+        "maxmemory", "maxmemory-policy", "slowlog-log-slower-than", "slowlog-max-len", "latency-monitor-threshold", "latency-tracking",
+        "latency-tracking-info-percentiles", "acllog-max-len", "tracking-table-max-keys", "repl-backlog-size", "timeout", "tcp-keepalive", ClassLimits.Name,
+        "notify-keyspace-events", "acl-pubsub-default", "masteruser", "masterauth", "tls-replication",
+    ];
+
+    private readonly string _path;
+    private readonly StartLine _start;
+    private readonly ConfigLines _lines;
+    private readonly ConfigText _text;
+    private readonly NodeOptions _before;
+
+    public ConfigRewrite(string path, StartLine start)
+    {
+        (_path, _start) = (path, start);
+        var bytes = TextFile.ReadBytes(path, Limits.SettingsFileBytesMax);
+        _before = Parse(bytes);
+        _lines = ConfigLines.Read(start.Files.With(path, bytes), [path], []);
+        _text = new ConfigText(TextFile.Parse(path, bytes));
+    }
+
+    /// <summary>The settings of the cluster that a rewrite brings up to date.</summary>
+    public static IEnumerable<ClusterSetting> Rows => ClusterLines.Rows.Where(static row => !row.IsAlias && !row.IsImmutable);
+
+    /// <param name="changed">The settings that CONFIG SET has named.</param>
+    public void PutOfNode(NodeOptions options, IEnumerable<LiveSetting> changed)
+    {
+        var shown = NodeSettings.Of(options).ToDictionary(StringComparer.Ordinal);
+        foreach (var setting in changed.Where(static setting => setting.Name != "appendfsync"))
+        {
+            var old = Find(line => setting.Names.Contains(line.Name));
+
+            // Redis's names of the TLS files count only beside tls-port.
+            var name = setting.IsTlsFile && old is [.., var last] ? last.Name : setting.Name;
+
+            // Only Valkey has a zone, and Redis 7.0 lacks the level nothing.
+            var value = (name, shown[setting.Name]) is ("loglevel", "nothing") && old is [] ? "warning" : shown[setting.Name];
+            if (old is not [] || name != "availability-zone")
+            {
+                _text.Replace(old, $"{name} {ConfigText.Quote(Encoding.UTF8.GetBytes(value))}");
+            }
+        }
+    }
+
+    public void PutOfCluster(ClusterSettings settings)
+    {
+        var inFile = new ClusterLines(_lines, warnings: []);
+        Find(static line => ClusterLines.Reads(line.Name)).ForEach(inFile.Add);
+        foreach (var row in Rows.Where(row => row.TextOf(settings) != row.TextOf(inFile.Settings)))
+        {
+            var old = Find(line => ClusterLines.RowOf(line.Name)?.Name == row.Name);
+            if (old is not [] || OfRedis.Contains(row.Name))
+            {
+                _text.Replace(old, LinesOf(row.Name, row.Name == ClassLimits.Name ? $"{settings.OutputLimits}" : row.TextOf(settings)));
+            }
+        }
+
+        // In a file, these are flags of the node.
+        PutIfSet("timeout", $"{settings.IdleSeconds}");
+        PutIfSet("tcp-keepalive", $"{settings.KeepAliveSeconds}");
+
+        // With another appendonly, Redis would look for other files, and start empty.
+        foreach (var (name, value) in settings.Idle.Where(static idle => idle.Key != "appendonly").OrderBy(static idle => idle.Key, StringComparer.Ordinal))
+        {
+            var isRefused = name.StartsWith("set-max-listpack-", StringComparison.Ordinal) ? _lines.Last(name) is null
+                : name == "maxmemory-samples" && long.TryParse(value, System.Globalization.CultureInfo.InvariantCulture, out var samples) && samples > SamplesMax;
+            if (!isRefused)
+            {
+                Put(name, value);
+            }
+        }
+    }
+
+    /// <param name="address">Of the Redis that the cluster follows; null: none.</param>
+    public void PutSource(string? address)
+    {
+        var old = Find(static line => line.Name is "replicaof" or "slaveof");
+        if (ClusterLines.SourceOf(old.LastOrDefault())?.Address == address)
+        {
+            return;
+        }
+
+        if (address is not null)
+        {
+            var (host, port) = ClusterCommands.Split(address);
+            _text.Replace(old, $"replicaof {host} {port}");
+        }
+        else
+        {
+            _text.Replace(old, old.TrueForAll(_text.Has) ? [] : ["replicaof no one"]);
+        }
+    }
+
+    /// <summary>The cluster has only the hash of a password, which Redis would not take from <c>requirepass</c>. A line for the user takes its place.</summary>
+    public void PutPassword(UserRights ofDefault)
+    {
+        var old = Find(static line => line.Name == "requirepass" || (line.Name == "user" && line.Words() is [var name, ..] && name.AsSpan().SequenceEqual("default"u8)));
+        var security = _before.Security;
+        var isElsewhere = security.UserFile.Length > 0 || !old.TrueForAll(_text.Has) || (security.Password.Length > 0 && security.Password != _lines.Last("requirepass")?.Value())
+            || _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 } || _start.Arguments.Any(static word => word.Contains("-requirepass", StringComparison.Ordinal));
+        if (!isElsewhere && !FirstUsers.Read(security).HasPasswordsOf(ofDefault))
+        {
+            var rules = ofDefault.Written.Split(' ').Select(static rule => PasswordHash.IsRule(rule) ? rule : ConfigText.Quote(Encoding.Latin1.GetBytes(rule)));
+            _text.Replace(old, $"user default {string.Join(' ', rules)}");
+        }
+    }
+
+    /// <summary>Replaces the file in one step, unless the node could not start with the new one.</summary>
+    /// <returns>The settings of the cluster as the next start will find them.</returns>
+    public WantedSettings Write()
+    {
+        var bytes = _text.ToBytes();
+        var after = Parse(bytes);
+        _ = FirstUsers.Read(after.Security);
+        FileReplacement.Write(_path, bytes);
+        return after.Wanted;
+    }
+
+    /// <param name="value">In Latin-1 characters, as the cluster keeps it.</param>
+    private static string[] LinesOf(string name, string value) => (name, value) switch
+    {
+        (_, "") => [$"{name} \"\""],
+        (ClassLimits.Name, _) => [.. value.Split(' ').Chunk(4).Select(words => $"{name} {string.Join(' ', words)}")],
+        ("save", _) => [.. value.Split(' ').Chunk(2).Select(words => $"{name} {string.Join(' ', words)}")],
+        ("latency-tracking-info-percentiles", _) => [$"{name} {value}"],
+        _ => [$"{name} {ConfigText.Quote(Encoding.Latin1.GetBytes(value))}"],
+    };
+
+    private List<ConfigLine> Find(Func<ConfigLine, bool> isMeant) => [.. _lines.All.Where(isMeant)];
+
+    private void PutIfSet(string name, string value)
+    {
+        if (value.Length > 0)
+        {
+            Put(name, value);
+        }
+    }
+
+    private void Put(string name, string value)
+    {
+        var old = Find(line => line.Name == name);
+        if (old is [] || string.Join(' ', old.SelectMany(static line => line.Parts())) != value)
+        {
+            _text.Replace(old, LinesOf(name, value));
+        }
+    }
+
+    private NodeOptions Parse(byte[] bytes) => _start.ParseWith(_path, bytes) switch
+    {
+        Invocation.RunNode run => run.Options,
+        var other => throw new TextFileException($"the node would not start with it: {(other as Invocation.Refuse)?.Reason}"),
+    };
+}

@@ -1,0 +1,144 @@
+using KvNode.Testing;
+
+namespace KvNode.Conformance;
+
+/// <summary>CONFIG SET of a node's own settings, and CONFIG REWRITE. A test with the parameter <c>isRedis</c> shows that Redis 8.8 does the same.</summary>
+public sealed class ConfigChangeTests
+{
+    [Fact]
+    public void RepliesAreThoseOfRedis()
+    {
+        string[] commands =
+        [
+            "CONFIG REWRITE", "CONFIG SET maxclients 100", "CONFIG GET maxclients", "CONFIG SET maxclients x", "CONFIG SET maxclients 5 MAXCLIENTS 6 x",
+            "CONFIG SET maxclients 7 maxmemory x", "CONFIG SET maxclients 7 nothing 1", "CONFIG SET maxclients x maxmemory 1gb", "CONFIG SET maxclients 7 databases 1",
+            "CONFIG GET maxclients", "CONFIG GET maxmemory", "CONFIG SET maxmemory 1gb maxclients 8", "CONFIG GET maxclients", "CONFIG GET maxmemory",
+            "CONFIG SET loglevel WARNING", "CONFIG GET loglevel", "CONFIG SET loglevel notice", "CONFIG GET loglevel", "CONFIG SET loglevel loud",
+            "CONFIG SET protected-mode no", "CONFIG GET protected-mode", "CONFIG SET protected-mode 1", "CONFIG SET appendfsync always", "CONFIG SET appendfsync x",
+            "CONFIG GET maxmemory-clients", "CONFIG SET maxmemory-clients 10%", "CONFIG GET maxmemory-clients", "CONFIG SET maxmemory-clients 20mb", "CONFIG GET maxmemory-clients",
+            "CONFIG SET slave-priority 7", "CONFIG GET replica-priority", "CONFIG SET proto-max-bulk-len 2mb client-query-buffer-limit 8mb", "CONFIG GET proto-max-bulk-len",
+            "MULTI", "CONFIG SET maxclients 9", "INCR n", "EXEC", "CONFIG GET maxclients",
+            "ACL SETUSER reader on nopass +@all -config|set", "ACL SETUSER admin on nopass +config|set", "AUTH reader x", "CONFIG SET maxclients 10", "CONFIG GET maxclients",
+            "AUTH admin x", "CONFIG SET maxclients 11 maxmemory 2gb",
+        ];
+        using var ours = new RedisLine(isRedis: false);
+        using var theirs = new RedisLine(isRedis: true);
+        using var node = ours.Start();
+        using var redis = theirs.Start("--save", "");
+        using var ofNode = new RespClient(ours.Port, RedisLine.Patience);
+        using var ofRedis = new RespClient(theirs.Port, RedisLine.Patience);
+        Assert.All(commands, command => Assert.Equal((command, Ask(ofRedis, command)), (command, Ask(ofNode, command))));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void NewLimitsHoldAtOnce(bool isRedis)
+    {
+        using var line = new RedisLine(isRedis);
+        using var server = line.Start("--maxclients", "1", "--save", "");
+        using var first = new RespClient(line.Port, RedisLine.Patience);
+        Assert.Equal("+OK", first.Text("CONFIG", "SET", "maxclients", "300"));
+        var others = Enumerable.Range(0, 299).Select(_ => new RespClient(line.Port, RedisLine.Patience)).ToList();
+        try
+        {
+            Assert.All(others, static client => Assert.Equal("+PONG", client.Text("PING")));
+            Assert.Equal("-ERR max number of clients reached", line.Ask("PING"));
+            Assert.Equal("+OK", first.Text("CONFIG", "SET", "proto-max-bulk-len", "1mb"));
+            Assert.StartsWith("-ERR", others[0].Text("SETRANGE", "k", "600000000", "x"), StringComparison.Ordinal);
+            if (!isRedis)
+            {
+                // Redis closes the connection in the middle of this command.
+                var value = new string('x', 2 << 20);
+                Assert.StartsWith("-ERR value is larger", others[0].Text("SET", "k", value), StringComparison.Ordinal);
+                Assert.Equal(("+OK", "+OK"), (first.Text("CONFIG", "SET", "proto-max-bulk-len", "3mb"), others[0].Text("SET", "k", value)));
+            }
+        }
+        finally
+        {
+            others.ForEach(static client => client.Dispose());
+        }
+    }
+
+    [Fact]
+    public void TheLogFollowsItsLevel()
+    {
+        using var line = new RedisLine(isRedis: false);
+        using var node = line.Start();
+        Assert.Equal("+OK", line.Ask("CONFIG", "SET", "loglevel", "warning", "maxclients", "50"));
+        Assert.Equal("+OK", line.Ask("CONFIG", "SET", "loglevel", "notice", "replica-priority", "5"));
+        Assert.DoesNotContain("loglevel, maxclients", node.LogWith("loglevel, replica-priority"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(Oracle.Redis8)]
+    public void ARewrittenFileKeepsItsCommentsAndStartsRedis(Oracle oracle)
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        var head = $"# Caches\r\nbind 127.0.0.1\r\nport {line.Port}\r\ndir ./\r\nrepl-backlog-size 2MB\r\n\r\n# the limit\r\n";
+        File.WriteAllText(line.Directory.Sub("more.conf"), "slowlog-max-len 5\n");
+        File.WriteAllText(file, head + "maxmemory 1gb\r\nsave 900 1\r\nsave 60 5\r\nmaxmemory 2gb\r\nrequirepass old\r\ninclude more.conf");
+        string[] changes =
+        [
+            "maxmemory", "3221225472", "slowlog-max-len", "6", "maxclients", "77", "masterauth", "a \"b\" #\\", "notify-keyspace-events", "xE", "timeout", "900", "save", "10 1 20 2",
+            "latency-tracking-info-percentiles", "50 90", "client-output-buffer-limit", "normal 0 0 0 slave 268435456 67108864 60 pubsub 3000000 2000000 1",
+        ];
+        using (var node = RedisLine.WhenReady(line.Spawn("redis.conf")))
+        using (var client = new RespClient(line.Port, RedisLine.Patience))
+        {
+            Assert.Equal("+OK", client.Text("AUTH", "old"));
+            Assert.Equal("+OK", client.Text(["CONFIG", "SET", .. changes, "requirepass", "new", "work-budget", "6000", "appendonly", "yes", "availability-zone", "a"]));
+            Assert.Equal("+OK", client.Text("CONFIG", "REWRITE"));
+            var text = File.ReadAllText(file);
+            Assert.StartsWith(head + "save 10 1\r\nsave 20 2\r\nmaxmemory 3221225472\r\nuser default on ", text, StringComparison.Ordinal);
+            Assert.DoesNotMatch("work-budget|appendonly|availability-zone|requirepass", text);
+            Assert.Equal(("+OK", text), (client.Text("CONFIG", "REWRITE"), File.ReadAllText(file)));
+        }
+
+        var start = new ChildStart { Program = RedisProcess.ProgramOf(oracle), Arguments = [file], WorkingDirectory = line.Directory.Path };
+        using var redis = RedisLine.WhenReady(new ChildProcess(start));
+        using var later = new RespClient(line.Port, RedisLine.Patience);
+        Assert.Equal("+OK", later.Text("AUTH", "new"));
+        Assert.All(changes.Chunk(2), pair => Assert.Equal(pair[1], later.Call("CONFIG", "GET", pair[0])[1].Text));
+    }
+
+    [Fact]
+    public void TheNextStartDoesNotSetTheWrittenValuesAgain()
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        File.WriteAllText(file, $"bind 127.0.0.1\nport {line.Port}\nmaxmemory 1gb\nwork-budget 6000\nreplicaof 127.0.0.1 {Ports.Free()}\n");
+        using (RedisLine.WhenReady(line.Spawn("redis.conf")))
+        {
+            Assert.Equal("+OK", line.Ask("REPLICAOF", "NO", "ONE"));
+            Assert.Equal("+OK", line.Ask("CONFIG", "SET", "maxmemory", "2gb", "work-budget", "7000", "slowlog-max-len", "5", "maxclients", "50"));
+            File.AppendAllText(file, "databases 20\n");
+            Assert.Equal("+OK", line.Ask("CONFIG", "REWRITE"));
+            Assert.Equal("+OK", line.Ask("CONFIG", "SET", "maxmemory", "3gb", "work-budget", "8000", "slowlog-max-len", "6", "maxclients", "60"));
+        }
+
+        Assert.EndsWith("work-budget 7000\ndatabases 20\n# Generated by CONFIG REWRITE\nmaxclients 50\nslowlog-max-len 5\n", File.ReadAllText(file), StringComparison.Ordinal);
+        using var again = RedisLine.WhenReady(line.Spawn("redis.conf"));
+        using var client = new RespClient(line.Port, RedisLine.Patience);
+        string[] names = ["maxmemory", "work-budget", "slowlog-max-len", "maxclients", "databases"];
+        Assert.Equal("3221225472 8000 6 50 20", string.Join(' ', names.Select(name => client.Call("CONFIG", "GET", name)[1].Text)));
+    }
+
+    [Fact]
+    public void ARewriteThatCannotBeDoneSaysSoAndChangesNothing()
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        File.WriteAllText(file, $"bind 127.0.0.1\nport {line.Port}\n");
+        using var node = RedisLine.WhenReady(line.Spawn("redis.conf"));
+        File.WriteAllText(file, "maxmemroy 1gb\n");
+        Assert.StartsWith("-ERR Rewriting config file: the node would not start", line.Ask("CONFIG", "REWRITE"), StringComparison.Ordinal);
+        Assert.Equal("maxmemroy 1gb\n", File.ReadAllText(file));
+        File.Delete(file);
+        Assert.StartsWith("-ERR Rewriting config file: ", line.Ask("CONFIG", "REWRITE"), StringComparison.Ordinal);
+    }
+
+    private static string Ask(RespClient client, string command) => client.Text([.. command.Split(' ').Select(static word => (RespArgument)word)]);
+}
