@@ -51,7 +51,8 @@ need_npm_packages() {
     mkdir -p "$target"
     if ! cmp -s "$scripts/package-lock.json" "$target/node_modules/complete"; then
         cp "$scripts/package.json" "$scripts/package-lock.json" "$target"
-        quietly npm ci --prefix "$target" --no-audit --no-fund || die 69 "npm could not install the libraries (see above)"
+        # redis-memory-server would download and compile Redis.
+        REDISMS_DISABLE_POSTINSTALL=1 quietly npm ci --prefix "$target" --no-audit --no-fund || die 69 "npm could not install the libraries (see above)"
         cp "$scripts/package-lock.json" "$target/node_modules/complete"
     fi
 }

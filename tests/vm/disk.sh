@@ -54,7 +54,7 @@ END
 
 # Under emulation each service costs seconds. Docker starts at the first use of its socket.
 trim() {
-    inside systemctl disable ssh.service docker.service containerd.service e2scrub_reap.service
+    inside systemctl disable ssh.service docker.service containerd.service e2scrub_reap.service redis-server.service
     inside systemctl mask timers.target getty.target ldconfig.service systemd-journal-catalog-update.service systemd-logind.service modprobe@.service
     inside apt-get clean
     rm -r "$tree"/{usr/sbin/policy-rc.d,etc/apt/sources.list,usr/lib/systemd/system-generators/*,var/lib/apt/lists/*_*}
@@ -64,7 +64,7 @@ trim() {
 }
 
 make_base
-add_packages systemd-sysv dbus kmod docker.io iptables iproute2 procps openssh-server curl
+add_packages systemd-sysv dbus kmod docker.io iptables iproute2 procps openssh-server curl redis-server
 add_kernel
 add_login
 trim

@@ -70,6 +70,17 @@ share_package() {
     rm -r share/package
 }
 
+# Debian's Node.js is too old for Testcontainers.
+share_node() {
+    local target=share/testcontainers
+    need_oracle NODEJS nodejs 20 node || die 69 "Node.js 20 is missing: install micromamba"
+    mkdir -p $target/{bin,lib}
+    cp "$NODEJS" $target/bin
+    ldd "$NODEJS" | awk -v own="$(dirname "$(dirname "$NODEJS")")" 'index($3, own) == 1 { print $3 }' | xargs cp --target-directory $target/lib
+    cp "$here"/testcontainers/* $target
+    PATH=$(dirname "$NODEJS"):$PATH quietly npm ci --prefix $target --ignore-scripts --omit=optional --no-audit --no-fund
+}
+
 # All checkouts share the disk until its recipe changes.
 need_disk() (
     recipe=$(cat "$here"/{disk.sh,provision.sh,redis/*} | sha256sum)
@@ -106,6 +117,7 @@ case ${1:-} in
     start)
         prepare
         share_package
+        share_node
         boot /sbin/init on
         ;;
     bare)

@@ -10,7 +10,7 @@ source tests/report.sh
 
 results=$root/artifacts/vm/test
 export KVNODE_GUEST=$results/guest
-all_parts=(service compose image switch power)
+all_parts=(service debian compose image switch testcontainers power)
 part_seconds_max=3600
 
 # The parts share one boot, and with it the images. The power cuts boot guests of their own.
