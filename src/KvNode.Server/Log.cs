@@ -286,6 +286,9 @@ internal static partial class Log
     [LoggerMessage(1184, LogLevel.Information, "Replaying the log. Clients get -LOADING meanwhile")]
     public static partial void Replaying(ILogger logger);
 
+    [LoggerMessage(5999, LogLevel.Information, "No client has ever written to this node, so it begins anew with '{Path}'")]
+    public static partial void UnusedStateDropped(ILogger logger, string path);
+
     [LoggerMessage(5900, LogLevel.Information, "Loading the keys of a Redis from '{Path}'. Clients get -LOADING meanwhile")]
     public static partial void LoadingRedisFiles(ILogger logger, string path);
 

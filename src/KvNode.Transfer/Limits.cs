@@ -47,6 +47,9 @@ internal static class TransferLimits
     /// <summary>A longer collection of a source is stored in pieces.</summary>
     public const int SourcePieceBytes = 64 * KiB;
 
+    /// <summary>A sync sends the entries of a longer stream as commands, and keeps them in a temporary file until then.</summary>
+    public const int SyncWholeStreamBytesMax = 8 * 1024 * KiB;
+
     /// <summary>Commands that another server gets from <c>kvnode sync</c> in one transaction; one of any length always.</summary>
     public const int SyncBatchBytes = 256 * KiB;
 

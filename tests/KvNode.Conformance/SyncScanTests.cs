@@ -57,7 +57,7 @@ public sealed class SyncScanTests : IDisposable
         Run(source.Port, "ACL SETUSER app on >secret ~* +@read +ping +select -dump -memory -pexpiretime; SELECT 9; SET far 1");
         string[] sync = ["sync", $"redis://app:secret@{Address(source)}", Address(target), "--once"];
         var text = Program(74, sync);
-        Assert.Matches("stream: \"log\": .* refuses DUMP: NOPERM.*--skip-unknown leaves it out\nthe target may have a part", text);
+        Assert.Matches("stream: \"log\": .* refuses DUMP: NOPERM.*--skip-unknown leaves it out, so .* differs.*\nthe target may have a part", text);
         Assert.Contains("if the source has functions, they are not copied", text, StringComparison.Ordinal);
 
         LoadLibrary(source);

@@ -30,8 +30,19 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     private RdbEncoding? _encoding;
     private long _unitsLeft;
 
+    // Null: no stream is being read in pieces.
+    private IEnumerator<StreamPiece>? _streamPieces;
+
     /// <summary>Values that this program does not have come as they are. Otherwise only their keys come, in bounded memory.</summary>
     public bool CopiesUnknown { get; init; }
+
+    /// <summary>Streams come as <see cref="StreamPiece"/>s, which are no payloads. Otherwise each stream comes whole.</summary>
+    public bool SplitsStreams { get; init; }
+
+    /// <summary>While it <see cref="RdbNodeSpool.HasNodes"/>, they are those of the stream in hand, and <see cref="Value"/> has none. The file disposes it.</summary>
+    public RdbNodeSpool? Spool { get; init; }
+
+    public StreamPiece StreamPiece { get; private set; }
 
     /// <summary>A value or a piece that is longer in the file ends the reading with a <see cref="ReplyTooLargeException"/>.</summary>
     public int ValueBytesMax
@@ -66,7 +77,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     public bool IsFurtherPiece { get; private set; }
 
     /// <summary>Further elements of this key follow.</summary>
-    public bool HasFurtherPieces => _unitsLeft > 0;
+    public bool HasFurtherPieces => _unitsLeft > 0 || StreamPiece is not (StreamPiece.None or StreamPiece.End);
 
     /// <summary>Milliseconds since 1970; 0: never.</summary>
     public long ExpireAtMs { get; private set; }
@@ -84,6 +95,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         _body.Dispose();
         _raw.Dispose();
         _scratch.Dispose();
+        _streamPieces?.Dispose();
+        Spool?.Dispose();
     }
 
     /// <summary>Reads the beginning.</summary>
@@ -122,7 +135,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 
     private bool ReadNext()
     {
-        IsFurtherPiece = _unitsLeft > 0;
+        IsFurtherPiece = HasFurtherPieces;
         if (IsFurtherPiece)
         {
             ReadPiece();
@@ -130,6 +143,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
 
         (ExpireAtMs, IsLibrary, UnknownType) = (0, false, null);
+        (StreamPiece, _streamPieces) = (StreamPiece.None, null);
+        Spool?.Clear();
         while (true)
         {
             var part = input.ReadByte();
@@ -256,6 +271,10 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             case RdbForm.TimedFields:
                 ReadTimedFields();
                 break;
+            case RdbForm.Stream when SplitsStreams:
+                _streamPieces = new RdbStreamPieces(this, input, _value, _body, pieceBytes).Read().GetEnumerator();
+                ReadPiece();
+                break;
             case RdbForm.Stream:
                 CopyStream();
                 break;
@@ -285,6 +304,13 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     /// <summary>Copies elements of a collection until they are enough, with their number before them.</summary>
     private void ReadPiece()
     {
+        if (_streamPieces is not null)
+        {
+            _ = _streamPieces.MoveNext();
+            StreamPiece = _streamPieces.Current;
+            return;
+        }
+
         _body.Reset();
         var units = 0L;
         for (; _unitsLeft > 0 && _body.Length < pieceBytes; units++, _unitsLeft--)
@@ -326,12 +352,46 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
     }
 
-    private void CopyStream()
+    private void CopyNodes()
     {
         for (var nodes = CopyLength(_value); nodes > 0; nodes--)
         {
             CopyString(_value);
             CopyString(_value);
+        }
+    }
+
+    private void CopyOrSpoolNodes(RdbNodeSpool spool)
+    {
+        _body.Reset();
+        var count = 0L;
+        for (var left = ReadLength(); left > 0; left--)
+        {
+            CopyString(_body);
+            CopyString(_body);
+            count++;
+            var isFull = spool.HasNodes ? _body.Length >= pieceBytes || left == 1 : _body.Length > spool.WholeBytesMax;
+            if (isFull)
+            {
+                spool.Add(_type, count, _body.Written);
+                _body.Reset();
+                count = 0;
+            }
+        }
+
+        RdbWriter.WriteLength(_value, count);
+        _value.Raw(_body.Written);
+    }
+
+    private void CopyStream()
+    {
+        if (Spool is null)
+        {
+            CopyNodes();
+        }
+        else
+        {
+            CopyOrSpoolNodes(Spool);
         }
 
         // Length and last id; since version 19 the first id, the greatest deleted one, and the entries ever added.
@@ -471,7 +531,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     }
 
     /// <summary>Copies a string in whatever form it has.</summary>
-    private void CopyString(RespWriter target)
+    internal void CopyString(RespWriter target)
     {
         input.Fill();
         var first = input.Buffered[0];
@@ -497,13 +557,13 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
     }
 
-    private long ReadLength()
+    internal long ReadLength()
     {
         _raw.Reset();
         return CopyLength(_raw);
     }
 
-    private long CopyLength(RespWriter target)
+    internal long CopyLength(RespWriter target)
     {
         var first = input.ReadByte();
         target.Raw([first]);

@@ -35,14 +35,14 @@ internal readonly record struct LogLine(
     {
         var text = new StringBuilder(160);
         _ = text.Append(TimeText).Append(' ').Append(LevelText).Append(' ').Append(Event.Id).Append(' ');
-        AppendPrintable(text, Cut(Message));
+        _ = PrintableText.Append(text, Cut(Message));
         _ = text.Append('\n');
         if (Exception is not null)
         {
             foreach (var line in Exception.ToString().Split('\n'))
             {
                 _ = text.Append("    ");
-                AppendPrintable(text, line.TrimEnd('\r'));
+                _ = PrintableText.Append(text, line.TrimEnd('\r'));
                 _ = text.Append('\n');
             }
         }
@@ -123,16 +123,4 @@ internal readonly record struct LogLine(
 
     private static string Cut(string text) =>
         text.Length <= Limits.LogMessageCharsMax ? text : text[..Limits.LogMessageCharsMax] + " (cut)";
-
-    /// <summary>A message may contain a client's bytes: they must not be able to forge a line or drive a terminal.</summary>
-    private static void AppendPrintable(StringBuilder text, string message)
-    {
-        foreach (var c in message)
-        {
-            // Unicode has line separators of its own, and marks that reverse the text behind them.
-            _ = char.IsControl(c) ? text.Append(CultureInfo.InvariantCulture, $"\\x{(int)c:x2}")
-                : c is (>= '\u2028' and <= '\u202e') or (>= '\u2066' and <= '\u2069') ? text.Append(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}")
-                : text.Append(c);
-        }
-    }
 }

@@ -164,7 +164,13 @@ internal sealed class Node : IAsyncDisposable
 
         try
         {
-            return await StartAsync(options, security, users, fatal, log, requestStop);
+            return await StartAsync(options, security, users, volume, fatal, log, requestStop);
+        }
+        catch (RedisFilesWaitException)
+        {
+            NodeScope.Current.ThrowIfFailed();
+            StateFiles.Delete(options);
+            return await PrepareAndStartAsync(options with { NewNodeId = null }, log, requestStop, stop, fatal);
         }
         catch (UnusedClusterException unused)
         {
@@ -178,10 +184,11 @@ internal sealed class Node : IAsyncDisposable
 
         NodeScope.Current.ThrowIfFailed();
         StateFiles.Delete(options);
-        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, fatal, log, requestStop);
+        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, volume, fatal, log, requestStop);
     }
 
-    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, Action<Exception> fatal, ILogger log, Action requestStop)
+    private static async Task<Node> StartAsync(
+        NodeOptions options, TransportSecurity security, FirstUsers users, RedisVolume volume, Action<Exception> fatal, ILogger log, Action requestStop)
     {
         Node node = null!;
         await NodeWork.BlockAsync(() => node = Open(options, security, users, fatal, log));
@@ -189,7 +196,9 @@ internal sealed class Node : IAsyncDisposable
         {
             await using var loading = new ReplayListener(options, security.Tls, node._engine, log);
             await node.RecoverAsync(loading);
+            var noteStart = await volume.ReviewAsync(node._store, node._engine, hasState: !node._repair.IsRepairing);
             await node.ListenAsync(loading, requestStop);
+            noteStart();
             node._scope.ThrowIfFailed();
             return node;
         }

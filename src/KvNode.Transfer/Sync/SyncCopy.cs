@@ -1,6 +1,7 @@
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
@@ -22,6 +23,9 @@ internal sealed class SyncCopy(
 
     /// <summary>Hears of each key that is copied.</summary>
     public ExtraKeys? Extra { get; init; }
+
+    /// <summary>For the <see cref="RdbFile.Spool"/> of a file that is copied.</summary>
+    public static RdbNodeSpool NewSpool(string directory) => new(() => Spool.CreateFile(directory), TransferLimits.SyncWholeStreamBytesMax);
 
     public void Dispose()
     {
@@ -119,7 +123,12 @@ internal sealed class SyncCopy(
         {
             progress.Keys++;
             Extra?.Add(file.Database, file.Key);
-            if (_items.NeedsCommands(file.Value))
+            if (file.Spool is { HasNodes: true } spool)
+            {
+                AddValue(database, key, StreamCodec.WithoutEntries(file.Value));
+                _items.AddEntries(database, key, file.Value, CommitIfFull, spool);
+            }
+            else if (_items.NeedsCommands(file.Value))
             {
                 AddByCommands(database, key, file.Value);
             }

@@ -87,9 +87,15 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
 
     /// <summary>Adds the entries of a stream to what the target has got of <see cref="StreamCodec.WithoutEntries"/>.</summary>
     /// <param name="added">Called after each command.</param>
-    public void AddEntries(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Action? added)
+    /// <param name="spool">Has the entries that the value lacks.</param>
+    public void AddEntries(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Action? added, RdbNodeSpool? spool = null)
     {
         Open(database, key, added);
+        foreach (var piece in spool?.ReadPieces() ?? [])
+        {
+            StreamCodec.RewriteNodes(key, piece, this);
+        }
+
         StreamCodec.RewriteEntries(key, value, this);
         Close();
     }

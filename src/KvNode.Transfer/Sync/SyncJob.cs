@@ -187,7 +187,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
-        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true, RefusesImport = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
+        {
+            CopiesUnknown = true,
+            RefusesImport = true,
+            Spool = SyncCopy.NewSpool(directory),
+        };
         using var source = OpenSource();
         var isRepeated = target.Ask("GET", SyncKeys.OwnPrefix + options.Name).ToString().Length > 0;
         using var repairs = source is { IsCluster: true, IsReadable: true } ? new SyncRepairs(source, target, options, refusals, progress) : null;
@@ -298,7 +303,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var text = $"the target would lose the keys of a slot that moves, because {cause}";
         if (!options.Pair.SkipsUnknown)
         {
-            throw new SyncException($"{text}; if no slot will move, --skip-unknown copies all the same");
+            throw new SyncException($"{text}; if no slot will move, --skip-unknown copies all the same, and leaves out what the target lacks");
         }
 
         progress.Say(text);

@@ -39,7 +39,7 @@ internal sealed class SyncRefusals(bool skips)
         {
             lock (_counts)
             {
-                return string.Join(", ", _counts.OrderBy(static pair => pair.Key, StringComparer.Ordinal).Select(static pair => $"{pair.Key} ({pair.Value})"));
+                return string.Join(", ", _counts.OrderBy(static pair => pair.Key, StringComparer.Ordinal).Select(static pair => $"{PrintableText.Of(pair.Key)} ({pair.Value})"));
             }
         }
     }
@@ -56,7 +56,7 @@ internal sealed class SyncRefusals(bool skips)
 
         if (!skips)
         {
-            throw new SyncException($"{what}: {reason}; --skip-unknown leaves it out");
+            throw new SyncException(PrintableText.Of($"{what}: {reason}; --skip-unknown leaves it out, so the target's data then differs from the source's"));
         }
 
         lock (_counts)

@@ -17,6 +17,9 @@ internal sealed record FileLoadOrder(string Path, ClusterSettings Settings, int 
     /// <summary>Values and commands that KvNode lacks are left out. Otherwise they end the load.</summary>
     public required bool SkipsUnknown { get; init; }
 
+    /// <summary>The names that commands have in an append-only file. Null: their own.</summary>
+    public CommandRenames? Renames { get; init; }
+
     public required bool IsClusterMode { get; init; }
 
     public required Action<string> Warn { get; init; }

@@ -39,41 +39,48 @@ internal static class RdbStreamProducers
     /// <returns>False when the bytes are wrong.</returns>
     public static bool TryStore(ref RdbReader reader, ref StreamValue stream)
     {
-        if (!reader.TryReadNumber(out var duration) || duration is < 1 or > StreamProducers.DurationSecondsMax
-            || !reader.TryReadNumber(out var most) || most is < 1 or > StreamProducers.MessagesMaxMax || !reader.TryReadCount(out var count))
+        // A payload that ends here is refused before anything is written or charged.
+        var ahead = reader;
+        if (!ahead.TryReadNumber(out _) || !ahead.TryReadNumber(out _) || !ahead.TryReadCount(out _))
         {
             return false;
         }
 
-        var producers = StreamProducers.Of(ref stream);
-        _ = producers.TryConfigure(ref stream, (long)duration, (long)most);
+        if (!TryConfigure(ref reader, ref stream, out var producers) || !reader.TryReadCount(out var count))
+        {
+            return false;
+        }
+
+        using var scratch = new RdbScratch();
         for (; count > 0; count--)
         {
-            if (!TryStoreProducer(ref reader, ref stream, ref producers))
+            if (!reader.TryReadString(scratch, out var name) || !Fits(name) || !TryStoreMessages(ref reader, ref stream, ref producers, name))
             {
                 return false;
             }
         }
 
-        if (!reader.TryReadNumber(out var added) || !reader.TryReadNumber(out var duplicates) || (added | duplicates) > long.MaxValue)
+        return TryStoreCounters(ref reader, ref stream, ref producers);
+    }
+
+    public static bool TryConfigure(ref RdbReader reader, ref StreamValue stream, out StreamProducers producers)
+    {
+        producers = default;
+        if (!reader.TryReadNumber(out var duration) || duration is < 1 or > StreamProducers.DurationSecondsMax
+            || !reader.TryReadNumber(out var most) || most is < 1 or > StreamProducers.MessagesMaxMax)
         {
             return false;
         }
 
-        (producers.Added, producers.Duplicates) = ((long)added, (long)duplicates);
-        if (!producers.IsUnused)
-        {
-            producers.Save(ref stream);
-        }
-
+        producers = StreamProducers.Of(ref stream);
+        _ = producers.TryConfigure(ref stream, (long)duration, (long)most);
         return true;
     }
 
-    private static bool TryStoreProducer(ref RdbReader reader, ref StreamValue stream, ref StreamProducers producers)
+    public static bool TryStoreMessages(ref RdbReader reader, ref StreamValue stream, ref StreamProducers producers, ReadOnlySpan<byte> name)
     {
-        using var nameScratch = new RdbScratch();
         using var scratch = new RdbScratch();
-        if (!reader.TryReadString(nameScratch, out var name) || !Fits(name) || !reader.TryReadCount(out var count))
+        if (!reader.TryReadCount(out var count))
         {
             return false;
         }
@@ -91,5 +98,21 @@ internal static class RdbStreamProducers
         return true;
     }
 
-    private static bool Fits(ReadOnlySpan<byte> name) => name.Length is > 0 and <= StreamProducers.NameBytesMax;
+    public static bool TryStoreCounters(ref RdbReader reader, ref StreamValue stream, ref StreamProducers producers)
+    {
+        if (!reader.TryReadNumber(out var added) || !reader.TryReadNumber(out var duplicates) || (added | duplicates) > long.MaxValue)
+        {
+            return false;
+        }
+
+        (producers.Added, producers.Duplicates) = ((long)added, (long)duplicates);
+        if (!producers.IsUnused)
+        {
+            producers.Save(ref stream);
+        }
+
+        return true;
+    }
+
+    public static bool Fits(ReadOnlySpan<byte> name) => name.Length is > 0 and <= StreamProducers.NameBytesMax;
 }

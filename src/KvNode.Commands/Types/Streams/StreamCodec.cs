@@ -113,6 +113,22 @@ internal sealed class StreamCodec : IRdbCodec
         }
     }
 
+    /// <summary>Writes the entries of a piece of the kind <see cref="StreamPiece.Nodes"/> as commands.</summary>
+    /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
+    public static void RewriteNodes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> piece, ICommandSink sink)
+    {
+        using var entries = new RdbStreamEntries(piece, new RdbRules(ClusterLevel.OfThisProgram) { IsFromSource = true });
+        while (entries.MoveNext())
+        {
+            sink.AddEntry(key, entries.Id, entries.Fields);
+        }
+
+        if (!entries.IsComplete)
+        {
+            throw new RdbFormatException("a stream is damaged");
+        }
+    }
+
     private static bool HasCounters(ReadOnlySpan<byte> bytes) => bytes[0] != RdbTypes.FirstStream;
 
     /// <param name="sink">Null: the entries are only passed over.</param>

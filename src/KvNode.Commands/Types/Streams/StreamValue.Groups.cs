@@ -193,13 +193,20 @@ internal ref partial struct StreamValue
             }
         }
 
-        Span<byte> item = stackalloc byte[(2 * NumberBytes) + 1];
+        RemoveState(group, consumer.Number);
+        Span<byte> item = stackalloc byte[2 * NumberBytes];
         WriteNumbers(item, group.Number, consumer.Number);
-        item[^1] = StateMark;
         _ = _items.Delete(GroupKind, item);
-        _ = _items.Delete(GroupKind, item[..^1]);
         RemoveName(group.Number, name);
         group.ConsumerCount--;
+    }
+
+    public void RemoveState(in StreamGroup group, ulong consumer)
+    {
+        Span<byte> item = stackalloc byte[(2 * NumberBytes) + 1];
+        WriteNumbers(item, group.Number, consumer);
+        item[^1] = StateMark;
+        _ = _items.Delete(GroupKind, item);
     }
 
     /// <summary>Walks the ids of the entries that are pending in a group.</summary>

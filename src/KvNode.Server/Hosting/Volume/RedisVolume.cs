@@ -4,6 +4,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
+using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Execution;
@@ -16,6 +17,9 @@ namespace KvNode.Server.Hosting;
 internal sealed class RedisVolume(NodeOptions options, ILogger log)
 {
     private readonly LoadedFiles _loaded = new(options.DataDirectory);
+
+    // A file beside the state of a node. Only the replay of its log shows whether that state is unused.
+    private string? _beside;
 
     /// <summary>Deletes the remains of a load that has not ended.</summary>
     public void DropUnfinished()
@@ -55,7 +59,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
         else if (target.FindNodeData() is not null)
         {
-            Warn(found, "the node has its own data");
+            _beside = found;
         }
         else if (options.JoinList.Length > 0 || options.Meet.Length > 0)
         {
@@ -78,6 +82,30 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         return null;
     }
 
+    /// <summary>Decides about a file that <see cref="Choose"/> has found beside a state. The node has replayed its log, and does not listen yet.</summary>
+    /// <param name="hasState">False: the node repairs its store.</param>
+    /// <returns>The step that must follow when the start has applied its settings.</returns>
+    /// <exception cref="RedisFilesWaitException">The caller deletes the state, and starts again.</exception>
+    public async Task<Action> ReviewAsync(Store store, RaftEngine engine, bool hasState)
+    {
+        var found = _beside;
+        _beside = null;
+        var isAlone = hasState && !options.HasJoin && options.Meet.Length == 0 && options.Wanted.Source is null && engine.Status.Members.Count == 1;
+        var state = new UnusedState(options.DataDirectory, store, engine.Status.ClusterId);
+        var isUnused = isAlone && state.IsUnused;
+
+        // The barrier applies the last entries of the log, which may be writes.
+        if (found is not null && isUnused && (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok && state.IsUnused
+            && options.RedisFiles.Choose(options.DataDirectory, out _) is { } path)
+        {
+            Log.UnusedStateDropped(log, path);
+            throw new RedisFilesWaitException();
+        }
+
+        Warn(found, "the node has its own data");
+        return isUnused ? () => NoteStart(state) : static () => { };
+    }
+
     /// <param name="stop">Completes when the process shall end.</param>
     /// <exception cref="LoadStoppedException">It has completed.</exception>
     public async Task LoadAsync(string path, bool isAppendOnly, TlsMaterial? tls, Task? stop)
@@ -87,11 +115,13 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         Log.LoadingRedisFiles(log, path);
         var level = options.LevelHold == 0 ? ClusterLevel.OfThisProgram : Math.Min(options.LevelHold, ClusterLevel.OfThisProgram);
         var nextLineMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
+        _ = CommandRenames.TryParse(options.Wanted.Values.GetValueOrDefault(CommandRenames.Name, ""), out var renames);
         var order = new FileLoadOrder(path, FirstSettings(level), level, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             IsAppendOnly = isAppendOnly,
             AllowsTruncation = options.RedisFiles.AllowsTruncation,
             SkipsUnknown = options.Wanted.Values.GetValueOrDefault("replicaof-skip-unknown") == "yes",
+            Renames = renames,
             IsClusterMode = options.IsClusterMode,
             Warn = text => Log.RedisFilesWarning(log, text),
             Progress = NoteProgress,
@@ -103,7 +133,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         catch (Exception e) when (e is InvalidDataException or EndOfStreamException or TextFileException or FileNotFoundException)
         {
             throw new InvalidDataException(
-                $"Redis's files cannot be loaded: {e.Message}. They are unchanged. To start empty, move away {QuoteRedisFiles()}", e);
+                $"Redis's files cannot be loaded: {PrintableText.Of(e.Message)}. They are unchanged. To start empty, move away {QuoteRedisFiles()}", e);
         }
 
         void NoteProgress(long bytes, long bytesInAll)
@@ -130,7 +160,19 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     {
         if (found is not null)
         {
-            Log.SettingWarning(log, $"'{found}' has the keys of a Redis, and the node does not load it: {reason}. This copies them: kvnode sync {found} {options.Advertise}");
+            Log.SettingWarning(log, $"'{found}' has the keys of a Redis, and the node does not load it: {reason}. This copies them, and overwrites keys of the same names: kvnode sync {found} {options.Advertise}");
+        }
+    }
+
+    private void NoteStart(UnusedState state)
+    {
+        try
+        {
+            state.NoteStart();
+        }
+        catch (IOException e)
+        {
+            Log.SettingWarning(log, $"the node cannot note that it is unused, so it will not load a later dump.rdb: {e.Message}");
         }
     }
 
@@ -139,8 +181,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         if (_loaded.FindChanged(noted) is { } changed)
         {
             throw new TextFileException($"'{changed}' has changed since this node loaded it, so Redis may have newer keys. "
-                + $"To go on with the node's own data, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
-                + $"To load Redis's files again, {DescribeClearing(noted)}");
+                + $"To go on with the node's own data, and without those keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
+                + $"To load Redis's files again, and lose the node's writes, {DescribeClearing(noted)}");
         }
     }
 
@@ -208,5 +250,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             .BeginCluster(options.DataDirectory, options.LogDirectory, node, options.Advertise, order.Level, noCommands);
     }
 }
+
+internal sealed class RedisFilesWaitException() : Exception("the files of a Redis replace an unused state");
 
 internal sealed class LoadStoppedException() : Exception("stopped while it loaded Redis's files; the next start loads them again");

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
@@ -32,6 +33,9 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
 
     /// <inheritdoc cref="SourceStream.HasFieldTimes"/>
     public bool HasFieldTimes { get; init; }
+
+    /// <summary>Redis logs a command as its client has named it, and those that it makes itself by their real names. So both names count.</summary>
+    public CommandRenames? Renames { get; init; }
 
     /// <summary>The database that the file has selected.</summary>
     public int Database { get; private set; }
@@ -69,7 +73,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
             {
                 args = CommandReader.Parse(plain);
             }
-            else if (PlainCommands.Of(args = ReadWords(), HasFieldTimes) is { } commands)
+            else if (PlainCommands.Of(args = WithRealName(ReadWords()), HasFieldTimes) is { } commands)
             {
                 Array.ForEach(commands, _plain.Enqueue);
                 continue;
@@ -96,7 +100,14 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     public int DatabaseIn(ReadOnlySpan<byte> word) =>
         CommandNumbers.TryParseInt(word, out var number) && number >= 0 ? number : throw Damage("the number of a database is wrong");
 
-    public static string NameOf(CommandArgs args) => Encoding.Latin1.GetString(args[0][..Math.Min(args[0].Length, NameBytesMax)]).ToUpperInvariant();
+    public static string NameOf(CommandArgs args) =>
+        PrintableText.Of(Encoding.Latin1.GetString(args[0][..Math.Min(args[0].Length, NameBytesMax)]).ToUpperInvariant());
+
+    private CommandArgs WithRealName(CommandArgs args)
+    {
+        _ = Renames?.TryTranslate(ref args);
+        return args;
+    }
 
     /// <returns>False: the command is for the target.</returns>
     private bool TryFollow(CommandSpec? spec, CommandArgs args)
@@ -200,7 +211,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
         _ => "these bytes are no command",
     };
 
-    private InvalidDataException Damage(string problem) => new($"{Place}: {problem}");
+    private InvalidDataException Damage(string problem) => new($"{Place}: {PrintableText.Of(problem)}");
 
     private EndOfStreamException Truncation() =>
         new($"{Part.Name} is truncated: it ends within a {(_transactionAt < 0 ? "command" : "transaction")}. "

@@ -58,7 +58,12 @@ internal static class AofManifest
             }
 
             var file = Path.Combine(Path.GetDirectoryName(path)!, name);
-            paths.Insert(type == "b" ? 0 : paths.Count, File.Exists(file) ? file : throw new FileNotFoundException($"{line.Source}: there is no such file: {file}"));
+            if (!File.Exists(file))
+            {
+                throw new FileNotFoundException($"{line.Source}: there is no such file: {PrintableText.Of(file)}");
+            }
+
+            paths.Insert(type == "b" ? 0 : paths.Count, file);
             (hasBase, last) = type == "b" ? (true, last) : (hasBase, number);
         }
 

@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -17,6 +18,8 @@ internal sealed class FileLoad : IDisposable
 {
     private const ulong Term = 1;
     private const int KindsNamedMax = 100;
+    private const string RenameAdvice = ". If that Redis had rename-command, give the node the same setting";
+    private const string SkippedCommands = "the node skips such commands, which changes the data: their writes are lost, and keys that they deleted come back";
 
     private readonly FileLoadOrder _order;
     private readonly Store _store;
@@ -28,6 +31,9 @@ internal sealed class FileLoad : IDisposable
     private readonly HashSet<string> _named = [];
     private long _skipped;
     private WriteView _view;
+
+    // Null: the stream in hand has been refused.
+    private RdbStreamLoad? _stream;
 
     // The present batch ends at one of these.
     private long _bufferedEnd;
@@ -87,6 +93,7 @@ internal sealed class FileLoad : IDisposable
         var input = part.From(0);
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
+            SplitsStreams = true,
             Wants = item => _order.IsAppendOnly || item.ExpireAtMs == 0 || item.ExpireAtMs > _order.NowMs,
         };
         try
@@ -96,7 +103,7 @@ internal sealed class FileLoad : IDisposable
             {
                 if ((FullSyncLoader.Problem(file) ?? TryStore(file)) is { } problem)
                 {
-                    Skip(part.Name, problem, file.UnknownType ?? problem);
+                    Skip(part.Name, problem, file.UnknownType ?? problem, "the node starts without such keys");
                 }
 
                 EndBatchIfFull(input.Taken);
@@ -125,15 +132,45 @@ internal sealed class FileLoad : IDisposable
 
         Select(file.Database);
         _view.BeginCommand();
-        var isStored = SourceCommands.TryLoad(_view, file.Key, file.Value, isFirst: !file.IsFurtherPiece, file.ExpireAtMs, _order.Level);
+        var isStored = file.StreamPiece == StreamPiece.None
+            ? SourceCommands.TryLoad(_view, file.Key, file.Value, isFirst: !file.IsFurtherPiece, file.ExpireAtMs, _order.Level)
+            : TryStoreStreamPiece(file);
         _view.Meter.EndCommand();
         return isStored ? null : SourceCommands.ProblemOf(file.Key, file.Value, new RdbRules(_order.Level));
+    }
+
+    private bool TryStoreStreamPiece(RdbFile file)
+    {
+        if (!file.IsFurtherPiece)
+        {
+            _ = _view.Remove(file.Key);
+            _stream = new RdbStreamLoad(new RdbRules(_order.Level) { IsFromSource = true });
+        }
+
+        if (_stream is null)
+        {
+            return true;
+        }
+
+        if (!_stream.TryStore(_view, file.Key, file.StreamPiece, file.Value))
+        {
+            _ = _view.Remove(file.Key);
+            _stream = null;
+            return false;
+        }
+
+        if (!file.HasFurtherPieces && file.ExpireAtMs != 0)
+        {
+            _ = _view.SetExpiry(file.Key, _view.ClockOffset.FromWall(file.ExpireAtMs));
+        }
+
+        return true;
     }
 
     /// <summary>A crash of Redis leaves a part of a command or of a transaction at the end of the last file.</summary>
     private void HideTruncatedTail(long commandsAt)
     {
-        using var commands = new AofCommands(_files.Parts, commandsAt);
+        using var commands = new AofCommands(_files.Parts, commandsAt) { Renames = _order.Renames };
         var bytes = _files.Length;
         try
         {
@@ -153,7 +190,7 @@ internal sealed class FileLoad : IDisposable
     private void LoadCommands(long commandsAt)
     {
         var search = new SkippedSearch(_order.Warn);
-        using var commands = new AofCommands(_files.Parts, commandsAt) { HasFieldTimes = true };
+        using var commands = new AofCommands(_files.Parts, commandsAt) { HasFieldTimes = true, Renames = _order.Renames };
         while (commands.TryRead(out var spec, out var args))
         {
             if (FilePlan.IsScript(spec))
@@ -165,7 +202,7 @@ internal sealed class FileLoad : IDisposable
             Select(commands.Database);
             if (spec is not ReadCommand && !search.TrySkip(args) && TryRun(WithMoments(args, commands)) is { } problem)
             {
-                Skip(commands.Place, problem, kind: problem);
+                Skip(commands.Place, spec is null ? problem + RenameAdvice : problem, kind: problem, SkippedCommands);
             }
 
             EndBatchIfFull(commands.Position);
@@ -222,11 +259,13 @@ internal sealed class FileLoad : IDisposable
     }
 
     /// <param name="kind">Problems of one kind are named once.</param>
-    private void Skip(string place, string problem, string kind)
+    /// <param name="effect">The change of the data if the user lets the node go on.</param>
+    private void Skip(string place, string problem, string kind, string effect)
     {
+        problem = PrintableText.Of(problem);
         if (!_order.SkipsUnknown)
         {
-            throw new InvalidDataException($"{place}: {problem}. With --replicaof-skip-unknown yes the node leaves that out");
+            throw new InvalidDataException($"{place}: {problem}. With --replicaof-skip-unknown yes {effect}");
         }
 
         _skipped++;

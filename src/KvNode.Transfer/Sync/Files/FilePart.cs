@@ -11,7 +11,7 @@ internal sealed class FilePart : IDisposable
 
     private readonly FileStream _stream;
 
-    private FilePart(string name, FileStream stream) => (Name, _stream, Length) = (name, stream, stream.Length);
+    private FilePart(string name, FileStream stream) => (Name, _stream, Length) = (PrintableText.Of(name), stream, stream.Length);
 
     /// <summary>For messages.</summary>
     public string Name { get; }

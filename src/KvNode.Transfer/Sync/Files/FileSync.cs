@@ -135,6 +135,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
             CopiesUnknown = true,
+            Spool = SyncCopy.NewSpool(directory),
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),
         };
         using var copy = new SyncCopy(target, rules, refusals, progress, checkpoint, () => progress.Bytes = input.Taken, _holdsFieldTimes);

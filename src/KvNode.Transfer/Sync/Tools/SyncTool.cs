@@ -161,7 +161,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDispos
     {
         lock (_lock)
         {
-            output.WriteLine(text);
+            output.WriteLine(PrintableText.OfLines(text));
         }
     }
 

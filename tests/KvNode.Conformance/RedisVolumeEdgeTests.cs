@@ -1,0 +1,164 @@
+using KvNode.Testing;
+using static KvNode.Conformance.RedisServers;
+using static KvNode.Conformance.SampleKeys;
+
+namespace KvNode.Conformance;
+
+/// <summary>Files of a real Redis that come late, have renamed commands, or are larger than the node's memory.</summary>
+public sealed class RedisVolumeEdgeTests : IDisposable
+{
+    private readonly RedisServers _servers = new();
+    private readonly TempDirectory _volume = new("volume");
+
+    public void Dispose()
+    {
+        _servers.Dispose();
+        _volume.Dispose();
+    }
+
+    [Fact]
+    public void ARenamedCommandLoadsWithTheSameSetting()
+    {
+        string[] flags = ["--appendonly", "yes", "--rename-command", "FLUSHDB", "x", "--rename-command", "DEL", "y"];
+        Write(flags, "SET deleted 1", "x", "SET gone 1", "y gone", "SET expired 1", "EXPIRE expired -1", "SET stays 1");
+        Assert.Matches("rename-command.*keys that they deleted come back", Refusal("--appendonly", "yes"));
+        using var node = NodeProcess.Start(_volume.Path, flags);
+        using var client = node.Connect(Patience);
+        Assert.Equal(["stays"], client.Call("KEYS", "*").Texts());
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("--maxmemory 100mb")]
+    public void ANodeWithoutWritesLoadsALaterDump(string line)
+    {
+        var flags = line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        Stop(NodeProcess.Start(_volume.Path, flags));
+        using (var killed = NodeProcess.Start(_volume.Path, flags))
+        {
+            killed.Kill9();
+        }
+
+        Write([], "SET key 1", "SAVE");
+        using var node = NodeProcess.Start(_volume.Path, flags);
+        using var client = node.Connect(Patience);
+        Assert.Equal(":1", client.Text("EXISTS", "key"));
+        Assert.Equal(flags.Length == 0 ? "0" : $"{100 << 20}", client.Call("CONFIG", "GET", "maxmemory")[1].Text);
+    }
+
+    [Theory]
+    [InlineData("SET key 1; DEL key")]
+    [InlineData("ACL SETUSER ada on")]
+    public void ANodeWithWritesKeepsItsState(string commands)
+    {
+        var first = NodeProcess.Start(_volume.Path, "--maxmemory", "100mb");
+        using (var writer = first.Connect(Patience))
+        {
+            Assert.All(commands.Split("; "), command => Assert.False(ThresholdLoad.Call(writer, command.Split(' ')).IsError));
+        }
+
+        Stop(first);
+        Stop(NodeProcess.Start(_volume.Path, "--maxmemory", "200mb"));
+        Write([], "SET key 1", "SAVE");
+        using var node = NodeProcess.Start(_volume.Path);
+        _ = node.LogWith("the node has its own data");
+        using var client = node.Connect(Patience);
+        Assert.Equal(":0", client.Text("DBSIZE"));
+    }
+
+    [Fact]
+    public void ControlCharactersOfAFileStayText()
+    {
+        var path = _volume.Sub("appendonly.aof");
+        File.WriteAllText(path, "*1\r\n$7\r\nA\e[2J\nB\r\n");
+        Assert.Contains(@"A\x1b[2J\x0aB", Refusal(), StringComparison.Ordinal);
+        var target = _servers.Start(Oracle.Redis8, []);
+        var text = Program(74, "sync", path, Address(target));
+        Assert.Contains(@"A\x1b[2J\x0aB", text, StringComparison.OrdinalIgnoreCase);
+        Assert.DoesNotContain('\e', text);
+    }
+
+    [Fact]
+    public void AStreamOfManyPiecesIsWhatRedisHas()
+    {
+        var redis = StartRedis([]);
+        using var writer = redis.Connect(Patience);
+        Assert.False(writer.Call("EVAL", """
+            for i = 1, 20000 do redis.call('XADD', 's', i, 'f', i) end
+            redis.call('XGROUP', 'CREATE', 's', 'g', 0)
+            redis.call('XGROUP', 'CREATE', 's', 'idle', 5)
+            for i = 1, 15000 do redis.call('XREADGROUP', 'GROUP', 'g', 'c' .. i % 3, 'COUNT', 1, 'STREAMS', 's', '>') end
+            for i = 1, 9000, 2 do redis.call('XNACK', 's', 'g', 'FAIL', 'IDS', 1, i) end
+            redis.call('XDEL', 's', 2)
+            redis.call('XCFGSET', 's', 'IDMP-DURATION', 5000, 'IDMP-MAXSIZE', 10000)
+            for i = 1, 6000 do redis.call('XADD', 's', 'IDMP', 'p' .. i % 2, string.rep('m', 20) .. i, '*', 'f', i) end
+            redis.call('XGROUP', 'CREATE', 'empty', 'g', 0, 'MKSTREAM')
+            return redis.call('EXPIRE', 's', 100000)
+            """, 0).IsError);
+        _ = Do(redis, "SAVE");
+        using var node = NodeProcess.Start(_volume.Path);
+        _ = Program(0, "compare", Address(redis), $"127.0.0.1:{node.Port}");
+
+        // RESTORE reads the same stream whole.
+        using var client = node.Connect(Patience);
+        Assert.Equal("+OK", client.Text("RESTORE", "whole", 0, writer.Call("DUMP", "s").Bytes!));
+        Assert.Equal(client.Call("DUMP", "whole").Bytes, client.Call("DUMP", "s").Bytes);
+        Assert.Equal(client.Text("XINFO", "STREAM", "whole", "FULL"), client.Text("XINFO", "STREAM", "s", "FULL"));
+        Assert.Equal(writer.Text("PEXPIRETIME", "s"), client.Text("PEXPIRETIME", "s"));
+        Assert.Equal(0, node.Terminate());
+        _ = Program(0, "check", _volume.Path);
+    }
+
+    [Fact]
+    public void AStreamNeedNotFitIntoTheMemory()
+    {
+        var redis = StartRedis(["--rdbcompression", "no"]);
+        using var writer = redis.Connect(Patience);
+        _ = writer.Call("EVAL", "local v = string.rep('v', 1000) for i = 1, 150000 do redis.call('XADD', 's', i, 'f', v) end", 0);
+        _ = Do(redis, "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 3 STREAMS s >", "XDEL s 2", "EXPIRE s 100000", "SAVE");
+
+        // The runtime ends a process whose heap outgrows this limit of 128 MiB.
+        var options = new NodeOptions
+        {
+            DataDirectory = _volume.Path,
+            Arguments = ["--memory", "256mb"],
+            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "8000000" },
+        };
+        using var node = NodeProcess.Start(options);
+        using var client = node.Connect(Patience);
+        Assert.Equal(":149999", client.Text("XLEN", "s"));
+
+        // The target refuses a RESTORE of this size.
+        var target = _servers.Start(Oracle.Redis8, ["--proto-max-bulk-len", "10mb"]);
+        _ = Program(0, "sync", _volume.Sub("dump.rdb"), Address(target));
+        using var copy = target.Connect(Patience);
+        string[] facts = ["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "first-entry", "last-entry"];
+        Assert.All(facts, fact => Assert.Equal($"{writer.Call("XINFO", "STREAM", "s").Field(fact)}", $"{copy.Call("XINFO", "STREAM", "s").Field(fact)}"));
+        Assert.Equal(writer.Text("XPENDING", "s", "g"), copy.Text("XPENDING", "s", "g"));
+        Assert.Equal(writer.Text("PEXPIRETIME", "s"), copy.Text("PEXPIRETIME", "s"));
+    }
+
+    private static void Stop(NodeProcess node)
+    {
+        using (node)
+        {
+            Assert.Equal(0, node.Terminate());
+        }
+    }
+
+    private RedisProcess StartRedis(string[] flags)
+    {
+        var redis = _servers.Start(Oracle.Redis8, ["--dir", _volume.Path, .. flags]);
+        Until(redis, "PING", "+PONG");
+        return redis;
+    }
+
+    private void Write(string[] flags, params string[] commands)
+    {
+        var redis = StartRedis(flags);
+        _ = Do(redis, commands);
+        _ = Tool.RunOk("redis-cli", ["-p", $"{redis.Port}", "SHUTDOWN", "NOSAVE"]);
+    }
+
+    private string Refusal(params string[] flags) => Assert.Throws<NodeStartException>(() => NodeProcess.Start(_volume.Path, flags).Dispose()).Message;
+}
