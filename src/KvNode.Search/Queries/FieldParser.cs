@@ -187,10 +187,16 @@ internal sealed class FieldParser(Query query, Scanner text)
         if (hasHead || hasTail)
         {
             var part = hasTail ? tag : tag.TrimEnd((byte)' ');
-            return TermPattern.Affix(Tokenizer.Of(part, unescapes: false, field.KeepsCase), hasHead, hasTail);
+            return InCaseOf(field, part, term => TermPattern.Affix(term, hasHead, hasTail));
         }
 
-        return TermPattern.Exact(Tokenizer.Of(Tokenizer.Trim(tag), unescapes: false, field.KeepsCase));
+        return InCaseOf(field, Tokenizer.Trim(tag), TermPattern.Exact);
+    }
+
+    private static TermPattern InCaseOf(Field field, ReadOnlySpan<byte> tag, Func<byte[], TermPattern> patternOf)
+    {
+        var term = Tokenizer.Of(tag, unescapes: false, field.KeepsCase);
+        return field.KeepsCase ? patternOf(term) : TermPattern.InAnyCase(term, patternOf);
     }
 
     private long IntegerOf(byte[] digits, long least, long most)
@@ -333,7 +339,7 @@ internal sealed class FieldParser(Query query, Scanner text)
     private TermPattern[] ReadTag(Field field)
     {
         var hasHead = text.Take("*");
-        if (!hasHead && Wildcard.TryRead(query, text, pattern => Tokenizer.Of(pattern, unescapes: false, field.KeepsCase)) is { } wildcard)
+        if (!hasHead && Wildcard.TryRead(query, text, pattern => Tokenizer.Of(pattern, unescapes: false, field.KeepsCase), field.KeepsCase) is { } wildcard)
         {
             return [wildcard];
         }

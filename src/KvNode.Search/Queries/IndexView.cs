@@ -249,7 +249,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
             value = Read(Open(key), field, flattens: true);
         }
 
-        return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Tokenizer.Of(value.Text, unescapes: false)) : value;
+        return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(SortText.Of(value.Text)) : value;
     }
 
     /// <summary>For a caller that reads only a part of the record, and pays for that itself.</summary>

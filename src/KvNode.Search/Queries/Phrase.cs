@@ -6,8 +6,9 @@ namespace KvNode.Search.Queries;
 /// <summary>Words that follow each other in one value. The postings give the documents that have all of them.</summary>
 internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 {
-    private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.Exact(word)))]);
-    private readonly byte[] _joined = [0, .. words.SelectMany(static word => word.Append((byte)0))];
+    private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.InAnyCase(word, TermPattern.Exact)))]);
+    private readonly byte[] _joined = [0, .. words.SelectMany(static word => LateCase.Lower(word).Append((byte)0))];
+    private readonly bool _hasLateCase = words.Exists(static word => LateCase.IsIn(word));
     private readonly Field[] _indexed = Array.FindAll(fields, static field => field.IsIndexed);
     private readonly PhraseCheck _check = new(fields, words);
     private readonly List<byte> _text = [];
@@ -18,14 +19,18 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 
     public override List<long> Narrow(IndexView index, List<long> candidates) => Check(index, _all.Narrow(index, candidates));
 
-    private List<long> Check(IndexView index, List<long> numbers) => _check.Narrow(index, numbers, number => IsIn(index, number));
+    /// <summary>The stored hashes are those of the words as written, so only the text can show a phrase with <see cref="LateCase"/>.</summary>
+    private List<long> Check(IndexView index, List<long> numbers) => _hasLateCase
+        ? SortDistinct([.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))])
+        : _check.Narrow(index, numbers, number => IsIn(index, number));
 
     private bool IsIn(IndexView index, long number)
     {
         _text.Clear();
         index.ReadTexts(number, _indexed, (_, value) => Add(index, value));
         index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
-        return _text.AsSpan().IndexOf(_joined) >= 0;
+        ReadOnlySpan<byte> text = _hasLateCase ? LateCase.Lower(_text.AsSpan()) : _text.AsSpan();
+        return text.IndexOf(_joined) >= 0;
     }
 
     /// <summary>A 00 stands between two words, and two between two values.</summary>

@@ -92,7 +92,7 @@ internal sealed class QueryWords
         return terms switch
         {
             [] => new Union([]),
-            [var only] => PostingRange.OfWord(fields, TermPattern.Exact(only)),
+            [var only] => PostingRange.OfWord(fields, TermPattern.InAnyCase(only, TermPattern.Exact)),
             _ => new Phrase(fields, terms),
         };
     }

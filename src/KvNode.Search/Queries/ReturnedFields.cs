@@ -86,12 +86,14 @@ internal sealed class ReturnedFields(Query query)
 
     private void AddAll(in Document document, Field? sortField)
     {
-        if (_index.Schema.IsJson && sortField is { Name: not "$" })
+        // The reply has the field of SORTBY under its name in the schema too, unless the document has that name itself.
+        var all = _index.ReadAll(document);
+        if (sortField is not null && !all.Exists(field => field.Name == sortField.Name))
         {
             Add(sortField.Name, _index.Read(document, sortField));
         }
 
-        foreach (var (name, value) in _index.ReadAll(document))
+        foreach (var (name, value) in all)
         {
             Add(name, _snippets?.Of(name.ToBytes(), value) ?? value);
         }

@@ -85,6 +85,35 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         });
     }
 
+    /// <summary>Makes the pattern of a word so that it matches the letters of <see cref="LateCase"/> in either case.</summary>
+    public static TermPattern InAnyCase(byte[] word, Func<byte[], TermPattern> patternOf)
+    {
+        if (!LateCase.IsIn(word))
+        {
+            return patternOf(word);
+        }
+
+        var lower = patternOf(LateCase.Lower(word));
+        var prefix = lower.Prefix;
+        var shared = prefix.CommonPrefixLength(LateCase.Upper(prefix));
+
+        // The prefix of a stem may end within a letter, whose case is not known then.
+        return new(prefix[..(shared > 0 ? StartOfLetter(prefix, Math.Min(shared, prefix.Length - 1)) : 0)], term =>
+        {
+            byte[] folded = [.. LateCase.Lower(term), 0];
+            var same = folded.CommonPrefixLength(prefix);
+            var verdict = same < prefix.Length ? Math.Min(same + 1, folded.Length) : lower.Test?.Invoke(folded.AsSpan(..^1)) ?? 0;
+
+            // Letters that begin with the same bytes may fold differently, so only whole letters rule out other terms.
+            while (verdict > 0 && verdict < term.Length && IsContinuation(term[verdict]))
+            {
+                verdict++;
+            }
+
+            return verdict;
+        });
+    }
+
     public static int Verdict(ReadOnlySpan<byte> term, bool matches) => matches ? 0 : term.Length + 1;
 
     public static void RequireShort(byte[] pattern)
@@ -93,6 +122,18 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
         {
             throw new SearchException($"ERR a pattern or a fuzzy word has at most {PatternBytesMax} bytes");
         }
+    }
+
+    private static bool IsContinuation(byte octet) => (octet & 0xC0) == 0x80;
+
+    private static int StartOfLetter(byte[] text, int at)
+    {
+        while (at > 0 && IsContinuation(text[at]))
+        {
+            at--;
+        }
+
+        return at;
     }
 
     /// <summary>The English stemmer cuts a word, and may change its new end: dying to die, happy to happi, hoping to hope, ability to abl.</summary>

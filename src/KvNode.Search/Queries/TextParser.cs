@@ -80,7 +80,14 @@ internal sealed class TextParser(Query query, Scanner text)
         }
 
         var words = new List<QueryNode>();
+        var isParameter = text.Here == '$';
         var isPattern = ReadToken(fields, hasHead, words);
+        if (isParameter && words.Count == 0)
+        {
+            // Redis drops only the stop words that the query itself spells. It looks a parameter up, and no document has that word.
+            words.Add(NodeOf(new Union([])));
+        }
+
         var wordsOfToken = words.Count;
         while (query.Dialect == 1 && !isPattern && IsAtPlainToken())
         {
@@ -190,7 +197,7 @@ internal sealed class TextParser(Query query, Scanner text)
     {
         if (hasHead || hasTail)
         {
-            return PostingRange.OfWord(fields, TermPattern.Affix(term, hasHead, hasTail));
+            return PostingRange.OfWord(fields, TermPattern.InAnyCase(term, part => TermPattern.Affix(part, hasHead, hasTail)));
         }
 
         return FormsOf(fields, term);
@@ -204,7 +211,8 @@ internal sealed class TextParser(Query query, Scanner text)
         }
 
         var isStemmed = !query.IsVerbatim && Array.Exists(fields, static field => field.IsStemmed);
-        return PostingRange.OfWord(fields, isStemmed ? TermPattern.Forms(word, query.Language, query.Index.Schema.Language) : TermPattern.Exact(word));
+        var pattern = TermPattern.InAnyCase(word, term => isStemmed ? TermPattern.Forms(term, query.Language, Schema.Language) : TermPattern.Exact(term));
+        return PostingRange.OfWord(fields, pattern);
     }
 
     private Clause ReadFuzzy(Field[] fields)
@@ -216,7 +224,7 @@ internal sealed class TextParser(Query query, Scanner text)
         }
 
         byte[][] terms = Schema.Language.SplitsBeyondAscii ? [QueryWords.PatternOf(Escapes.RemoveAll(ReadWritten()), Schema.Language)] : ReadTerms();
-        var clause = AnyOf([.. terms.Select(term => PostingRange.OfWord(fields, TermPattern.Fuzzy(term, distance)))]);
+        var clause = AnyOf([.. terms.Select(term => PostingRange.OfWord(fields, TermPattern.InAnyCase(term, word => TermPattern.Fuzzy(word, distance))))]);
         Expect(new string('%', distance));
         return clause;
     }

@@ -37,8 +37,9 @@ internal sealed class Wildcard
     }
 
     /// <param name="fold">Spells it as the terms are spelled.</param>
+    /// <param name="keepsCase">The field is <c>CASESENSITIVE</c>.</param>
     /// <returns>Null: something else comes next.</returns>
-    public static TermPattern? TryRead(Query query, Scanner text, Func<ReadOnlySpan<byte>, byte[]> fold)
+    public static TermPattern? TryRead(Query query, Scanner text, Func<ReadOnlySpan<byte>, byte[]> fold, bool keepsCase = false)
     {
         if (query.Dialect == 1 || text.Rest is not [(byte)'w', (byte)'\'' or (byte)'"', ..])
         {
@@ -54,6 +55,11 @@ internal sealed class Wildcard
 
         var pattern = fold(written);
         TermPattern.RequireShort(pattern);
+        return keepsCase ? PatternOf(pattern, query) : TermPattern.InAnyCase(pattern, lower => PatternOf(lower, query));
+    }
+
+    private static TermPattern PatternOf(byte[] pattern, Query query)
+    {
         var wildcard = new Wildcard(pattern, query.Index.Budget);
         byte[] prefix = [.. wildcard._elements.TakeWhile(static element => element >= 0).Select(static element => (byte)element)];
         return new TermPattern(prefix, term => TermPattern.Verdict(term, wildcard.Matches(term)));
