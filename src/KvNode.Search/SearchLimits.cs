@@ -70,6 +70,14 @@ internal static class SearchLimits
     /// <summary>So long after an index was dropped, its queries wait for it to be created again.</summary>
     public const int RecreationMilliseconds = 1000;
 
+    /// <summary>A page for another member ends at this size. It travels in parts, which fit into the answers between members.</summary>
+    public const int RelayedPageBytes = 4 * MiB;
+    public const int RelayedPartBytes = 31 * 1024;
+
+    /// <summary>The pages that wait for their askers take so much together, and each waits so long for the next question.</summary>
+    public const int RelayedBytesMax = 16 * MiB;
+    public const int RelayedPageMilliseconds = 10_000;
+
     public const int CursorsMax = 1024;
     public const int CursorRows = 1000;
     public const int CursorIdleMillisecondsMax = 300_000;

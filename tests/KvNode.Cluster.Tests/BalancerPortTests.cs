@@ -48,6 +48,52 @@ public sealed partial class BalancerPortTests : IDisposable
         Assert.Equal("+OK", stranger.Text("AUTH", "secret"));
     }
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void ACursorOfAnAggregationWorksAtEveryNode(int protocol)
+    {
+        var pool = _cluster.Nodes.Select(AtBalancerPort).ToArray();
+        Assert.Equal("+OK", pool[0].Text("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC"));
+
+        // Each page needs several answers between the members.
+        for (var i = 0; i < 12; i++)
+        {
+            Assert.Equal(":2", pool[0].Text("HSET", $"k{i}", "n", i, "body", new string('x', 40_000)));
+        }
+
+        Assert.All(pool, client => Assert.False(client.Call("HELLO", protocol).IsError));
+        Assert.Equal(Pages(_ => pool[0]), Pages(page => pool[page % pool.Length]));
+
+        var id = Open()[1].Integer;
+        Assert.Equal("+OK", pool[0].Text("ACL", "SETUSER", "other", "on", "nopass", "+@all", "~*"));
+        _cluster.WaitUntil(() => !pool[2].Call("AUTH", "other", "x").IsError, "the user is missing");
+        Assert.Equal($"-Cursor not found, id: {id}", pool[2].Text("FT.CURSOR", "READ", "i", id));
+        Assert.Equal("+OK", pool[1].Text("FT.CURSOR", "DEL", "i", id));
+        Assert.Equal("-Cursor does not exist", pool[0].Text("FT.CURSOR", "DEL", "i", id));
+
+        id = Open()[1].Integer;
+        Assert.Equal("+OK", pool[0].Text("ACL", "SETUSER", "default", "resetkeys", "~other"));
+        Assert.StartsWith("-NOPERM", pool[1].Text("FT.CURSOR", "READ", "i", id), StringComparison.Ordinal);
+        Assert.Equal("-Cursor does not exist", pool[0].Text("FT.CURSOR", "DEL", "i", id));
+
+        RespValue Open() => pool[0].Call("FT.AGGREGATE", "i", "*", "LOAD", "*", "WITHCURSOR", "COUNT", 2);
+
+        List<string> Pages(Func<int, RespClient> clientOf)
+        {
+            var page = Open();
+            List<string> pages = [page[0].ToString()];
+            while (page[1].Integer != 0)
+            {
+                page = clientOf(pages.Count).Call("FT.CURSOR", "READ", "i", page[1].Integer);
+                Assert.False(page.IsError, page.ToString());
+                pages.Add(page[0].ToString());
+            }
+
+            return pages;
+        }
+    }
+
     [Fact]
     public void ClientCommandsReachTheConnectionsOfAllNodes()
     {

@@ -161,7 +161,13 @@ internal sealed class LocalCommand(
 
     /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
     public AsyncHandler? RunAtBalancerPort { get; init; }
+
+    /// <summary>Null for most. Only a row whose routing defers it may have one.</summary>
+    public MemberRelay? Relay { get; init; }
 }
+
+/// <summary>Runs in the place of a <see cref="LocalCommand"/> whose call concerns the state of another member, such as its cursor.</summary>
+internal sealed record MemberRelay(Func<IFeatureHost, ClientInfo, CommandArgs, bool> IsNeeded, AsyncHandler Run);
 
 /// <summary>May wait for anything, and run other commands. The connection's next commands wait until it has ended.</summary>
 internal sealed class AsyncCommand(

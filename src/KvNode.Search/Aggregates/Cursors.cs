@@ -8,10 +8,14 @@ namespace KvNode.Search.Aggregates;
 /// moment, and it pins no view. Any thread.</summary>
 internal sealed class Cursors
 {
+    public const string DoesNotExist = "Cursor does not exist";
+
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Cursor> _open = [];
 
     public CursorDisk Disk { get; } = new();
+
+    public static SearchException NotFound(long id) => new($"Cursor not found, id: {id}");
 
     public static void WriteRows(RespWriter reply, long total, List<List<(string Name, Value Value)>> rows)
     {
@@ -45,7 +49,7 @@ internal sealed class Cursors
         var stays = false;
         try
         {
-            stays = WritePage(reply, id, cursor, request.CursorRows);
+            stays = WritePage(reply, id, cursor, request.CursorRows, bytesMax);
         }
         finally
         {
@@ -57,14 +61,14 @@ internal sealed class Cursors
 
     /// <param name="count">Null: as many rows as the last page had.</param>
     /// <param name="checkRights">Throws if the user may not query the index any more. The cursor is gone then.</param>
-    public void Read(RespWriter reply, string user, long id, int? count, Action<Schema> checkRights)
+    public void Read(RespWriter reply, string user, long id, int? count, Action<Schema> checkRights, long pageBytesMax = long.MaxValue)
     {
-        var cursor = Take(user, id) ?? throw new SearchException($"Cursor not found, id: {id}");
+        var cursor = Take(user, id) ?? throw NotFound(id);
         var stays = false;
         try
         {
             checkRights(cursor.Schema);
-            stays = WritePage(reply, id, cursor, count ?? cursor.PageRows);
+            stays = WritePage(reply, id, cursor, count ?? cursor.PageRows, Math.Min(pageBytesMax, cursor.PageBytesMax));
         }
         catch (ReadInterruptedException)
         {
@@ -77,15 +81,16 @@ internal sealed class Cursors
         }
     }
 
-    public bool TryDelete(string user, long id)
+    public void Delete(RespWriter reply, string user, long id)
     {
-        if (Take(user, id) is not { } cursor)
-        {
-            return false;
-        }
+        GiveBack(id, Take(user, id) ?? throw new SearchException(DoesNotExist), stays: false);
+        reply.Ok();
+    }
 
-        GiveBack(id, cursor, stays: false);
-        return true;
+    public bool Has(string user, long id)
+    {
+        using var locked = _lock.EnterScope();
+        return _open.GetValueOrDefault(id)?.User == user;
     }
 
     public void DropIdle() => DropUntil(Environment.TickCount64);
@@ -103,10 +108,10 @@ internal sealed class Cursors
 
     /// <summary>The cursor moves only when the whole page is written, so an interrupted read can run again.</summary>
     /// <returns>False after the last page.</returns>
-    private static bool WritePage(RespWriter reply, long id, Cursor cursor, int count)
+    private static bool WritePage(RespWriter reply, long id, Cursor cursor, int count, long bytesMax)
     {
         var next = cursor.Next;
-        var rows = cursor.Rows.Read(ref next, count, cursor.PageBytesMax);
+        var rows = cursor.Rows.Read(ref next, count, bytesMax);
         var hasMore = cursor.Rows.HasRowAt(next);
         reply.ArrayHeader(2);
         WriteRows(reply, cursor.Total, rows);

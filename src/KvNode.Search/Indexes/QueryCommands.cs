@@ -32,13 +32,14 @@ internal static class QueryCommands
         Row("FT.TAGVALS", 3, "name field", "Returns the distinct tags of a field.", ListTags),
         Row("FT.INFO", 2, "name", "Returns the definition and the counters of an index.", static (ref cx, index, _) => IndexReport.WriteInfo(cx.Reply, index)),
         new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List) { Level = ClusterLevel.Third },
-        new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group, "Returns the next rows of an FT.AGGREGATE, or drops them.", UseCursor)
+        new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group, "Returns the next rows of an FT.AGGREGATE, or drops them.", CursorCall.Run)
         {
             Syntax = "<READ | DEL> name cursor [COUNT rows]",
             Complexity = "O(N) where N is the number of rows returned.",
             Level = ClusterLevel.Third,
             Acl = AclCategories.Search | AclCategories.Read,
             Reach = new() { DryRun = DryRunCursor },
+            Relay = new(CursorCall.IsElsewhere, CursorCall.RelayAsync),
 
             // The rows are a copy, but the right to read them must be as new as that of a query.
             Routing = new() { IsRepeatable = true, CatchesUp = ReadsCursor, MustCatchUp = true },
@@ -60,7 +61,7 @@ internal static class QueryCommands
     private static bool ReadsCursor(CommandArgs args) => Ascii.EqualsIgnoreCase(args[1], "READ"u8);
 
     /// <summary>A cursor needs the rights of the query that has opened it.</summary>
-    private static CommandArgs QueryOfCursor(ReadOnlySpan<byte> index) => CommandReader.Parse(CommandArgs.Encode("FT.AGGREGATE"u8.ToArray(), index.ToArray()));
+    public static CommandArgs QueryOfCursor(ReadOnlySpan<byte> index) => CommandReader.Parse(CommandArgs.Encode("FT.AGGREGATE"u8.ToArray(), index.ToArray()));
 
     private static string? DryRunCursor(in ReadContext cx, Caller user, CommandArgs args) => ReadsCursor(args) ? DryRun(cx, user, QueryOfCursor(args[2])) : null;
 
@@ -189,47 +190,5 @@ internal static class QueryCommands
         }
 
         cx.Reply.Bulks([.. tags.Select(Tokenizer.Show)], isSet: true);
-    }
-
-    private static void UseCursor(ref LocalContext cx)
-    {
-        var search = cx.Node.State.Feature<SearchFeature>();
-        var user = UserOf(cx.Reply);
-        var args = new SearchArgs(cx.Args.CopyFrom(0), 1);
-        try
-        {
-            var verb = args.Option();
-            if (verb is not ("READ" or "DEL"))
-            {
-                throw args.Unknown();
-            }
-
-            var name = args.Bytes();
-            var id = args.Integer(0, long.MaxValue);
-            int? count = verb == "READ" && args.Take("COUNT") ? (int)args.Integer(1, int.MaxValue) : null;
-            if (args.HasMore)
-            {
-                throw args.Bad("Too many arguments");
-            }
-
-            if (verb == "READ")
-            {
-                var rights = new IndexRights(cx.Node.State, user, Writes: false);
-                var client = cx.Client.Info;
-                search.Cursors.Read(cx.Reply, user, id, count, schema => rights.Require(QueryOfCursor(name), schema, client, client.QueuedCommands >= 0));
-            }
-            else if (search.Cursors.TryDelete(user, id))
-            {
-                cx.Reply.Ok();
-            }
-            else
-            {
-                cx.Reply.Error("Cursor does not exist"u8);
-            }
-        }
-        catch (SearchException e)
-        {
-            e.WriteTo(cx.Reply);
-        }
     }
 }

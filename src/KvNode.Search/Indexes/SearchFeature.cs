@@ -46,6 +46,8 @@ internal sealed class SearchFeature : IFeature
 
     public Cursors Cursors { get; } = new();
 
+    public CursorPages Pages => LazyInitializer.EnsureInitialized(ref field, () => new CursorPages(Cursors));
+
     public RecentDrops RecentDrops { get; } = new();
 
     public Indexer this[string name] => _indexers[name];
@@ -87,6 +89,7 @@ internal sealed class SearchFeature : IFeature
     public void Poll(IFeatureHost host)
     {
         Cursors.DropIdle();
+        Pages.DropOld();
         RecentDrops.RemoveOld();
     }
 

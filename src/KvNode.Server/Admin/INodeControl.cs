@@ -33,6 +33,10 @@ internal interface INodeControl : IFeatureHost
 
     IEnumerable<(ulong Id, string Address)> IFeatureHost.Members => Status.Members.Select(static member => (member.Id, member.Address));
 
+    IEnumerable<ulong> IFeatureHost.OtherMembers => Status.Members.Select(static member => member.Id).Except([Status.NodeId]);
+
+    Task<byte[]?> IFeatureHost.AskMemberAsync(ulong member, byte[] question) => Part<IConsensusEngine>()!.AskHostAsync(member, question).AsTask();
+
     bool IFeatureHost.IsLeader => Status.Role == RaftRole.Leader;
 
     string? IFeatureHost.LeaderAddress => Status.LeaderAddress;

@@ -2,6 +2,8 @@ using KvNode.Archive.Writing;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Replies;
 using KvNode.Raft;
+using KvNode.Search.Aggregates;
+using KvNode.Search.Indexes;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 #if !WITHOUT_TRANSFER
@@ -54,6 +56,7 @@ internal static class MemberQuestions
             .. withoutState,
             new(ScanCursors.Question, executor.Cursors.Answer),
             new(ScanCursors.ProgressQuestion, executor.Cursors.AnswerWithProgress),
+            new(CursorPages.Question, state.Feature<SearchFeature>().Pages.Answer),
             new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),

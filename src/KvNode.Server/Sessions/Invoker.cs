@@ -47,7 +47,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>The same outside of a pass, on another thread if it may take long.</summary>
     public async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {
-        if (AsksMembers(command.Spec))
+        if (AsksMembers(command.Spec) || ((LocalCommand)command.Spec).Relay?.IsNeeded(services.Node, client.Info, command.Args) == true)
         {
             _ = command.Spec.Stats.Calls.Add();
             await RunAsync(command, reply);
@@ -125,7 +125,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         {
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
-            var run = (command.Spec as LocalCommand)?.RunAtBalancerPort ?? ((AsyncCommand)command.Spec).Run;
+            var run = command.Spec is LocalCommand local ? local.RunAtBalancerPort ?? local.Relay!.Run : ((AsyncCommand)command.Spec).Run;
             try
             {
                 await run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)

@@ -57,6 +57,13 @@ internal interface IFeatureHost
     IEnumerable<string> AddressesOfMembers =>
         Members.SelectMany(member => AnnouncedBy(member.Id) is { Length: > 0 } announced ? (string[])[member.Address, announced] : [member.Address]);
 
+    /// <summary>The ids of all members but this node.</summary>
+    IEnumerable<ulong> OtherMembers => [];
+
+    /// <summary>Asks a <see cref="MemberQuestion"/>.</summary>
+    /// <returns>Null: the member does not answer. Empty: its release lacks the question.</returns>
+    Task<byte[]?> AskMemberAsync(ulong member, byte[] question) => Task.FromResult<byte[]?>(null);
+
     bool IsLeader { get; }
 
     /// <summary>Null while no leader is known.</summary>
