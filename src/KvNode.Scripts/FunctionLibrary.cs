@@ -38,6 +38,7 @@ public sealed class FunctionLibrary
     {
         FollowsRedis70 = settings.FollowsRedis70;
         LacksJsonArrayMarks = settings.LacksJsonArrayMarks;
+        ReportsRedis8 = settings.ReportsRedis8;
         _globals = Environments.Of(settings).Functions;
         Name = name;
         Functions = functions;
@@ -58,6 +59,9 @@ public sealed class FunctionLibrary
 
     /// <summary>The same for <see cref="ScriptSettings.LacksJsonArrayMarks"/>.</summary>
     public bool LacksJsonArrayMarks { get; }
+
+    /// <summary>The same for <see cref="ScriptSettings.ReportsRedis8"/>.</summary>
+    public bool ReportsRedis8 { get; }
 
     /// <summary>The name that a source gives its library; null when its first line is wrong.</summary>
     public static string? NameOf(ReadOnlySpan<byte> source) => ReadHeader(source, out var name) is null ? name : null;

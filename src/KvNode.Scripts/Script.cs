@@ -19,12 +19,14 @@ public sealed class Script : IRunnable
     // The parser looks the globals up, so other globals need another tree.
     private readonly Lazy<Closure> _mainOfRedis70;
     private readonly Lazy<Closure> _mainOfRedis74;
+    private readonly Lazy<Closure> _mainOfRedis8;
 
     private Script(byte[] body, string sha1)
     {
         _main = Parse(body, Environments.Current);
         _mainOfRedis70 = new(() => Parse(body, Environments.Redis70), LazyThreadSafetyMode.PublicationOnly);
         _mainOfRedis74 = new(() => Parse(body, Environments.Redis74), LazyThreadSafetyMode.PublicationOnly);
+        _mainOfRedis8 = new(() => Parse(body, Environments.Redis8), LazyThreadSafetyMode.PublicationOnly);
         Sha1 = sha1;
     }
 
@@ -80,6 +82,7 @@ public sealed class Script : IRunnable
         {
             { FollowsRedis70: true } => _mainOfRedis70.Value,
             { LacksJsonArrayMarks: true } => _mainOfRedis74.Value,
+            { ReportsRedis8: true } => _mainOfRedis8.Value,
             _ => _main,
         };
         using var run = new ScriptRun(Environments.Of(settings).Scripts, host, settings, Sha1);

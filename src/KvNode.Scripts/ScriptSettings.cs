@@ -30,6 +30,9 @@ public readonly record struct ScriptSettings
     /// <summary>As up to cluster level 3: <c>cjson</c> has no <c>decode_array_with_array_mt</c>, and ignores metatables.</summary>
     public bool LacksJsonArrayMarks { get; init; }
 
+    /// <summary><c>redis.REDIS_VERSION</c> is <see cref="RedisVersion.Redis8"/>.</summary>
+    public bool ReportsRedis8 { get; init; }
+
     /// <summary>The protocol of the reply: 2 or 3.</summary>
     public int Protocol { get; init; }
 }

@@ -49,7 +49,7 @@ internal static class FunctionStore
         }
 
         sha1 = Convert.ToHexStringLower(stored[..ScriptStore.NameBytes]);
-        level = stored[ScriptStore.NameBytes] is ClusterLevel.Second or ClusterLevel.Fourth ? stored[ScriptStore.NameBytes] : ClusterLevel.First;
+        level = stored[ScriptStore.NameBytes] is ClusterLevel.Second or ClusterLevel.Fourth or ClusterLevel.Fifth ? stored[ScriptStore.NameBytes] : ClusterLevel.First;
         library = Encoding.Latin1.GetString(stored[(ScriptStore.NameBytes + (level == ClusterLevel.First ? 0 : 1))..]);
         return true;
     }
@@ -59,6 +59,7 @@ internal static class FunctionStore
     {
         { FollowsRedis70: true } => ClusterLevel.First,
         { LacksJsonArrayMarks: true } => ClusterLevel.Second,
+        { ReportsRedis8: true } => ClusterLevel.Fifth,
         _ => ClusterLevel.Fourth,
     };
 

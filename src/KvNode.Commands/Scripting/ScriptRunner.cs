@@ -112,6 +112,7 @@ internal sealed class ScriptRunner : IFeature
             BytesMax = CommandLimits.ScriptMemoryBytes.Max,
             FollowsRedis70 = level < ClusterLevel.Second,
             LacksJsonArrayMarks = level < ClusterLevel.Fourth,
+            ReportsRedis8 = level == ClusterLevel.Fifth,
         };
         var library = Load(source, ref budget, out _);
         Invariant.Check(library is not null, "a library that was stored can be loaded");

@@ -147,6 +147,11 @@ internal sealed record ClusterSettings
             static settings => XInfoWords[(int)settings.XInfoFields],
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Word(
+            "redis-version", ["7.4", "8.8"],
+            "The Redis that the cluster [answers as](../clients.md#answer-as-redis-8), in `INFO`, `HELLO` and scripts. With `8.8`, `xinfo-fields used` acts as `all`.",
+            static settings => settings.AnswersAsRedis8 ? "8.8" : "7.4",
+            static (settings, value) => settings with { AnswersAsRedis8 = value == "8.8" }) with { Level = ClusterLevel.Fifth },
+        ClusterSetting.Word(
             CollectionOrderName, ["redis", "bytes"],
             "The [order](commands.md#order-of-members) in which small hashes, sets and sorted sets list their members: as in Redis, or by their bytes.",
             static settings => settings.HasRedisOrder ? "redis" : "bytes",
@@ -241,6 +246,14 @@ internal sealed record ClusterSettings
 
     public XInfoFields XInfoFields { get; private init; }
 
+    /// <summary><c>redis-version 8.8</c>.</summary>
+    public bool AnswersAsRedis8 { get; private init; }
+
+    public Version ReportedVersion => AnswersAsRedis8 ? RedisVersion.Redis8 : RedisVersion.Current;
+
+    /// <summary>The form that XINFO has. <c>oldest</c> holds in each version.</summary>
+    public XInfoFields ShownXInfoFields => AnswersAsRedis8 && XInfoFields == XInfoFields.Used ? XInfoFields.All : XInfoFields;
+
     /// <summary><c>collection-order redis</c>.</summary>
     public bool HasRedisOrder { get; init; }
 
@@ -277,7 +290,7 @@ internal sealed record ClusterSettings
     public SyncOrders SyncOrders { get; init; } = SyncOrders.None;
 
     /// <summary>The limits of one script. Its reply is a part of them, so all nodes make the same one, whatever the client speaks.</summary>
-    public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3 };
+    public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3, ReportsRedis8 = AnswersAsRedis8 };
 
     public long ReplicaBacklogBytes { get; private init; } = CommandLimits.ReplicaBacklogBytes;
 

@@ -6,9 +6,9 @@ namespace KvNode.Scripts.Libraries;
 /// <summary>The globals of each kind of source, for one version of Redis.</summary>
 internal sealed class Environments
 {
-    private Environments(bool isRedis70, bool hasJsonArrayMarks)
+    private Environments(Version version, bool hasJsonArrayMarks)
     {
-        var version = isRedis70 ? RedisVersion.OfFirstLevel : RedisVersion.Current;
+        var isRedis70 = version == RedisVersion.OfFirstLevel;
         var loading = RedisLibrary.MakeTableOfLoading(version, FunctionRegistration.Register, StrictMetatable);
         var json = JsonLibrary.Make(hasJsonArrayMarks);
         Scripts = Make(MakeGlobals(RedisLibrary.MakeTableOfScripts(version), json, isRedis70), null, hasKeys: true);
@@ -23,13 +23,16 @@ internal sealed class Environments
         throw arguments.Machine.Error(UnknownGlobal.Problem(arguments.Machine.TextOf(name)));
     })));
 
-    public static Environments Current { get; } = new(isRedis70: false, hasJsonArrayMarks: true);
+    public static Environments Current { get; } = new(RedisVersion.Current, hasJsonArrayMarks: true);
+
+    /// <summary>See <see cref="ScriptSettings.ReportsRedis8"/>.</summary>
+    public static Environments Redis8 { get; } = new(RedisVersion.Redis8, hasJsonArrayMarks: true);
 
     /// <summary>See <see cref="ScriptSettings.LacksJsonArrayMarks"/>.</summary>
-    public static Environments Redis74 { get; } = new(isRedis70: false, hasJsonArrayMarks: false);
+    public static Environments Redis74 { get; } = new(RedisVersion.Current, hasJsonArrayMarks: false);
 
     /// <summary>See <see cref="ScriptSettings.FollowsRedis70"/>.</summary>
-    public static Environments Redis70 { get; } = new(isRedis70: true, hasJsonArrayMarks: false);
+    public static Environments Redis70 { get; } = new(RedisVersion.OfFirstLevel, hasJsonArrayMarks: false);
 
     /// <summary>For <c>EVAL</c>.</summary>
     public ScriptEnvironment Scripts { get; }
@@ -41,6 +44,7 @@ internal sealed class Environments
     {
         { FollowsRedis70: true } => Redis70,
         { LacksJsonArrayMarks: true } => Redis74,
+        { ReportsRedis8: true } => Redis8,
         _ => Current,
     };
 

@@ -28,7 +28,7 @@ internal static class Metrics
     {
         var text = new MetricsText();
         text.Begin("kvnode_info", "gauge", "The version of the program.");
-        text.Add($"version=\"{ProductVersion.KvNode}\",redis_version=\"{ProductVersion.Redis}\"", 1);
+        text.Add($"version=\"{ProductVersion.KvNode}\",redis_version=\"{node.State.ReportedVersion}\"", 1);
         text.Gauge("kvnode_uptime_seconds", "Time since the node started.", node.UptimeMs / 1000.0);
         text.Gauge("kvnode_clock_offset_seconds", "How far the members' clocks have stepped back, in sum. Negative: ahead.", node.Store.ClockOffset.Ms / 1000.0);
         if (node.CertificateDaysLeft is { } days)

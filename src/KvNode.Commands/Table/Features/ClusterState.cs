@@ -119,6 +119,9 @@ internal sealed class ClusterState
     /// <inheritdoc cref="Renames"/>
     public int Databases { get; private set; } = StoreLimits.Databases;
 
+    /// <inheritdoc cref="Renames"/>
+    public Version ReportedVersion { get; private set; } = RedisVersion.Current;
+
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }
 
@@ -137,6 +140,7 @@ internal sealed class ClusterState
         var settings = ClusterSettings.In(view);
         Renames = settings.Renames;
         Databases = settings.Databases;
+        ReportedVersion = settings.ReportedVersion;
         foreach (var feature in _features)
         {
             feature.Load(view);
@@ -149,6 +153,7 @@ internal sealed class ClusterState
         Budget = null;
         Renames = settings.Renames;
         Databases = settings.Databases;
+        ReportedVersion = settings.ReportedVersion;
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;

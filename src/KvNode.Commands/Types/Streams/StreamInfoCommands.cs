@@ -56,7 +56,7 @@ internal static class StreamInfoCommands
     {
         ClusterLevel.First => XInfoFields.Oldest,
         ClusterLevel.Second => XInfoFields.All,
-        _ => ClusterSettings.In(cx.Db).XInfoFields,
+        _ => ClusterSettings.In(cx.Db).ShownXInfoFields,
     };
 
     private static void Consumers(ref ReadContext cx)

@@ -249,7 +249,7 @@ internal static class ConnectionCommands
 
         reply.MapHeader(fields);
         reply.Pair("server"u8, "redis"u8);
-        reply.Pair("version"u8, ProductVersion.Redis);
+        reply.Pair("version"u8, cx.Node.State.ReportedVersion.ToString());
         reply.Pair("proto"u8, cx.Connection.Info.Protocol);
         reply.Pair("id"u8, cx.Connection.Info.Id);
         reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);

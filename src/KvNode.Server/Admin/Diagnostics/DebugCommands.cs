@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -43,7 +44,7 @@ internal static class DebugCommands
     }
 
     private static void Lolwut(ref ReadContext cx) =>
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes($"Redis ver. {ProductVersion.Redis}, as KvNode {ProductVersion.KvNode} speaks it\n"));
+        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes($"Redis ver. {ClusterSettings.In(cx.Db).ReportedVersion}, as KvNode {ProductVersion.KvNode} speaks it\n"));
 
     private static async ValueTask DebugAsync(AsyncContext cx)
     {

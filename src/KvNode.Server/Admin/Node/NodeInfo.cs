@@ -20,7 +20,7 @@ internal static class NodeInfo
     /// <summary>The part of the section Server that the Sentinel port shows too, without a login.</summary>
     public static void Process(InfoFields to, INodeControl node, string mode, string? port)
     {
-        to.Add("redis_version", ProductVersion.Redis);
+        to.Add("redis_version", node.State.ReportedVersion.ToString());
         to.Add("kvnode_version", ProductVersion.KvNode);
         to.Add("redis_mode", mode);
         to.Add("os", RuntimeInformation.OSDescription);
