@@ -380,6 +380,13 @@ internal sealed record ClusterSettings
         return last.Settings;
     }
 
+    /// <summary>The lookup is free, because INFO and LOLWUT in a script keep the price that releases have given them.</summary>
+    public static Version ReportedVersionIn(KeyspaceView view)
+    {
+        using var paused = view.Meter.Pause();
+        return In(view).ReportedVersion;
+    }
+
     public static ClusterSetting? Find(ReadOnlySpan<byte> name)
     {
         var word = Encoding.Latin1.GetString(name);

@@ -201,7 +201,7 @@ public sealed class SearchCommandTests : IDisposable
         cursors.DropIdle();
         Expect($"FT.CURSOR DEL i {idle} ; FT.CURSOR DEL i {kept} -> -Cursor does not exist OK");
         long[] ids = [.. Enumerable.Range(0, SearchLimits.CursorsMax + 1).Select(_ => OpenCursor())];
-        _ = Assert.Single(ids, id => !cursors.TryDelete("default", id));
+        _ = Assert.Single(ids, id => !cursors.Has("default", id));
     }
 
     [Theory]

@@ -44,7 +44,7 @@ internal static class DebugCommands
     }
 
     private static void Lolwut(ref ReadContext cx) =>
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes($"Redis ver. {ClusterSettings.In(cx.Db).ReportedVersion}, as KvNode {ProductVersion.KvNode} speaks it\n"));
+        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes($"Redis ver. {ClusterSettings.ReportedVersionIn(cx.Db)}, as KvNode {ProductVersion.KvNode} speaks it\n"));
 
     private static async ValueTask DebugAsync(AsyncContext cx)
     {

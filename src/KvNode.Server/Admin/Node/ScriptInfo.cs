@@ -34,7 +34,7 @@ internal static class ScriptInfo
         {
             if (InfoReport.IsWanted(name, isInDefault: true, wanted))
             {
-                write(InfoReport.Begin(text, name), view, reply.FollowsRedis70 ? RedisVersion.OfFirstLevel : ClusterSettings.In(view).ReportedVersion);
+                write(InfoReport.Begin(text, name), view, reply.FollowsRedis70 ? RedisVersion.OfFirstLevel : ClusterSettings.ReportedVersionIn(view));
             }
         }
 
