@@ -32,7 +32,8 @@ internal static class QueryCommands
         Row("FT.TAGVALS", 3, "name field", "Returns the distinct tags of a field.", ListTags),
         Row("FT.INFO", 2, "name", "Returns the definition and the counters of an index.", static (ref cx, index, _) => IndexReport.WriteInfo(cx.Reply, index)),
         new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List) { Level = ClusterLevel.Third },
-        new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group, "Returns the next rows of an FT.AGGREGATE, or drops them.", CursorCall.Run)
+        new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group,
+            "Returns the next rows of an FT.AGGREGATE, or drops them.", CursorCall.Run)
         {
             Syntax = "<READ | DEL> name cursor [COUNT rows]",
             Complexity = "O(N) where N is the number of rows returned.",

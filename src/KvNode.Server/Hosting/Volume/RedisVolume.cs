@@ -160,7 +160,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     {
         if (found is not null)
         {
-            Log.SettingWarning(log, $"'{found}' has the keys of a Redis, and the node does not load it: {reason}. This copies them, and overwrites keys of the same names: kvnode sync {found} {options.Advertise}");
+            Log.SettingWarning(log, $"'{found}' has the keys of a Redis, and the node does not load it: {reason}. "
+                + $"This copies them, and overwrites keys of the same names: kvnode sync {found} {options.Advertise}");
         }
     }
 
