@@ -21,7 +21,7 @@ internal sealed class CursorRelay(IFeatureHost node, string user, long id)
         {
             if (replyAt > sizeof(int))
             {
-                checkRights(new Schema(CommandReader.Parse(page[sizeof(int)..replyAt]).CopyFrom(0)));
+                checkRights(new Schema(CommandReader.Parse(page.AsSpan(sizeof(int)..replyAt)).CopyFrom(0)));
             }
         }
         catch (SearchException)
