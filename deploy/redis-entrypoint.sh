@@ -11,8 +11,8 @@ say() { echo "kvnode: $1" >&2; }
 is_of_server() {
     case ${1%.draft} in
         *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position | compact) ;;
-        dump.kvnode* | config-applied | redis-loaded | redis-owner | log-dir | archive-target | move.reserve | store.reserve | replicas.tail | replicas.expired) ;;
-        repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
+        dump.kvnode* | config-applied | redis-loaded | redis-owner | unused-revision | log-dir | archive-target | move.reserve | store.reserve) ;;
+        replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
         *) return 1 ;;
     esac
 }

@@ -166,7 +166,13 @@ internal sealed class Node : IAsyncDisposable
 
         try
         {
-            return await StartAsync(options, security, users, owner);
+            return await StartAsync(options, security, users, volume, owner);
+        }
+        catch (RedisFilesWaitException)
+        {
+            NodeScope.Current.ThrowIfFailed();
+            StateFiles.Delete(options);
+            return await PrepareAndStartAsync(options with { NewNodeId = null }, owner);
         }
         catch (UnusedClusterException unused)
         {
@@ -180,10 +186,10 @@ internal sealed class Node : IAsyncDisposable
 
         NodeScope.Current.ThrowIfFailed();
         StateFiles.Delete(options);
-        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, owner);
+        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, volume, owner);
     }
 
-    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, NodeOwner owner)
+    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, RedisVolume volume, NodeOwner owner)
     {
         Node node = null!;
         await NodeWork.BlockAsync(() => node = Open(options, security, users, owner));
@@ -191,7 +197,9 @@ internal sealed class Node : IAsyncDisposable
         {
             await using var loading = new ReplayListener(options, security.Tls, node._engine, owner.Log);
             await node.RecoverAsync(loading);
+            var noteStart = await volume.ReviewAsync(node._store, node._engine, hasState: !node._repair.IsRepairing);
             await node.ListenAsync(loading, owner.RequestStop);
+            noteStart();
             node._scope.ThrowIfFailed();
             return node;
         }
