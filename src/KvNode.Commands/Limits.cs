@@ -331,6 +331,27 @@ internal static class CommandLimits
     /// <summary>Each byte of the document allows so many more: 400 passes.</summary>
     public const long JsonPathWorkPerByte = 1000;
 
+    /// <summary>The bits of all sub-filters of a Bloom filter. This and the next six are a part of the log's meaning.</summary>
+    public const long BloomBytesMax = 16L * 1024 * MiB;
+
+    /// <summary>The hash functions of all its sub-filters. One item costs at most so many lookups.</summary>
+    public const int BloomHashesMax = 32 * KiB;
+
+    /// <summary>A chunk of BF.SCANDUMP.</summary>
+    public const int BloomChunkBytes = 1 * MiB;
+
+    /// <summary>The names and values of the labels of a time series, with 2 bytes more for each.</summary>
+    public const int SeriesLabelBytesMax = 16 * KiB;
+
+    /// <summary>The compaction rules of one source.</summary>
+    public const int SeriesRulesMax = 64;
+
+    /// <summary>One append removes so many blocks that are beyond the retention.</summary>
+    public const int SeriesTrimBlocksMax = 1024;
+
+    /// <summary>The buckets of one series in a range with EMPTY.</summary>
+    public const int SeriesEmptyBucketsMax = 10_000_000;
+
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 

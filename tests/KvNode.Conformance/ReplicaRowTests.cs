@@ -43,7 +43,7 @@ public sealed class ReplicaRowTests : IDisposable
     [Fact]
     public void EachWriteRowHasACase()
     {
-        var names = WriteRowCases.All.Concat(WriteRowCases.OfJson)
+        var names = WriteRowCases.All.Concat(WriteRowCases.OfJson).Concat(WriteRowCases.OfOtherModules)
             .Select(static line => line.Split("; ")[^1].ToLowerInvariant().Split(' ')).SelectMany(static words => (string[])[words[0], string.Join('|', words.Take(2))]);
 
         // Search indexes do not reach replicas.

@@ -135,7 +135,7 @@ public sealed class SyncFileTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     [InlineData("\0\0\0\0", 65, "offset 39: the bytes behind the end of the dump are no commands")]
     [InlineData("*2\r\n$4\r\nINCR\r\n$1\r\nbb\r\n", 65, "offset 39: a command is damaged")]
     [InlineData("*1\r\n$8\r\nSHUTDOWN\r\n", 65, "SHUTDOWN is no command of an append-only file")]
-    [InlineData("*2\r\n$6\r\nBF.ADD\r\n$1\r\nb\r\n", 74, "BF.ADD: the target does not know this command")]
+    [InlineData("*2\r\n$6\r\nCF.ADD\r\n$1\r\nb\r\n", 74, "CF.ADD: the target does not know this command")]
     [InlineData("*2\r\n$6\r\nSELECT\r\n$3\r\n999\r\n*2\r\n$4\r\nINCR\r\n$1\r\nb\r\n", 74, "no database 999")]
     public void AProblemAtTheEndIsNamedBeforeAnythingIsWritten(string tail, int exitCode, string message)
     {

@@ -172,11 +172,11 @@ public sealed class AclFileTests : IDisposable
         using var admin = node.Connect();
         Assert.Equal(Ok, Load(admin, "user a on\n"));
         Assert.Equal(Ok, admin.Ask("CONFIG", "SET", "requirepass", "main"));
-        Assert.Equal(Ok, admin.Ask("ACL", "SETUSER", "a", "+HEXPIRE", "-@hash", "+json.get", "+@bloom", "+get"));
+        Assert.Equal(Ok, admin.Ask("ACL", "SETUSER", "a", "+HEXPIRE", "-@hash", "+json.get", "+@cuckoo", "+get"));
         Assert.Equal(Ok, admin.Ask("ACL", "SAVE"));
         Assert.Equal(Ok, admin.Ask("ACL", "LOAD"));
         Assert.False(node.Services.Node.Users.Default.Rights.IsOpen);
-        Assert.Contains("\n-@all +hexpire -@hash +json.get +@bloom +get\r", admin.Ask("ACL", "GETUSER", "a"), StringComparison.Ordinal);
+        Assert.Contains("\n-@all +hexpire -@hash +json.get +@cuckoo +get\r", admin.Ask("ACL", "GETUSER", "a"), StringComparison.Ordinal);
 
         var saved = File.ReadAllText(FilePath);
         Assert.Equal(Ok, admin.Ask("ACL", "SETUSER", "", "on"));

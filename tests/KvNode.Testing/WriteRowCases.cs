@@ -59,6 +59,16 @@ public static class WriteRowCases
         STRAPPEND j $[2] "b" | ARRAPPEND j $ 1 | ARRINSERT j $ 0 1 | ARRPOP j | ARRTRIM j $ 1 2
         """;
 
+    private const string OtherModuleLines = """
+        BF.RESERVE u 0.01 9 | BF.ADD u a; BF.ADD u b | BF.ADD u a; BF.MADD u a b c | BF.INSERT u CAPACITY 1 ITEMS a b c | BF.ADD u a; BF.LOADCHUNK u 9 abc
+        TS.CREATE u RETENTION 9 LABELS a b | TS.ADD u 1 1; TS.ALTER u IGNORE 1 1 LABELS a c | TS.ADD u 1 1; TS.ADD u 1 0.5 ON_DUPLICATE SUM | TS.ADD u 2 1; TS.MADD u 1 1 u 3 2
+        TS.ADD u 1 1; TS.INCRBY u 2 | TS.ADD u 1 1; TS.DECRBY u 2 | TS.ADD u 1 1; TS.DEL u 0 9999 | TS.ADD u 1 1; TS.CREATE t; TS.CREATERULE u t AGGREGATION avg 5
+        TS.CREATE u; TS.CREATE t; TS.CREATERULE u t AGGREGATION avg 5; TS.DELETERULE u t
+        """;
+
+    /// <summary>The cases of Bloom filters and time series. No packaged Redis has these modules.</summary>
+    public static string[] OfOtherModules { get; } = OtherModuleLines.Split(['|', '\n'], StringSplitOptions.TrimEntries);
+
     /// <summary>The cases of JSON. They are not among <see cref="All"/>, because no packaged Redis has the module.</summary>
     public static string[] OfJson { get; } =
         [.. DocumentLines.Split(['|', '\n'], StringSplitOptions.TrimEntries).Select(static line => $"JSON.SET j $ [1,true,\"a\",null]; JSON.{line}")];

@@ -11,7 +11,8 @@ internal static class CommandList
     private static readonly (string Name, string Heading)[] Groups =
     [
         ("generic", "Keys"), ("string", "Strings"), ("bitmap", "Bitmaps"), ("hyperloglog", "HyperLogLog"), ("hash", "Hashes"), ("list", "Lists"), ("set", "Sets"),
-        ("sorted-set", "Sorted sets"), ("geo", "Geo"), ("stream", "Streams and feeds"), ("json", "JSON"), ("search", "Search"), ("transactions", "Transactions"),
+        ("sorted-set", "Sorted sets"), ("geo", "Geo"), ("stream", "Streams and feeds"), ("json", "JSON"), ("search", "Search"),
+        ("bf", "Bloom filters"), ("timeseries", "Time series"), ("transactions", "Transactions"),
         ("pubsub", "Channels"), ("scripting", "Scripts and functions"), ("connection", "Connections"), ("server", "Server"), ("raft", "Raft"),
         ("cluster", "Redis Cluster"), ("sentinel", "Sentinel"), ("codis", "Codis"),
     ];

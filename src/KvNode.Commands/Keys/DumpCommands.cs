@@ -148,13 +148,14 @@ internal static class DumpCommands
         }
 
         cx.Db.UndoTo(mark);
-        cx.Reply.Error(ForeignTypeOf(value, cx.Level) is { } type ? Encoding.ASCII.GetBytes($"ERR Bad data format: KvNode has no {type}") : "ERR Bad data format"u8);
+        var reason = ForeignTypeOf(value, cx.Level) is { } type ? $"KvNode has no {type}" : DataType.CodecOf(value)?.FaultOf(value);
+        cx.Reply.Error(reason is null ? "ERR Bad data format"u8 : Encoding.ASCII.GetBytes($"ERR Bad data format: {reason}"));
     }
 
     /// <summary>Names the type of a refused payload if entries of this level lack it. Below level 3 they lack those of all modules.</summary>
     private static string? ForeignTypeOf(ReadOnlySpan<byte> value, int level) =>
         level < ClusterLevel.Second || value is not [RdbTypes.Module or RdbTypes.Array, ..] ? null
-        : level < ClusterLevel.Third || DataType.EncodingOf(value[0]) is not { } known ? RdbNames.OfValue(value)
+        : DataType.EncodingAt(value[0], level) is not { } known ? RdbNames.OfValue(value)
         : known.Fits(value) ? null : known.NameOf(value);
 
     /// <summary>A short payload can stand for a long text, or for many fields.</summary>

@@ -201,6 +201,7 @@ internal static class KeyCommands
         MassDeletion.Report(ref cx, "FLUSHALL");
         cx.State.Indexes.NoteFlush();
         cx.Db.ClearAll();
+        DataType.TellFlush(cx.Db);
         cx.Reply.Ok();
     }
 

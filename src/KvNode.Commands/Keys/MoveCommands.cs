@@ -4,6 +4,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -71,7 +72,7 @@ internal static class MoveCommands
 
         if (!cx.Args[1].SequenceEqual(cx.Args[2]))
         {
-            _ = cx.Db.Move(cx.Args[1], cx.Db.Database, cx.Args[2]);
+            _ = TryRename(cx.Db, cx.Args[1], cx.Args[2]);
         }
 
         cx.Reply.Ok();
@@ -85,7 +86,18 @@ internal static class MoveCommands
             return;
         }
 
-        cx.Reply.Integer(!cx.Db.Exists(cx.Args[2]) && cx.Db.Move(cx.Args[1], cx.Db.Database, cx.Args[2]) ? 1 : 0);
+        cx.Reply.Integer(!cx.Db.Exists(cx.Args[2]) && TryRename(cx.Db, cx.Args[1], cx.Args[2]) ? 1 : 0);
+    }
+
+    private static bool TryRename(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey)
+    {
+        var isMoved = db.Move(key, db.Database, newKey);
+        if (isMoved)
+        {
+            DataType.TellArrival(db, newKey, Arrival.Renamed, key);
+        }
+
+        return isMoved;
     }
 
     private static void Copy(ref WriteContext cx)
@@ -117,7 +129,14 @@ internal static class MoveCommands
             return;
         }
 
-        cx.Reply.Integer((replaces || !Exists(cx.Db, database, target)) && cx.Db.Copy(source, database, target) ? 1 : 0);
+        var isCopied = (replaces || !Exists(cx.Db, database, target)) && cx.Db.Copy(source, database, target);
+        if (isCopied)
+        {
+            using var selected = new SelectedDatabase(cx.Db, database);
+            DataType.TellArrival(cx.Db, target, Arrival.Copied);
+        }
+
+        cx.Reply.Integer(isCopied ? 1 : 0);
     }
 
     private static void Move(ref WriteContext cx)

@@ -76,4 +76,6 @@ internal enum AclCategories
     Blocking = 1048576,
     Json = 2097152,
     Search = 4194304,
+    Bloom = 8388608,
+    TimeSeries = 16777216,
 }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Blooms;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Json;
 using KvNode.Commands.Types.Lists;
@@ -9,6 +10,7 @@ using KvNode.Commands.Types.Sets;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Types.Streams;
 using KvNode.Commands.Types.Strings;
+using KvNode.Commands.Types.TimeSeries;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types;
@@ -27,6 +29,8 @@ internal static class DataTypes
         new SortedSetType(),
         new StreamType(),
         new JsonType(),
+        new BloomType(),
+        new SeriesType(),
 #if NEXT_CLUSTER_LEVEL
         new Bags.BagType(),
 #endif

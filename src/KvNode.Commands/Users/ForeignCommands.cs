@@ -18,7 +18,7 @@ internal static class ForeignCommands
         sentinel|debug sentinel|info-cache sentinel|simulate-failure
         """);
 
-    private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo tdigest timeseries topk");
+    private static readonly FrozenSet<string> Categories = Names("array cms cuckoo tdigest topk");
 
     /// <param name="name">A rule without its sign: <c>vadd</c>, <c>script|debug</c> or <c>@array</c>.</param>
     /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>

@@ -6,14 +6,14 @@ internal readonly record struct RdbEncoding(byte Type, RdbForm Form, int Width =
 {
     private const int VersionBits = 10;
 
-    /// <summary>With <see cref="RdbForm.Module"/>: the name and the version of the one module type that is meant.</summary>
-    public ulong ModuleId { get; init; }
+    /// <summary>With <see cref="RdbForm.Module"/>: the name and the version of each module type that is meant.</summary>
+    public ulong[] ModuleIds { get; init; } = [];
 
     /// <param name="value">This type byte, and at least the beginning of the value.</param>
-    public bool Fits(ReadOnlySpan<byte> value) => Form != RdbForm.Module || IdOf(value) == ModuleId;
+    public bool Fits(ReadOnlySpan<byte> value) => Form != RdbForm.Module || ModuleIds.Contains(IdOf(value));
 
-    /// <summary>The value is of this module type, in a version that is not read.</summary>
-    public bool IsOtherVersion(ReadOnlySpan<byte> value) => !Fits(value) && IdOf(value) >> VersionBits == ModuleId >> VersionBits;
+    /// <summary>The value is of one of these module types, in a version that is not read.</summary>
+    public bool IsOtherVersion(ReadOnlySpan<byte> value) => !Fits(value) && IdOf(value) >> VersionBits is var name && Array.Exists(ModuleIds, id => id >> VersionBits == name);
 
     /// <summary>Names a value that does not fit.</summary>
     public string NameOf(ReadOnlySpan<byte> value) => RdbNames.OfValue(value) + (IsOtherVersion(value) ? $" in version {IdOf(value) % (1 << VersionBits)}" : "");

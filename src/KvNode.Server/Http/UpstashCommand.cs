@@ -11,7 +11,7 @@ namespace KvNode.Server.Http;
 /// </summary>
 internal static class UpstashCommand
 {
-    /// <summary>A command that only Redis has counts too. The body of <c>/bf.add/k</c> is a value, although the answer is an error.</summary>
+    /// <summary>A command that only Redis has counts too. The body of <c>/cf.add/k</c> is a value, although the answer is an error.</summary>
     public static bool IsNamedBy(CommandPath path) =>
         CommandTable.Default.TryFind(path.Word.Span, out _)
         || (path.Count > 1 && ForeignCommands.Contains(Encoding.Latin1.GetString(path.Word.Span), isAllowed: false));

@@ -134,9 +134,18 @@ internal readonly ref struct PieceCommands
             : RunRow(args);
     }
 
-    private string? Rename(CommandArgs args) => args.Count != 3 || args[1].SequenceEqual(args[2]) ? Malformed
-        : !IsImported(args[2]) ? NotImported
-        : View.Move(args[1], 0, args[2]) ? null : "its key is missing";
+    private string? Rename(CommandArgs args)
+    {
+        var reason = args.Count != 3 || args[1].SequenceEqual(args[2]) ? Malformed
+            : !IsImported(args[2]) ? NotImported
+            : View.Move(args[1], 0, args[2]) ? null : "its key is missing";
+        if (reason is null)
+        {
+            DataType.TellArrival(View, args[2], Arrival.Imported);
+        }
+
+        return reason;
+    }
 
     private string? Relay(CommandArgs args)
     {

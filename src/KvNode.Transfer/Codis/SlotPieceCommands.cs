@@ -186,7 +186,7 @@ internal static class SlotPieceCommands
             return "invalid payload checksum"u8;
         }
 
-        if (DataType.CodecOf(value) is null || (value[0] == RdbTypes.Module && cx.Level < ClusterLevel.Third))
+        if (DataType.CodecOf(value) is not { } codec || cx.Level < codec.Level)
         {
             return "invalid payload type"u8;
         }

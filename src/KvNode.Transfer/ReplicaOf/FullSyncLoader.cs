@@ -70,8 +70,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         log.Commit(position with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
     }
 
-    /// <summary>Below level 3 the cluster stores no value of a module.</summary>
-    private RdbEncoding? EncodingOf(byte type) => type == RdbTypes.Module && level < ClusterLevel.Third ? null : DataType.EncodingOf(type);
+    private RdbEncoding? EncodingOf(byte type) => DataType.EncodingAt(type, level);
 
     private bool MoveNext(RdbFile file)
     {

@@ -182,7 +182,13 @@ internal static class SourceCommands
     public static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbRules rules)
     {
         var name = NameOf(key);
-        var longest = (DataType.CodecOf(value) as PlainType)?.LongestName(value);
+        var codec = DataType.CodecOf(value);
+        if (codec?.Level <= rules.Level && codec.FaultOf(value) is { } fault)
+        {
+            return $"its key '{name}' has a value that KvNode cannot read: {fault}";
+        }
+
+        var longest = (codec as PlainType)?.LongestName(value);
         return longest > rules.NameBytesMax
             ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {rules.NameBytesMax}"
             : $"its key '{name}' has a value that KvNode cannot read";

@@ -32,6 +32,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     private int _keyBytes;
     private int _firstEnd;
 
+    // The position of the first command of a module.
+    private int? _moduleAt;
+
     /// <summary>Takes what was written as soon as it is a piece worth sending; null: all is kept.</summary>
     public CopyPiece? Sent { get; init; }
 
@@ -56,6 +59,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 
     public long StringBytesMax { get; init; } = CommandLimits.ValueBytes.Default;
 
+    /// <summary>A Redis without that module would discard a transaction with these commands, and so lose the writes of other types too.</summary>
+    public bool HasModuleCommand => _moduleAt is not null;
+
     public bool IsEmpty => _written.Length == 0;
 
     public ReadOnlySpan<byte> Written => _written.Written;
@@ -66,6 +72,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     {
         _written.Reset();
         _swaps.Clear();
+        _moduleAt = null;
         (_database, _openWords, _firstEnd, IsBroken) = (0, 0, 0, false);
     }
 
@@ -117,6 +124,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             }
 
             _written.Truncate(mark);
+            _moduleAt = _moduleAt >= mark ? null : _moduleAt;
             (_database, _openWords) = (-1, 0);
             _firstEnd = mark == 0 ? 0 : _firstEnd;
         }
@@ -273,6 +281,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             return null;
         }
 
+        NoteModule(name);
         Select(_target);
         _written.ArrayHeader(1 + arguments);
         _written.Bulk(name);
@@ -309,6 +318,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             return false;
         }
 
+        NoteModule(name);
         Select(database);
         _openAt = _written.Length;
         Add(name);
@@ -316,6 +326,8 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         NoteKey(key);
         return true;
     }
+
+    private void NoteModule(ReadOnlySpan<byte> name) => _moduleAt ??= name.Contains((byte)'.') ? _written.Length : null;
 
     private void Add(ReadOnlySpan<byte> word)
     {

@@ -183,7 +183,7 @@ internal sealed class ReplicaStream : IChangeSink
         }
         else if (!_changes.IsEmpty)
         {
-            Write(isSeveral && areOneStep);
+            Write(isSeveral && areOneStep && !_changes.HasModuleCommand);
         }
 
         _changes.Reset();

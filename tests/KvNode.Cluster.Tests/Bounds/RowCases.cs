@@ -13,6 +13,8 @@ internal static class RowCases
 
     private const string Places = "GEOADD p 13 38 a 15 37 b";
     private const string Document = "JSON.SET j $ [1,true,\"a\",{}]";
+    private const string Filter = "BF.ADD u a";
+    private const string Series = "TS.ADD u 1 1 LABELS a b";
     private const string Index = "FT.CREATE i SCHEMA a NUMERIC b TAG 1 TEXT";
     private const string Library = @"#!lua\x20name=lib\x0aredis.register_function{function_name='f',flags={'no-writes'},callback=function(k)return(redis.call('hgetall',k[1]))end}";
 
@@ -31,6 +33,9 @@ internal static class RowCases
         {Places}; GEOSEARCH p FROMMEMBER a BYBOX 900 900 km COUNT 1 | FEED CREATE feed h VALUES; FEED LIST feed
         {Document}; JSON.ARRINDEX j $ 7 | {Document}; JSON.ARRLEN j | {Document}; JSON.DEBUG MEMORY j | {Document}; JSON.GET j INDENT ---- $..* | {Document}; JSON.MGET j j $
         {Document}; JSON.OBJKEYS j $..* | {Document}; JSON.OBJLEN j $..* | {Document}; JSON.STRLEN j $..* | {Document}; JSON.TYPE j $..*
+        {Filter}; BF.EXISTS u a | {Filter}; BF.MEXISTS u a b | {Filter}; BF.CARD u | {Filter}; BF.INFO u | {Filter}; BF.DEBUG u | {Filter}; BF.SCANDUMP u 1 | {Filter}; DUMP u
+        {Series}; TS.GET u | {Series}; TS.INFO u DEBUG | {Series}; TS.RANGE u - + | {Series}; TS.REVRANGE u - + AGGREGATION twa 1 EMPTY | {Series}; TS.QUERYINDEX a=b
+        {Series}; TS.MGET WITHLABELS FILTER a=b | {Series}; TS.MRANGE - + FILTER a=b | {Series}; TS.MREVRANGE - + FILTER a=b GROUPBY a REDUCE sum | {Series}; DUMP u
         {Index} | {Index}; FT._LIST | {Index}; FT.INFO i | {Index}; FT.SEARCH i * | {Index}; FT.TAGVALS i b | {Index}; FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1
         {Index} vector VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2; FT.HYBRID i SEARCH * VSIM @vector ab LOAD *
         {Index}; FT.ALTER i SCHEMA ADD 2 TEXT | {Index}; FT.DROPINDEX i DD | {Index}; FT.DROP i
@@ -46,7 +51,8 @@ internal static class RowCases
         replicaof reset shutdown slaveof slotsrestore-async-ack slotsrestore-async-auth slotsrestore-async-select ssubscribe subscribe sunsubscribe sync unsubscribe wait waitaof
         """.Split([' ', '\n']);
 
-    public static string[] Written { get; } = [.. WriteRowCases.All, .. WriteRowCases.OfJson, .. Reads.Split(['|', '\n'], StringSplitOptions.TrimEntries)];
+    public static string[] Written { get; } =
+        [.. WriteRowCases.All, .. WriteRowCases.OfJson, .. WriteRowCases.OfOtherModules, .. Reads.Split(['|', '\n'], StringSplitOptions.TrimEntries)];
 
     /// <summary>The written cases, and one for each other row. It fails for a row that reaches keys and has no written case.</summary>
     public static List<string> Of(RespClient node)

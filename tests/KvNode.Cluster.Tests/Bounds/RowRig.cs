@@ -34,6 +34,8 @@ internal sealed partial class RowRig : IDisposable
             elseif kind == 'zset' and key == 'p' then c('GEOADD', key, 13 + i / 1e5, 38, i .. text)
             elseif kind == 'zset' then c('ZADD', key, 3 + i, i .. text)
             elseif kind == 'stream' then c('XADD', key, '*', 'f', text)
+            elseif kind == 'MBbloom--' then c('BF.ADD', key, i .. text)
+            elseif kind == 'TSDB-TYPE' then c('TS.ADD', key, 1 + i, i / 7)
             elseif kind == 'ReJSON-RL' then texts[i] = '"' .. text .. '"' end
           end
           if kind == 'string' and key == 's' then c('SET', key, text:rep(items)) end

@@ -56,7 +56,7 @@ public sealed class UpstashPathTests(UpstashPathTests.Fixture fixture) : IClassF
     [InlineData("/set/missing?NX", "", "wrong number of arguments")]
     [InlineData("/set/missing", "", "wrong number of arguments")]
     [InlineData("/set/missing?colour=red", "v", "syntax error")]
-    [InlineData("/bf.add/filter", """["SET","missing","v"]""", "unknown command 'bf.add'")]
+    [InlineData("/cf.add/filter", """["SET","missing","v"]""", "unknown command 'cf.add'")]
     [InlineData("/99/set/missing", "v", "out of range")]
     [InlineData("/client?OFF", "REPLY", "not allowed")]
     [InlineData("/debug/sleep", "0", "not allowed")]

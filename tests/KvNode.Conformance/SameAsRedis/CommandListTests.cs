@@ -36,8 +36,8 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
         theirs = [.. theirs, .. redis8.Call("COMMAND", "LIST").Texts(), .. valkey.Call("COMMAND", "LIST").Texts()];
 
         // These builds of Redis lack the modules.
-        theirs = [.. theirs, .. node.Call("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON").Texts(), .. node.Call("COMMAND", "LIST", "FILTERBY", "MODULE", "search").Texts()];
-        Assert.Equal([.. redis.Call("ACL", "CAT").Texts(), "json", "search"], node.Call("ACL", "CAT").Texts());
+        theirs = [.. theirs, .. node.Call("MODULE", "LIST").Items!.SelectMany(module => node.Call("COMMAND", "LIST", "FILTERBY", "MODULE", module[1].Text).Texts())];
+        Assert.Equal([.. redis.Call("ACL", "CAT").Texts(), "json", "search", "bloom", "timeseries"], node.Call("ACL", "CAT").Texts());
         Assert.Equal(Own.Split(' '), ours.Except(theirs).Where(static name => !name.StartsWith(OfCodis, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
     }
 }

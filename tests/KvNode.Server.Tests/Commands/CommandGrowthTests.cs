@@ -17,6 +17,11 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
 
     /// <summary>O(1) or O(log N) in Redis, for a result of a fixed size.</summary>
     private static readonly string[] Flat = Lines(
+        "BF.RESERVE new 0.01 {n}; BF.ADD bloom a; BF.MADD bloom a b; BF.INSERT bloom ITEMS a; BF.EXISTS bloom 1; BF.MEXISTS bloom 1 a; BF.CARD bloom; BF.INFO bloom",
+        "BF.DEBUG bloom; BF.SCANDUMP bloom 0; BF.LOADCHUNK bloom {mid} abc; TS.CREATE new LABELS a b; TS.ALTER series LABELS a b; TS.ADD series {n} 1; TS.GET series",
+        "TS.ADD series {mid} 1 ON_DUPLICATE SUM; TS.MADD series {n} 1; TS.INCRBY series 1; TS.DECRBY series 1; TS.DEL series {mid} {mid}; TS.INFO series",
+        "TS.CREATERULE series sums3 AGGREGATION avg 5; TS.DELETERULE series sums; TS.RANGE series {mid} + COUNT 3; TS.REVRANGE series - {mid} COUNT 3 AGGREGATION twa 5",
+        "TS.QUERYINDEX kind=large; TS.MGET FILTER kind=large; TS.MRANGE - + FILTER kind=small; TS.MREVRANGE - + COUNT 2 FILTER kind=large GROUPBY kind REDUCE max",
         "GET string3; MGET string3 {name}; MSET string v a v; MSETNX string v a v; STRLEN string; SET string v; SETNX string v; SETEX string 9 v",
         "PSETEX string 9 v; GETSET string3 v; GETDEL string3; GETEX string3 EX 9; DELEX string; GETREV string3; GETRANGE string {mid} {mid}",
         "SUBSTR string 0 1; SETRANGE string {mid} v; APPEND string v; INCR string3; DECR string3; INCRBY string3 2; DECRBY string3 2",
@@ -67,6 +72,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "JSON.GET json; JSON.GET json SPACE _ $..*; JSON.MGET json $[?@[0]>0]; JSON.TYPE json $..*; JSON.STRLEN json $..*; JSON.OBJKEYS json $..*; JSON.OBJLEN json $..*",
         "JSON.ARRLEN json; JSON.ARRINDEX json $ 1; JSON.NUMINCRBY json $..a 1; JSON.NUMMULTBY json $..a 0.5; JSON.TOGGLE json $..*; JSON.STRAPPEND json $..* \"a\"",
         "JSON.ARRAPPEND json $[*] 1; JSON.ARRINSERT json $ -1 1; JSON.ARRPOP json $[*]; JSON.ARRTRIM json $ 1 -2; JSON.DEBUG MEMORY json $..*",
+        "BF.SCANDUMP bloom 1; TS.RANGE series - +; TS.REVRANGE series - + AGGREGATION avg 7; TS.DEL series 5 +; RESTORE new 0 {dump:series}",
         "GET string; GETSET string v; GETDEL string; GETRANGE string 0 -1; LCS string string3; BITCOUNT string; BITOP XOR new string string3; DELIF b string",
         "DIGEST string; SET string v IFDNE 0123456789abcdef; BITOP ONE new string string3; BITOP DIFF new string3 string; ZUNION 2 zset set AGGREGATE COUNT",
         "HGETALL hash; HKEYS hash; HVALS hash; HRANDFIELD hash {mid}; HSCAN hash 0 COUNT {n}; SMEMBERS set; SPOP set {mid}; SRANDMEMBER set -{n}",

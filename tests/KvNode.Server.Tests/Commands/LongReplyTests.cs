@@ -21,6 +21,7 @@ public sealed class LongReplyTests
         "ZRANGE z1 # #", "ZRANGE z1 # # REV WITHSCORES", "ZRANGE z1 9223372036854775807 -9223372036854775808", "ZREVRANGE z2 # #", "ZRANGE z1 # # BYSCORE WITHSCORES", "ZRANGE z1 # (# BYSCORE REV LIMIT # #", "ZRANGEBYSCORE z2 # # LIMIT # #",
         "ZREVRANGEBYSCORE z1 # #", "ZRANGEBYLEX z2 [# [#", "ZRANGEBYLEX z2 - + LIMIT # #", "ZREVRANGEBYLEX z2 [# (#", "ZRANGEBYLEX z1 [# +", "ZRANGE z1 # #x", "ZRANGE s1 # #",
         "JSON.GET json", "JSON.GET json $", "JSON.GET json $[#]", "JSON.GET none", "JSON.GET s1", "JSON.MGET json none s1 json $", "JSON.MGET json .", "JSON.MGET json $[#]",
+        "TS.RANGE series # #", "TS.REVRANGE series - + COUNT #", "TS.MRANGE # + FILTER a=b", "TS.MREVRANGE - # FILTER a=b GROUPBY a REDUCE sum", "TS.MGET FILTER a=b", "TS.QUERYINDEX a=b",
         "ZUNION 2 z1 z2 WITHSCORES", "ZINTER 2 z1 s1", "ZDIFF 2 z1 s2 WITHSCORES", "ZUNION 1 hash",
         "XRANGE stream # #", "XRANGE stream - + COUNT #", "XREVRANGE stream # #", "XREVRANGE stream + - COUNT #", "XRANGE none # # COUNT 0", "XRANGE stream x #",
         "XREAD STREAMS stream none #  0", "XREAD COUNT # STREAMS stream stream # #", "XREAD STREAMS stream 99", "XREAD STREAMS stream s1 # #",
@@ -33,7 +34,7 @@ public sealed class LongReplyTests
     public void ALongReplyHasTheBytesOfAShortOne(int protocol) => Seeds.Run(nameof(ALongReplyHasTheBytesOfAShortOne), random =>
     {
         using var runner = new CommandRunner(protocol);
-        foreach (var line in (string[])["SET string value", "JSON.SET json $ [1,2]", "ZADD z2 0 a 0 4 0 40 0 5 0 7", "XADD stream 1-1 f v", "XADD stream 3-1 f v g w", "XADD stream 8-1 f v", "GEOADD geo 15 37 a 15.5 37 b 16 38 c 14 36 d"])
+        foreach (var line in (string[])["SET string value", "JSON.SET json $ [1,2]", "TS.ADD series 1 2 LABELS a b", "TS.ADD series 3 4", "ZADD z2 0 a 0 4 0 40 0 5 0 7", "XADD stream 1-1 f v", "XADD stream 3-1 f v g w", "XADD stream 8-1 f v", "GEOADD geo 15 37 a 15.5 37 b 16 38 c 14 36 d"])
         {
             Assert.False(runner.Run(line).StartsWith('-'), line);
         }

@@ -53,6 +53,10 @@ internal sealed class SizedKeyspace : IDisposable
         Write("XREADGROUP GROUP g c STREAMS stream stream3 > >", "XGROUP CREATE stream new 0", "XGROUP CREATECONSUMER stream g idle");
         Write($"APPEND string {new string('a', 20 * size)}", "SET string3 123", "SET expiring v PX 100000", "PFADD hll3 a b c");
         Write($"JSON.SET json $ [{string.Join(',', Enumerable.Repeat("[1,true,\"s\",{\"a\":1}]", size / 4))}]");
+        Write($"BF.RESERVE bloom 0.01 {100 * size}", "TS.CREATE series LABELS kind large", "TS.CREATE series3 LABELS kind small", "TS.CREATE sums", "TS.CREATE sums3");
+        Write("TS.CREATERULE series sums AGGREGATION sum 10", "TS.ADD series3 1 1");
+        WriteEach("BF.MADD bloom", size, static i => $"{i}");
+        WriteEach("TS.MADD", size, static i => $"series {i} {i % 97}.5");
         WriteEach("PFADD hll", size, static i => $"{i}");
         _store.Store.Checkpoint();
         RemoveChurn(churn, '!', firstId: 1, "LPOP");

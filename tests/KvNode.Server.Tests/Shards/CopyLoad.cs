@@ -17,6 +17,7 @@ internal sealed partial class CopyLoad(Random random)
         "SET %t v%N PX %T", "PEXPIRE %k %T", "PEXPIRE %k %T", "PEXPIRE %k 100000", "PERSIST %k", "RENAME %k %k", "RENAME %x %x", "COPY %k %k REPLACE", "COPY %x %x REPLACE",
         "HSET %h f%N v f%N w", "HPEXPIRE %h %T FIELDS 2 f%N f%N", "HPEXPIRE %h %T FIELDS 2 f%N f%N", "HSETEX %h PX %T FIELDS 1 f%N v", "HPERSIST %h FIELDS 1 f%N",
         "HINCRBY %h f%N 1", "HSETEX %h KEEPTTL FIELDS 1 f%N 1", "HDEL %h f%N", "HGETEX %h PX %T FIELDS 1 f%N", "FIELDS.EXPIRE 0 %h",
+        "BF.INSERT %j CAPACITY 2 ITEMS %N", "TS.ADD %j %N 0.5 ON_DUPLICATE SUM LABELS a %N", "TS.DEL %j 0 %N",
         "JSON.SET %j $ [%N,0.1]", "JSON.MSET %j $ [] %j $ [1]", "JSON.ARRAPPEND %j $ %N", "JSON.DEL %j", "PEXPIRE %j %T", "RENAME %j %k", "COPY %j %j REPLACE",
         "ZADD %z -0 a inf b 0.1 c 1e-300 d", "ZINCRBY %z 0.3 c", "GEOADD %z 13.3 38.1 g%N", "PFADD %t %N", "INCRBYFLOAT %t 0.1",
         "XADD %x 1-* f %N", "XADD %x 1-* f %N", "XADD %x 1-* f %N", "XADD %x MAXLEN 5 1-* f v", "XADD %x IDMP p%N m%N * f v", "XDEL %x %I", "XTRIM %x MINID %I",

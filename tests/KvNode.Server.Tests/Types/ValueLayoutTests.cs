@@ -28,6 +28,8 @@ public sealed class ValueLayoutTests : IDisposable
             (5, "stream", 80, "egipqu", true, ItemPacking.None),
             (6, "hash", 40, "mntx", false, ItemPacking.None),
             (7, "ReJSON-RL", 0, "m", false, ItemPacking.ByName),
+            (8, "MBbloom--", 73, "ab", true, ItemPacking.None),
+            (9, "TSDB-TYPE", 80, "ab", true, ItemPacking.None),
         ],
         DataTypes.All.OrderBy(static type => type.Layout.Tag).Select(static type =>
             ((int)type.Layout.Tag, Encoding.ASCII.GetString(type.Name), type.Layout.MetadataBytes, type.Layout.ItemKinds, type.Layout.MayBeEmpty,

@@ -56,6 +56,8 @@ internal static class CommandDescription
         (AclCategories.Scripting, "scripting"),
         (AclCategories.Json, "json"),
         (AclCategories.Search, "search"),
+        (AclCategories.Bloom, "bloom"),
+        (AclCategories.TimeSeries, "timeseries"),
     ];
 
     private static readonly (KeyAccess Access, string Name)[] AccessNames =

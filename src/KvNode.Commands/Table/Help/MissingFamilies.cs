@@ -3,7 +3,7 @@ using System.Text;
 
 namespace KvNode.Commands.Table.Help;
 
-/// <summary>The families of commands that Redis 8 has and KvNode lacks as a whole. Of JSON and search it lacks only a few from cluster level 3 on.</summary>
+/// <summary>The families of commands that Redis 8 has and KvNode lacks as a whole. Of some it lacks only a few from a later cluster level on.</summary>
 internal static class MissingFamilies
 {
     private const int NameBytesMax = 64;
@@ -33,6 +33,14 @@ internal static class MissingFamilies
     /// <summary>The end of the error for an unknown command; null if it is of no such family.</summary>
     public static string? Explain(ReadOnlySpan<byte> command, int level = ClusterLevel.OfThisProgram) =>
         command.Length <= NameBytesMax && Of(Encoding.Latin1.GetString(command)) is { } family
-            ? $"KvNode lacks {(family is "JSON" or "search" && level >= ClusterLevel.Third ? "this command" : "the commands")} of {family}"
+            ? $"KvNode lacks {(level >= LevelOf(family) ? "this command" : "the commands")} of {family}"
             : null;
+
+    /// <summary>The cluster level that has brought most commands of a family.</summary>
+    private static int LevelOf(string family) => family switch
+    {
+        "JSON" or "search" => ClusterLevel.Third,
+        "Bloom filters" or "time series" => ClusterLevel.Fifth,
+        _ => int.MaxValue,
+    };
 }

@@ -11,6 +11,9 @@ internal abstract class DataType
     private static readonly DataType?[] s_byTag = new DataType?[16];
     private static readonly (IRdbCodec Codec, RdbEncoding Encoding)?[] s_byRdbType = new (IRdbCodec, RdbEncoding)?[256];
 
+    // The types of modules share one type byte.
+    private static readonly List<IRdbCodec> s_ofModules = [];
+
     /// <summary>How the store keeps a value.</summary>
     public abstract ValueLayout Layout { get; }
 
@@ -31,10 +34,63 @@ internal abstract class DataType
 
     /// <summary>The codec that reads a payload; null: there is none.</summary>
     /// <param name="bytes">The type byte and the value.</param>
-    public static IRdbCodec? CodecOf(ReadOnlySpan<byte> bytes) => !bytes.IsEmpty && s_byRdbType[bytes[0]] is { } row && row.Encoding.Fits(bytes) ? row.Codec : null;
+    public static IRdbCodec? CodecOf(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes is not [RdbTypes.Module, ..])
+        {
+            return bytes.IsEmpty ? null : s_byRdbType[bytes[0]]?.Codec;
+        }
+
+        foreach (var codec in s_ofModules)
+        {
+            if (codec.Encodings[0].Fits(bytes))
+            {
+                return codec;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>The meaning of a payload's type byte; null: no codec reads it.</summary>
-    public static RdbEncoding? EncodingOf(byte rdbType) => s_byRdbType[rdbType]?.Encoding;
+    public static RdbEncoding? EncodingOf(byte rdbType) => EncodingAt(rdbType, ClusterLevel.OfThisProgram);
+
+    /// <summary>The same with only the modules' types that a cluster level has.</summary>
+    public static RdbEncoding? EncodingAt(byte rdbType, int level)
+    {
+        if (rdbType != RdbTypes.Module)
+        {
+            return s_byRdbType[rdbType]?.Encoding;
+        }
+
+        ulong[] ids = [.. s_ofModules.Where(codec => codec.Level <= level).SelectMany(static codec => codec.Encodings[0].ModuleIds)];
+        return ids.Length == 0 ? null : new RdbEncoding(rdbType, RdbForm.Module) { ModuleIds = ids };
+    }
+
+    /// <summary>Calls <see cref="Arrive"/> of a key's type. Finding the type costs nothing, because released cluster levels have fixed the price of RENAME and COPY.</summary>
+    public static void TellArrival(WriteView db, ReadOnlySpan<byte> key, Arrival arrival, ReadOnlySpan<byte> oldKey = default)
+    {
+        KeyInfo info;
+        using (db.Meter.Pause())
+        {
+            if (!db.TryGetInfo(key, out info))
+            {
+                return;
+            }
+        }
+
+        Of(info.Kind).Arrive(db, key, arrival, oldKey);
+    }
+
+    /// <summary>Calls <see cref="ForgetAll"/> of each type, at no cost for the same reason.</summary>
+    public static void TellFlush(WriteView db)
+    {
+        using var paused = db.Meter.Pause();
+        foreach (var type in s_byTag)
+        {
+            type?.ForgetAll(db);
+        }
+    }
 
     /// <summary>Lets <see cref="Of"/> find the types. The list of all types calls it, before any other code of this assembly runs.</summary>
     public static void Register(IEnumerable<DataType> types)
@@ -45,6 +101,12 @@ internal abstract class DataType
             s_byTag[(int)type.Layout.Tag] = type;
             foreach (var encoding in type.Rdb?.Encodings ?? [])
             {
+                if (encoding.Type == RdbTypes.Module)
+                {
+                    s_ofModules.Add(type.Rdb!);
+                    continue;
+                }
+
                 Invariant.Check(s_byRdbType[encoding.Type] is null, "one codec reads a type byte");
                 s_byRdbType[encoding.Type] = (type.Rdb!, encoding);
             }
@@ -111,10 +173,31 @@ internal abstract class DataType
     {
     }
 
+    /// <summary>A value has come to a key by no command of its type. A type that keeps the key's name elsewhere mends that here.</summary>
+    /// <param name="oldKey">Only with <see cref="Arrival.Renamed"/>.</param>
+    public virtual void Arrive(WriteView db, ReadOnlySpan<byte> key, Arrival arrival, ReadOnlySpan<byte> oldKey)
+    {
+    }
+
+    /// <summary>FLUSHALL has removed all keys. A type removes its records in the system database.</summary>
+    public virtual void ForgetAll(WriteView db)
+    {
+    }
+
     /// <summary>Walks all items of one kind, for a copy of the whole value.</summary>
     public virtual ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind)
     {
         var items = new Collection(db, key, Layout.Tag);
         return kind == Collection.Member ? MemberOrder.Scan(items) : items.Scan(kind, default);
     }
+}
+
+/// <summary>The way by which a value has come to its key.</summary>
+internal enum Arrival
+{
+    Renamed,
+    Copied,
+
+    /// <summary>From another shard, which also sends what else has changed.</summary>
+    Imported,
 }

@@ -12,6 +12,9 @@ internal interface IRdbCodec
     /// <summary>PERSISTED by every Redis. The encodings that it reads; it writes the first.</summary>
     IReadOnlyList<RdbEncoding> Encodings { get; }
 
+    /// <summary>For a module's type: the cluster level that brought it. Below it, its payloads are those of an unknown module.</summary>
+    int Level => ClusterLevel.First;
+
     /// <summary>Writes a value, without its type byte.</summary>
     /// <param name="step">Called after each small step. It may take the bytes out of the writer.</param>
     void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step);
@@ -31,6 +34,10 @@ internal interface IRdbCodec
     /// <summary>Stores a value at a key that is absent, or adds a further piece of it.</summary>
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
     bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules);
+
+    /// <summary>Says why <see cref="TryStore"/> has refused the bytes. People read it, and it decides nothing.</summary>
+    /// <returns>Null: the codec has no words for it.</returns>
+    string? FaultOf(ReadOnlySpan<byte> bytes) => null;
 
     /// <summary>How much storing would read, right or wrong as the bytes may be. More bytes may follow the value.</summary>
     /// <returns>Bytes of all elements together, and the most elements that there can be.</returns>

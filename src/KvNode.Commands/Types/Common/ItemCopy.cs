@@ -86,6 +86,11 @@ internal static class ItemCopy
         writes.At(revision);
         items.Save();
         writes.At(ofCommand);
+        if (args[0].SequenceEqual("ITEMS"u8))
+        {
+            DataType.TellArrival(view, args[1], Arrival.Imported);
+        }
+
         return true;
     }
 

@@ -27,7 +27,9 @@ internal sealed class JsonType : DataType, IRdbCodec
 
     public override IRdbCodec? Rdb => this;
 
-    public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleId = ModuleId }];
+    public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [ModuleId] }];
+
+    public int Level => ClusterLevel.Third;
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "raw"u8;
 
@@ -63,7 +65,7 @@ internal sealed class JsonType : DataType, IRdbCodec
 
     public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
     {
-        if (rules.Level < ClusterLevel.Third || !TryRead(bytes, db.Meter, out var text) || db.Exists(key))
+        if (rules.Level < Level || !TryRead(bytes, db.Meter, out var text) || db.Exists(key))
         {
             return false;
         }

@@ -2,6 +2,7 @@
 
 const PAGE_ITEMS = 50;
 const TEXT_BYTES = 16384;
+const PLOT_POINTS = 300;
 
 // Each type has the command for its size, and a generator for showPages. That gets a panel, a function that runs a command on the key, and the size.
 const types = {
@@ -12,6 +13,8 @@ const types = {
     zset: { size: ["ZCARD"], unit: "member", pages: tablePages(readSortedSet) },
     stream: { size: ["XLEN"], unit: "entry", many: "entries", pages: tablePages(readStream) },
     "ReJSON-RL": { name: "JSON", size: ["JSON.DEBUG", "MEMORY"], unit: "byte", pages: jsonPages },
+    "MBbloom--": { name: "Bloom filter", size: ["BF.CARD"], unit: "item", pages: tablePages(async read => ({ rows: pairs(await read("BF.INFO")).map(factRow), next: null })) },
+    "TSDB-TYPE": { name: "time series", size: ["TS.INFO"], sizeOf: facts => facts[1], unit: "sample", pages: seriesPages },
 };
 
 const typeName = name => types[name]?.name ?? name;
@@ -34,7 +37,8 @@ async function* valuePages(panel, database, key) {
     }
 
     // A user may have the right to the value without that to its size.
-    const [size] = await runIn(database, [...type.size, key]);
+    const [answer] = await runIn(database, [...type.size, key]);
+    const size = Array.isArray(answer) ? type.sizeOf(answer) : answer;
     panel.append(make("p", soft(phrases(typeName(name), size >= 0 && count(size, type.unit, type.many), left > 0 && `expires in ${span(left)}`))));
     const read = async (command, ...words) => orThrow((await runIn(database, [command, key, ...words.map(String)]))[0]);
     yield* type.pages(panel, read, size);
@@ -115,6 +119,41 @@ async function readStream(read, from = "-") {
     const entries = await read("XRANGE", from, "+", "COUNT", PAGE_ITEMS + 1);
     const rows = entries.map(([id, fields]) => [id, pairs(fields).flatMap(([name, value]) => [name, ": ", value, "\n"])]);
     return pageOf(rows, decode(entries.at(-1)?.[0]));
+}
+
+const factRow = ([name, value]) => [name, value ?? "none"];
+
+// The plot has the averages of equal buckets, so the length of its reply does not depend on the series.
+async function* seriesPages(panel, read) {
+    const [first] = await read("TS.RANGE", "-", "+", "COUNT", 1);
+    const [last] = await read("TS.GET");
+    if (first && last > first[0]) {
+        const bucket = Math.ceil((last - first[0]) / PLOT_POINTS);
+        const means = await read("TS.RANGE", first[0], "+", "ALIGN", "start", "AGGREGATION", "avg", bucket);
+        panel.append(...plot(means.map(([time, value]) => [time, Number(decode(value))]).filter(([, value]) => Number.isFinite(value))));
+    }
+    yield* tablePages(readSamples)(panel, read);
+}
+
+function plot(points) {
+    const [times, values] = [0, 1].map(part => points.map(point => point[part]));
+    const share = (number, all) => (number - Math.min(...all)) / (Math.max(...all) - Math.min(...all) || 1);
+    const shape = (tag, attributes) => {
+        const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+        Object.entries(attributes).forEach(([name, value]) => made.setAttribute(name, value));
+        return made;
+    };
+    const range = `Averages from ${Math.min(...values)} to ${Math.max(...values)}, oldest first`;
+    const picture = shape("svg", { viewBox: "0 -2 100 104", preserveAspectRatio: "none", width: "100%", height: 160, role: "img", "aria-label": range });
+    picture.append(shape("polyline", {
+        points: points.map(([time, value]) => `${100 * share(time, times)},${100 - 100 * share(value, values)}`).join(" "),
+        fill: "none", stroke: "currentColor", "vector-effect": "non-scaling-stroke" }));
+    return [picture, make("p", soft(range))];
+}
+
+async function readSamples(read, to = "+") {
+    const samples = await read("TS.REVRANGE", "-", to, "COUNT", PAGE_ITEMS + 1);
+    return pageOf(samples, samples.at(-1)?.[0]);
 }
 
 function scanned(command, rowsOf) {

@@ -1,0 +1,148 @@
+using System.IO.Hashing;
+using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Blooms;
+
+/// <summary>A filter as RedisBloom saves it since 2.2.</summary>
+/// <remarks>PERSISTED by Redis, in <see cref="ModuleParts"/>:
+/// <code>
+/// filter  items | layers | options | expansion | layer...
+/// layer   capacity | error rate | hashes | bits per item | bits | power | the bytes | items
+/// </code></remarks>
+internal sealed class BloomCodec : IRdbCodec
+{
+    private const int PieceBytes = 64 * 1024;
+
+    private static readonly ulong ModuleId = ModuleParts.IdOf("MBbloom--", 4);
+
+    public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [ModuleId] }];
+
+    public int Level => ClusterLevel.Fifth;
+
+    public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
+    {
+        using var filter = db.Bloom(key);
+        var (chain, layers) = filter.Shape();
+        RdbWriter.WriteNumber(to, ModuleId);
+        foreach (var number in (ReadOnlySpan<long>)[chain.Items, chain.Layers, (long)chain.Options, chain.Expansion])
+        {
+            ModuleParts.WriteNumber(to, number);
+        }
+
+        var room = new byte[Math.Min(PieceBytes, layers.Max(static layer => layer.Bytes))];
+        for (var i = 0; i < layers.Length; i++)
+        {
+            var layer = layers[i];
+            db.Meter.Read(layer.Bytes);
+            ModuleParts.WriteNumber(to, layer.Capacity);
+            ModuleParts.WriteReal(to, layer.ErrorRate);
+            ModuleParts.WriteNumber(to, layer.Hashes);
+            ModuleParts.WriteReal(to, layer.BitsPerItem);
+            ModuleParts.WriteNumber(to, layer.Bits);
+            ModuleParts.WriteNumber(to, layer.Power);
+            ModuleParts.BeginText(to, layer.Bytes);
+            for (var offset = 0L; offset < layer.Bytes; offset += room.Length)
+            {
+                var piece = room.AsSpan(0, (int)Math.Min(room.Length, layer.Bytes - offset));
+                filter.Read(i, offset, piece);
+                to.Raw(piece);
+                step?.Invoke();
+            }
+
+            ModuleParts.WriteNumber(to, layer.Items);
+        }
+
+        to.Raw([ModuleParts.End]);
+    }
+
+    public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
+    {
+        if (rules.Level < Level || ReadShape(bytes) is not { } shape || shape.Fault() is not null || db.Exists(key))
+        {
+            return false;
+        }
+
+        using var filter = db.Bloom(key);
+        filter.Create(shape);
+        var reader = new ModuleReader(bytes);
+        _ = ReadChain(ref reader);
+        for (var i = 0; i < shape.Layers.Length; i++)
+        {
+            _ = ReadLayer(ref reader, out var bits);
+            for (var offset = 0L; bits.TryNext(out var piece); offset += piece.Length)
+            {
+                db.Meter.Read(piece.Length);
+                filter.Write(shape, i, offset, piece);
+            }
+
+            if (!bits.IsComplete)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    public string? FaultOf(ReadOnlySpan<byte> bytes) => ReadShape(bytes)?.Fault();
+
+    /// <summary>A script of cluster level 1 pays this estimate, and there a module's payload costs nothing. The meter bounds the work.</summary>
+    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
+
+    public UInt128? Digest(ReadOnlySpan<byte> bytes)
+    {
+        if (ReadShape(bytes) is not { } shape)
+        {
+            return null;
+        }
+
+        var digest = new XxHash128();
+        digest.Append(shape.Header());
+        var reader = new ModuleReader(bytes);
+        for (var layers = ReadChain(ref reader).Layers; layers > 0; layers--)
+        {
+            _ = ReadLayer(ref reader, out var bits);
+            while (bits.TryNext(out var piece))
+            {
+                digest.Append(piece);
+            }
+        }
+
+        return digest.GetCurrentHashAsUInt128();
+    }
+
+    private static BloomShape? ReadShape(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new ModuleReader(bytes);
+        var chain = ReadChain(ref reader);
+        var layers = new List<BloomLayer>();
+        while (layers.Count < Math.Min(chain.Layers, CommandLimits.BloomHashesMax) && !reader.IsWrong)
+        {
+            layers.Add(ReadLayer(ref reader, out _));
+        }
+
+        return layers.Count > 0 && layers.Count == chain.Layers && reader.TryEnd() ? new BloomShape(chain, [.. layers]) : null;
+    }
+
+    private static BloomChain ReadChain(scoped ref ModuleReader reader) =>
+        new(reader.Number(), int.CreateSaturating(reader.Number()), (BloomOptions)int.CreateSaturating(reader.Number()), uint.CreateSaturating(reader.Number()));
+
+    private static BloomLayer ReadLayer(scoped ref ModuleReader reader, out TextPieces bits)
+    {
+        var layer = new BloomLayer
+        {
+            Capacity = reader.Number(),
+            ErrorRate = reader.Real(),
+            Hashes = int.CreateSaturating(reader.Number()),
+            BitsPerItem = reader.Real(),
+            Bits = reader.Number(),
+            Power = byte.CreateSaturating(reader.Number()),
+        };
+        bits = reader.LongText();
+        return layer with { Bytes = bits.Length, Items = reader.Number() };
+    }
+}

@@ -1,0 +1,229 @@
+using System.Runtime.InteropServices;
+using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Replies;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.TimeSeries;
+
+/// <summary>The reads that find series by their labels.</summary>
+internal static class ManySeriesCommands
+{
+    private const string Labels = "[WITHLABELS] [SELECTED_LABELS label [label ...]]";
+    private const string Filter = "<FILTER filter [filter ...]>";
+    private const string Ranges = $"from to {SeriesReadCommands.RangeOptions} {Labels} {Filter} [GROUPBY label reduce reducer]";
+
+    // The memory of one time in a group: its aggregate in a table that doubles, and its result.
+    private const int GroupedTimeBytes = 192;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Row("TS.QUERYINDEX", -2, "filter [filter ...]", "Returns the keys of the series whose labels pass all filters.", ListKeys),
+        Row("TS.MGET", -3, $"[LATEST] {Labels} {Filter}", "Returns the newest sample of each series whose labels pass all filters.", GetMany),
+        Row("TS.MRANGE", -5, Ranges, "Returns a range of each series whose labels pass all filters, or of each group of them.", static (ref cx) => Range(ref cx, isReverse: false)),
+        Row("TS.MREVRANGE", -5, Ranges, "Returns the same as TS.MRANGE, from the newest to the oldest.", static (ref cx) => Range(ref cx, isReverse: true)),
+    ];
+
+    private static ReadCommand Row(string name, int arity, string syntax, string summary, LongReply reply) =>
+        new(name, arity, KeySpec.None, CommandFlags.Slow, SeriesRows.Group, summary, reply)
+        {
+            Syntax = syntax,
+            Complexity = "O(N+M) where N is the number of series that have the rarest label, and M that of the samples that are read.",
+            Level = ClusterLevel.Fifth,
+            Reach = new() { NeedsAllKeys = static _ => true },
+            ShardRefusal = _ => $"ERR {name} is not allowed in a shard, because other shards may have series that match; read each series by its key",
+        };
+
+    private static IEnumerator<Pause>? ListKeys(ref ReadContext cx)
+    {
+        if (LabelFilter.Find(cx.Db, cx.Args.CopyFrom(1), cx.Reply) is not { } keys)
+        {
+            return null;
+        }
+
+        var reply = cx.Reply;
+        reply.SetHeader(keys.Count);
+        return Each(keys, key => reply.Bulk(key));
+    }
+
+    private static IEnumerator<Pause> Each(List<byte[]> keys, Action<byte[]> write)
+    {
+        foreach (var key in keys)
+        {
+            write(key);
+            yield return default;
+        }
+    }
+
+    private static IEnumerator<Pause>? GetMany(ref ReadContext cx)
+    {
+        var query = new SeriesQuery();
+        var (db, reply) = (cx.Db, cx.Reply);
+        if (!query.TryParseOptions(cx.Args, 1, reply) || !(query.Filters is not null || RespError.WrongArity(reply, cx.Args[0]))
+            || LabelFilter.Find(db, query.Filters!, reply) is not { } keys)
+        {
+            return null;
+        }
+
+        SeriesRows.BeginEntries(reply, keys.Count);
+        return Each(keys, key =>
+        {
+            SeriesRows.BeginEntry(reply, key, parts: 2);
+            WriteLabels(reply, query, db.Series(key).Labels);
+            SeriesRows.WriteSample(reply, SeriesReadCommands.Newest(db, key, query.WantsLatest));
+        });
+    }
+
+    private static IEnumerator<Pause>? Range(ref ReadContext cx, bool isReverse)
+    {
+        var query = new SeriesQuery { IsReverse = isReverse };
+        var (db, reply) = (cx.Db, cx.Reply);
+        if (!query.TryParseRange(cx.Args, 1, reply) || !(query.Filters is not null || reply.Refuse("ERR TSDB: missing FILTER argument"u8))
+            || LabelFilter.Find(db, query.Filters!, reply) is not { } keys)
+        {
+            return null;
+        }
+
+        if (query.WantsEmpty && keys.Exists(key => new RangeWalk(db, key, query).HasTooManyBuckets()))
+        {
+            reply.Error(SeriesReadCommands.TooManyBuckets);
+            return null;
+        }
+
+        if (query.GroupLabel is null)
+        {
+            SeriesRows.BeginEntries(reply, keys.Count);
+            return WriteSeries(db, reply, query, keys);
+        }
+
+        // A script's meter has a bound that is the same on all nodes. Any other read has that of its node.
+        var bytesMax = db.Meter.IsOn ? long.MaxValue : WorkBudget.In(db, cx.State.OwnMemory).BytesMax;
+        if (Reduce(db, query, keys, bytesMax) is not { } groups)
+        {
+            reply.Error(RespError.Compose("ERR TSDB: GROUPBY needs more than "u8, bytesMax, " bytes of memory; use AGGREGATION, COUNT or a shorter range"u8));
+            return null;
+        }
+
+        SeriesRows.BeginEntries(reply, groups.Count);
+        return WriteGroups(reply, query, groups);
+    }
+
+    private static IEnumerator<Pause> WriteSeries(KeyspaceView db, RespWriter reply, SeriesQuery query, List<byte[]> keys)
+    {
+        foreach (var key in keys)
+        {
+            SeriesRows.BeginEntry(reply, key, parts: reply.Protocol == 3 ? 3 : 2);
+            WriteLabels(reply, query, db.Series(key).Labels);
+            WriteFact(reply, "aggregators"u8, query.Buckets.IsSound ? [NameOf(query.Buckets.Kind)] : []);
+            using var samples = SeriesReadCommands.BeginSamples(reply, new RangeWalk(db, key, query).Results());
+            do
+            {
+                yield return default;
+            }
+            while (samples.MoveNext());
+        }
+    }
+
+    /// <summary>Takes one series after the other, in the order of their keys. So the memory depends on the number of different times, and not on that of series.</summary>
+    /// <returns>The groups by the value of their label; null: they need too much memory.</returns>
+    private static SortedDictionary<byte[], Group>? Reduce(KeyspaceView db, SeriesQuery query, List<byte[]> keys, long bytesMax)
+    {
+        var groups = new SortedDictionary<byte[], Group>(KeyComparer.Instance);
+        foreach (var key in keys)
+        {
+            var value = SeriesLabels.Find(db.Series(key).Labels, query.GroupLabel).ToArray();
+            if (value.Length == 0)
+            {
+                continue;
+            }
+
+            var group = groups.TryGetValue(value, out var known) ? known : groups[value] = new Group([], []);
+            db.Meter.Hold(known is null ? GroupedTimeBytes + value.Length : 0);
+            group.Sources.Add(key);
+            foreach (var sample in new RangeWalk(db, key, query).Results())
+            {
+                ref var aggregate = ref CollectionsMarshal.GetValueRefOrAddDefault(group.Times, sample.Time, out var exists);
+                if (!double.IsNaN(sample.Value))
+                {
+                    aggregate.Add(query.Reducer, sample);
+                }
+
+                db.Meter.Hold(exists ? 0 : GroupedTimeBytes);
+                if ((bytesMax -= exists ? 0 : GroupedTimeBytes) < 0)
+                {
+                    return null;
+                }
+            }
+        }
+
+        return groups;
+    }
+
+    private static IEnumerator<Pause> WriteGroups(RespWriter reply, SeriesQuery query, SortedDictionary<byte[], Group> groups)
+    {
+        foreach (var (value, group) in groups)
+        {
+            SeriesRows.BeginEntry(reply, [.. query.GroupLabel!, (byte)'=', .. value], parts: reply.Protocol == 3 ? 4 : 2);
+            WriteGroupLabels(reply, query, value, group.Sources);
+            WriteFact(reply, "reducers"u8, [NameOf(query.Reducer)]);
+            WriteFact(reply, "sources"u8, [.. group.Sources]);
+            var count = (int)Math.Min(query.Count, group.Times.Count);
+            reply.ArrayHeader(count);
+            foreach (var time in (query.IsReverse ? group.Times.Keys.OrderDescending() : group.Times.Keys.Order()).Take(count))
+            {
+                var aggregate = group.Times[time];
+                SeriesRows.WriteSample(reply, new Sample(time, aggregate.Count == 0 && query.Reducer != Aggregator.Count ? double.NaN : aggregate.Result(query.Reducer)));
+                yield return default;
+            }
+        }
+    }
+
+    private static byte[] NameOf(Aggregator kind) => Encoding.ASCII.GetBytes(Bucketing.NameOf(kind));
+
+    /// <summary>Only RESP3 has these.</summary>
+    private static void WriteFact(RespWriter reply, ReadOnlySpan<byte> name, byte[][] words)
+    {
+        if (reply.Protocol == 3)
+        {
+            reply.MapHeader(1);
+            reply.Bulk(name);
+            reply.Bulks(words);
+        }
+    }
+
+    private static void WriteLabels(RespWriter reply, SeriesQuery query, ReadOnlySpan<byte> labels)
+    {
+        if (query.WantsLabels)
+        {
+            SeriesRows.WriteLabels(reply, labels);
+            return;
+        }
+
+        SeriesRows.BeginEntries(reply, query.SelectedLabels.Count);
+        foreach (var name in query.SelectedLabels)
+        {
+            SeriesRows.WriteLabel(reply, name, SeriesLabels.Find(labels, name));
+        }
+    }
+
+    /// <summary>RESP2 names the reducer and the sources as two more labels.</summary>
+    private static void WriteGroupLabels(RespWriter reply, SeriesQuery query, byte[] value, List<byte[]> sources)
+    {
+        (byte[] Name, byte[] Value)[] labels =
+        [
+            (query.GroupLabel!, value),
+            ("__reducer__"u8.ToArray(), NameOf(query.Reducer)),
+            ("__source__"u8.ToArray(), [.. sources.SelectMany(static key => key.Prepend((byte)',')).Skip(1)]),
+        ];
+        var names = query.WantsLabels ? [.. labels.Take(reply.Protocol == 3 ? 1 : labels.Length).Select(static label => label.Name)] : query.SelectedLabels;
+        SeriesRows.BeginEntries(reply, names.Count);
+        foreach (var name in names)
+        {
+            SeriesRows.WriteLabel(reply, name, Array.Find(labels, label => label.Name.AsSpan().SequenceEqual(name)).Value);
+        }
+    }
+
+    private sealed record Group(List<byte[]> Sources, Dictionary<long, Aggregate> Times);
+}

@@ -1,0 +1,95 @@
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Commands.Types.TimeSeries;
+
+/// <summary>A compaction rule as RedisTimeSeries saves it, behind its destination.</summary>
+/// <remarks>PERSISTED by Redis, in <see cref="ModuleParts"/>:
+/// <code>
+/// rule              duration | alignment | aggregator | start of the open bucket, or -1 | its state
+/// min, max, range   maximum | minimum                       avg       sum | count as a double | the sum is the mean
+/// sum, count, last  value | is empty, only in version 6     first     value | is empty
+/// std, var          sum | sum of squares | count
+/// twa               area | last time | last value | bucket's start | its end | first time | last time | has no sample before | count | is reverse
+/// </code></remarks>
+internal static class RedisRule
+{
+    private const int VersionWithEmptyFlag = 6;
+
+    public static void Write(RespWriter to, in RuleState rule)
+    {
+        var (buckets, open) = (rule.Buckets, rule.Open);
+        var isEmpty = open.Count == 0;
+        Numbers(to, buckets.Duration, buckets.Alignment, (long)buckets.Kind, isEmpty ? -1 : Math.Max(0, rule.Start));
+        switch (buckets.Kind)
+        {
+            case Aggregator.Min or Aggregator.Max or Aggregator.Range:
+                ModuleParts.WriteReal(to, isEmpty ? double.MinValue : open.B);
+                ModuleParts.WriteReal(to, isEmpty ? double.MaxValue : open.A);
+                break;
+            case Aggregator.Sum or Aggregator.Count or Aggregator.Last:
+                ModuleParts.WriteReal(to, isEmpty ? 0 : open.Result(buckets.Kind));
+                break;
+            case Aggregator.First:
+                ModuleParts.WriteReal(to, open.A);
+                Numbers(to, isEmpty ? 1 : 0);
+                break;
+            case Aggregator.Twa:
+                ModuleParts.WriteReal(to, open.A);
+                Numbers(to, open.LastTime);
+                ModuleParts.WriteReal(to, open.B);
+                Numbers(to, Math.Max(0, rule.Start), buckets.EndOf(rule.Start), open.FirstTime, open.LastTime, open.FirstTime == rule.Start && !isEmpty ? 0 : 1, open.Count, 0);
+                break;
+            default:
+                ModuleParts.WriteReal(to, open.A);
+                ModuleParts.WriteReal(to, buckets.Kind == Aggregator.Avg ? open.Count : open.B);
+                Numbers(to, buckets.Kind == Aggregator.Avg ? 0 : open.Count);
+                break;
+        }
+    }
+
+    /// <returns>Null: the parts are no rule.</returns>
+    public static RuleState? Read(ref ModuleReader reader)
+    {
+        var (duration, alignment) = (reader.Number(), reader.Number());
+        var buckets = new Bucketing((Aggregator)byte.CreateSaturating(reader.Number()), duration, alignment);
+        var start = reader.Number();
+        if (!buckets.IsSound)
+        {
+            return null;
+        }
+
+        var open = ReadState(ref reader, buckets.Kind);
+        return start < 0 || open.Count <= 0 ? new RuleState { Buckets = buckets } : new RuleState { Buckets = buckets, Start = buckets.StartOf(start), Open = open };
+    }
+
+    private static void Numbers(RespWriter to, params ReadOnlySpan<long> numbers)
+    {
+        foreach (var number in numbers)
+        {
+            ModuleParts.WriteNumber(to, number);
+        }
+    }
+
+    private static Aggregate ReadState(ref ModuleReader reader, Aggregator kind)
+    {
+        var value = reader.Real();
+        switch (kind)
+        {
+            case Aggregator.Min or Aggregator.Max or Aggregator.Range:
+                return new Aggregate { Count = 1, A = reader.Real(), B = value };
+            case Aggregator.Sum or Aggregator.Count or Aggregator.Last or Aggregator.First:
+                var isEmpty = (kind == Aggregator.First || reader.Version == VersionWithEmptyFlag) && reader.Number() != 0 && kind == Aggregator.First;
+                return new Aggregate { Count = isEmpty ? 0 : kind == Aggregator.Count ? (long)value : 1, A = value, B = value };
+            case Aggregator.Avg:
+                var count = reader.Real();
+                return new Aggregate { Count = (long)count, A = reader.Number() == 0 ? value : value * Math.Max(1, (long)count) };
+            case Aggregator.Twa:
+                var open = new Aggregate { A = value, LastTime = reader.Number(), B = reader.Real() };
+                Span<long> rest = [reader.Number(), reader.Number(), reader.Number(), reader.Number(), reader.Number(), reader.Number(), reader.Number()];
+                return open with { FirstTime = rest[2], Count = rest[5] };
+            default:
+                return new Aggregate { A = value, B = reader.Real(), Count = reader.Number() };
+        }
+    }
+}

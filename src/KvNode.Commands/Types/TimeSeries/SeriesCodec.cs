@@ -1,0 +1,232 @@
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.TimeSeries;
+
+/// <summary>A series as RedisTimeSeries saves it. Version 8 is that of Redis 8.0; 6 and 7 are older, from RedisTimeSeries 1.8 on.</summary>
+/// <remarks>PERSISTED by Redis, in <see cref="ModuleParts"/>. A file has the links of a series, and a DUMP has none.
+/// <code>
+/// key | retention | chunk size | 1: plain chunks, 2: compressed | last time | last value | count | policy | has a source | [source]
+/// | from version 8 on: ignored time, ignored value | count, (name, value)... | count, (destination, RedisRule)... | count, RedisChunk...
+/// </code></remarks>
+internal sealed class SeriesCodec : IRdbCodec
+{
+    private const int Version = 8;
+    private const string Damaged = "its parts do not fit each other";
+
+    public IReadOnlyList<RdbEncoding> Encodings { get; } =
+        [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [.. ((int[])[Version, 7, 6]).Select(static version => ModuleParts.IdOf("TSDB-TYPE", version))] }];
+
+    public int Level => ClusterLevel.Fifth;
+
+    public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => Write(to, db, key, Compaction.LiveLinks(db, key), step);
+
+    public void WritePayload(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, PayloadReader reader)
+    {
+        RdbWriter.WriteType(to, RdbTypes.Module);
+        Write(to, db, key, new SeriesLinks(), step: null);
+    }
+
+    public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
+    {
+        // The first pass only checks, so replicas hear nothing of a wrong payload.
+        if (rules.Level < Level || Read(bytes, db.Meter, out var front, static _ => { }) is not null || db.Exists(key))
+        {
+            return false;
+        }
+
+        var series = db.Series(key);
+        series.Edit().Retention = front.Head.Retention;
+        series.Edit().Policy = front.Head.Policy;
+        series.SetOptions(front.Options);
+        series.SetLabels(front.Labels);
+        series.SetLinks(front.Links.Encode());
+        series.Dispose();
+        var name = key.ToArray();
+        _ = Read(bytes, db.Meter, out _, samples => Append(db, name, samples));
+        LabelIndex.Add(db, key);
+        if (db.Series(key).Changes is { } sink)
+        {
+            using var paused = db.Meter.Pause();
+            DataType.Of(SeriesType.Tag).Rewrite(db, key, sink);
+        }
+
+        return true;
+    }
+
+    public string? FaultOf(ReadOnlySpan<byte> bytes) => Read(bytes, new WorkMeter(), out _, static _ => { });
+
+    /// <summary>The meter bounds the work.</summary>
+    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
+
+    /// <summary>Servers differ in their chunks, and in the samples that they still hold beyond the retention.</summary>
+    public UInt128? Digest(ReadOnlySpan<byte> bytes)
+    {
+        var digest = new XxHash128();
+        if (Read(bytes, new WorkMeter(), out var front, static _ => { }) is not null)
+        {
+            return null;
+        }
+
+        digest.Append([.. BitConverter.GetBytes(front.Head.Retention), (byte)front.Head.Policy, .. front.Labels]);
+        var cutoff = front.Head.Cutoff;
+        _ = Read(bytes, new WorkMeter(), out _, samples => digest.Append(MemoryMarshal.AsBytes(samples.AsSpan(SampleCursor.CountBefore(samples, cutoff)))));
+        return digest.GetCurrentHashAsUInt128();
+    }
+
+    private static void Append(WriteView db, byte[] key, Sample[] samples)
+    {
+        using var series = db.Series(key);
+        foreach (var sample in samples)
+        {
+            series.Append(sample with { Value = sample.Value + 0.0 });
+        }
+    }
+
+    /// <param name="take">Gets the samples in their order, some at a time.</param>
+    /// <returns>The fault; null: there is none.</returns>
+    private static string? Read(ReadOnlySpan<byte> bytes, WorkMeter meter, out Front front, Action<Sample[]> take)
+    {
+        using var scratch = new RdbScratch();
+        var reader = new ModuleReader(bytes);
+        if (ReadFront(ref reader, scratch, out front) is { } fault)
+        {
+            return fault;
+        }
+
+        var (count, last) = (0L, -1L);
+        for (var chunks = reader.Number(); chunks > 0; chunks--)
+        {
+            var chunk = new RedisChunk();
+            var samples = chunk.Read(ref reader, scratch, front.Options.IsUncompressed, out var chunkBytes);
+            meter.Visit(chunkBytes);
+            foreach (var some in samples.Chunk(4096))
+            {
+                meter.Compute(8L * some.Length);
+                foreach (var sample in some)
+                {
+                    if (sample.Time <= last || !double.IsFinite(sample.Value))
+                    {
+                        return sample.Time <= last ? "its samples are not in the order of their times" : "it has a sample that is no finite number";
+                    }
+
+                    last = sample.Time;
+                }
+
+                count += some.Length;
+                take(some);
+            }
+
+            if (!chunk.IsComplete)
+            {
+                return Damaged;
+            }
+        }
+
+        front.Head.Coder = SampleCoder.At(Math.Max(0, last));
+        return reader.TryEnd() && count == front.Head.Count ? null : Damaged;
+    }
+
+    private static string? ReadFront(ref ModuleReader reader, RdbScratch scratch, out Front front)
+    {
+        front = new Front();
+        _ = reader.Text(scratch, CommandLimits.KeyBytesMax);
+        front.Head.Retention = reader.Number();
+        var chunkBytes = reader.Number();
+        var isPlain = (reader.Number() & 1) == 1;
+        _ = (reader.Number(), reader.Real());
+        front.Head.Count = reader.Number();
+        front.Head.Policy = (DuplicatePolicy)Math.Max((byte)DuplicatePolicy.Block, byte.CreateSaturating(reader.Number()));
+        front.Links.Source = reader.Number() == 0 ? null : reader.Text(scratch, CommandLimits.KeyBytesMax).ToArray();
+        var (ignoredTime, ignoredValue) = reader.Version >= Version ? (reader.Number(), reader.Real()) : default;
+
+        // Older versions allowed chunk sizes that TS.CREATE refuses now.
+        front.Options = new SeriesOptions(ignoredTime, ignoredValue + 0.0, SeriesOptions.IsChunkSize(chunkBytes) ? (int)chunkBytes : SeriesOptions.Default.ChunkBytes, isPlain);
+        var labels = new List<byte>();
+        for (var words = 2 * Math.Min(reader.Number(), int.MaxValue); words > 0; words--)
+        {
+            var word = reader.Text(scratch, CommandLimits.SeriesLabelBytesMax);
+            if (word.IsEmpty || (words % 2 == 1 && word.ContainsAny("(),"u8)) || !SeriesLabels.TryAdd(labels, word))
+            {
+                return "its labels are malformed, or longer than those of a series may be here";
+            }
+        }
+
+        front.Labels = [.. labels];
+        for (var rules = reader.Number(); rules > 0; rules--)
+        {
+            var destination = reader.Text(scratch, CommandLimits.KeyBytesMax).ToArray();
+            if (RedisRule.Read(ref reader) is not { } rule || front.Links.Rules.Count == CommandLimits.SeriesRulesMax)
+            {
+                return "it has a rule that is not known, or more rules than a series may have here";
+            }
+
+            front.Links.Rules.Add((destination, rule));
+        }
+
+        var isSound = front.Head is { Retention: >= 0, Policy: <= DuplicatePolicy.Sum } && ignoredTime >= 0 && ignoredValue is >= 0 and <= double.MaxValue;
+        return isSound && !reader.IsWrong ? null : Damaged;
+    }
+
+    private void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, SeriesLinks links, Action? step)
+    {
+        var series = db.Series(key);
+        var (head, options) = (series.Head, series.Options);
+        RdbWriter.WriteNumber(to, Encodings[0].ModuleIds[0]);
+        ModuleParts.WriteText(to, key);
+        ModuleParts.WriteNumber(to, head.Retention);
+        ModuleParts.WriteNumber(to, options.ChunkBytes);
+        ModuleParts.WriteNumber(to, options.IsUncompressed ? 1 : 2);
+        ModuleParts.WriteNumber(to, head.Last.Time);
+        ModuleParts.WriteReal(to, head.Last.Value);
+        ModuleParts.WriteNumber(to, head.Count);
+        ModuleParts.WriteNumber(to, (long)head.Policy);
+        ModuleParts.WriteNumber(to, links.Source is null ? 0 : 1);
+        if (links.Source is not null)
+        {
+            ModuleParts.WriteText(to, links.Source);
+        }
+
+        ModuleParts.WriteNumber(to, options.IgnoredTime);
+        ModuleParts.WriteReal(to, options.IgnoredValue);
+        ModuleParts.WriteNumber(to, SeriesLabels.CountIn(series.Labels));
+        for (var labels = new SeriesLabels(series.Labels); labels.MoveNext();)
+        {
+            ModuleParts.WriteText(to, labels.Name);
+            ModuleParts.WriteText(to, labels.Value);
+        }
+
+        ModuleParts.WriteNumber(to, links.Rules.Count);
+        foreach (var (destination, rule) in links.Rules)
+        {
+            ModuleParts.WriteText(to, destination);
+            RedisRule.Write(to, rule);
+        }
+
+        // Each block becomes a chunk. An empty series has one chunk in Redis too.
+        var chunks = Math.Max(1, series.Blocks);
+        ModuleParts.WriteNumber(to, chunks);
+        using var samples = series.ScanStored(0, long.MaxValue);
+        for (; chunks > 0; chunks--)
+        {
+            RedisChunk.Write(to, samples.Next(), options.IsUncompressed);
+            step?.Invoke();
+        }
+
+        to.Raw([ModuleParts.End]);
+    }
+
+    /// <summary>All that stands before the chunks.</summary>
+    private struct Front()
+    {
+        public SeriesHead Head;
+        public SeriesOptions Options;
+        public byte[] Labels = [];
+        public SeriesLinks Links = new();
+    }
+}

@@ -1,0 +1,221 @@
+using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.TimeSeries;
+
+/// <summary>The reads of one series.</summary>
+internal static class SeriesReadCommands
+{
+    public const string RangeOptions = "[LATEST] [FILTER_BY_TS timestamp [timestamp ...]] [FILTER_BY_VALUE min max] [COUNT count] [ALIGN align] "
+        + "[AGGREGATION aggregator duration] [BUCKETTIMESTAMP place] [EMPTY]";
+
+    // A reply begins with its length. A longer one than this is counted first, and computed again while it leaves.
+    private const int KeptResultsMax = 16 * 1024;
+
+    // The estimates of a sample with its part of the reply, and of a block.
+    private const int SampleCost = 32;
+    private const int BlockCost = 256 * SampleCost;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ReadCommand("TS.GET", -2, KeySpec.At(1), CommandFlags.Fast, SeriesRows.Group, "Returns the newest sample of a time series.", Get)
+        {
+            Syntax = "key [LATEST]",
+            Level = ClusterLevel.Fifth,
+        },
+        new ReadCommand("TS.INFO", -2, KeySpec.At(1), CommandFlags.None, SeriesRows.Group, "Describes a time series.", Describe)
+        {
+            Syntax = "key [DEBUG]",
+            Complexity = "O(1); with DEBUG O(N) where N is the number of samples.",
+            Level = ClusterLevel.Fifth,
+            Cost = new() { LeavesItems = true, Work = static (args, view) => args.Count > 2 || view.Series(args[1]).Head.Retention > 0 ? Estimate(view, args[1], 0, long.MaxValue) : 0 },
+        },
+        RangeRow("TS.RANGE", "Returns the samples of a range, or an aggregate for each bucket.", isReverse: false),
+        RangeRow("TS.REVRANGE", "Returns the same as TS.RANGE, from the newest to the oldest.", isReverse: true),
+    ];
+
+    public static byte[] TooManyBuckets => RespError.Compose("ERR TSDB: EMPTY reports at most "u8, CommandLimits.SeriesEmptyBucketsMax, " buckets of a series"u8);
+
+    public static Sample? Newest(KeyspaceView db, ReadOnlySpan<byte> key, bool wantsLatest)
+    {
+        var series = db.Series(key);
+        return (wantsLatest ? Compaction.Latest(ref series) : null) ?? (series.Head.Count > 0 ? series.Head.Last : null);
+    }
+
+    /// <summary>Writes the number of results, and returns the steps that write these.</summary>
+    public static IEnumerator<Pause> BeginSamples(RespWriter reply, IEnumerable<Sample> results)
+    {
+        var kept = new List<Sample>();
+        var count = 0L;
+        foreach (var result in results)
+        {
+            if (count++ < KeptResultsMax)
+            {
+                kept.Add(result);
+            }
+        }
+
+        reply.ArrayHeader(count);
+        return WriteSamples(reply, count > KeptResultsMax ? results : kept);
+    }
+
+    private static IEnumerator<Pause> WriteSamples(RespWriter reply, IEnumerable<Sample> samples)
+    {
+        foreach (var sample in samples)
+        {
+            SeriesRows.WriteSample(reply, sample);
+            yield return default;
+        }
+    }
+
+    private static ReadCommand RangeRow(string name, string summary, bool isReverse) =>
+        new(name, -4, KeySpec.At(1), CommandFlags.None, SeriesRows.Group, summary, (ref ReadContext cx) => Range(ref cx, isReverse))
+        {
+            Syntax = $"key from to {RangeOptions}",
+            Complexity = "O(log(N)+M) where N is the number of samples of the series, and M that of the range.",
+            Level = ClusterLevel.Fifth,
+            Cost = new() { LeavesItems = true, Work = EstimateRange },
+        };
+
+    private static long EstimateRange(CommandArgs args, KeyspaceView view) => args.HasWord(from: 4, "EMPTY"u8) ? CommandLimits.PromptCostMax + 1
+        : Estimate(view, args[1], SeriesRows.TryParseTime(args[2], out var from) ? from : 0, SeriesRows.TryParseTime(args[3], out var to) ? to : long.MaxValue);
+
+    private static long Estimate(KeyspaceView view, ReadOnlySpan<byte> key, long from, long to)
+    {
+        var series = view.Series(key);
+        if (series.Head.Count * SampleCost <= CommandLimits.PromptCostMax / 8 || from >= series.Head.OpenTime)
+        {
+            return Math.Min(series.Head.Count * SampleCost, CommandLimits.PromptCostMax / 8);
+        }
+
+        long cost = BlockCost;
+        using var blocks = series.ScanClosed(from, to);
+        while (cost <= CommandLimits.PromptCostMax && blocks.MoveNext())
+        {
+            cost += BlockCost;
+        }
+
+        return cost;
+    }
+
+    private static bool IsThere(ref ReadContext cx)
+    {
+        var series = cx.Db.Series(cx.Args[1]);
+        cx.CountLookup(series.Exists);
+        return SeriesRows.IsThere(series, cx.Reply);
+    }
+
+    private static IEnumerator<Pause>? Range(ref ReadContext cx, bool isReverse)
+    {
+        var query = new SeriesQuery { IsReverse = isReverse };
+        if (!IsThere(ref cx) || !query.TryParseRange(cx.Args, 2, cx.Reply))
+        {
+            return null;
+        }
+
+        var walk = new RangeWalk(cx.Db, cx.Args[1].ToArray(), query);
+        return !walk.HasTooManyBuckets() || cx.Reply.Refuse(TooManyBuckets) ? BeginSamples(cx.Reply, walk.Results()) : null;
+    }
+
+    private static void Get(ref ReadContext cx)
+    {
+        var wantsLatest = cx.Args.Count == 3;
+        var isRight = (cx.Args.Count <= 3 || RespError.WrongArity(cx.Reply, cx.Args[0])) && IsThere(ref cx)
+            && (!wantsLatest || Ascii.EqualsIgnoreCase(cx.Args[2], "LATEST"u8) || cx.Reply.Refuse("ERR TSDB: wrong 3rd argument"u8));
+        if (isRight)
+        {
+            SeriesRows.WriteSample(cx.Reply, Newest(cx.Db, cx.Args[1], wantsLatest));
+        }
+    }
+
+    private static void Describe(ref ReadContext cx)
+    {
+        var reply = cx.Reply;
+        if (!(cx.Args.Count <= 3 || RespError.WrongArity(reply, cx.Args[0])) || !IsThere(ref cx))
+        {
+            return;
+        }
+
+        var series = cx.Db.Series(cx.Args[1]);
+        var head = series.Head;
+        var options = series.Options;
+        var isDebug = cx.Args.HasWord(from: 2, "DEBUG"u8);
+        reply.MapHeader(isDebug ? 16 : 14);
+        Number(reply, "totalSamples"u8, head.Count - CountHidden(ref series));
+        Number(reply, "memoryUsage"u8, (series.Blocks * SeriesValue.BlockBytes) + series.Labels.Length);
+        Number(reply, "firstTimestamp"u8, series.Nearest(0, isBefore: false)?.Time ?? 0);
+        Number(reply, "lastTimestamp"u8, head.Last.Time);
+        Number(reply, "retentionTime"u8, head.Retention);
+        Number(reply, "chunkCount"u8, Math.Max(1, series.Blocks));
+        Number(reply, "chunkSize"u8, options.ChunkBytes);
+        reply.SimpleString("chunkType"u8);
+        reply.SimpleString(options.IsUncompressed ? "uncompressed"u8 : "compressed"u8);
+        reply.SimpleString("duplicatePolicy"u8);
+        reply.SimpleString(SeriesWords.NameOf(head.Policy));
+        reply.SimpleString("labels"u8);
+        SeriesRows.WriteLabels(reply, series.Labels);
+        WriteLinks(reply, Compaction.LiveLinks(cx.Db, cx.Args[1]));
+        Number(reply, "ignoreMaxTimeDiff"u8, options.IgnoredTime);
+        reply.SimpleString("ignoreMaxValDiff"u8);
+        reply.Double(options.IgnoredValue);
+        if (isDebug)
+        {
+            reply.SimpleString("keySelfName"u8);
+            reply.Bulk(cx.Args[1]);
+            WriteBlocks(reply, ref series);
+        }
+    }
+
+    private static void Number(RespWriter reply, ReadOnlySpan<byte> name, long value)
+    {
+        reply.SimpleString(name);
+        reply.Integer(value);
+    }
+
+    private static long CountHidden(ref SeriesValue series)
+    {
+        var count = 0L;
+        using var samples = series.ScanStored(0, series.Head.Cutoff - 1);
+        while (samples.Next() is { Count: > 0 } run)
+        {
+            count += run.Count;
+        }
+
+        return count;
+    }
+
+    private static void WriteLinks(RespWriter reply, SeriesLinks links)
+    {
+        reply.SimpleString("sourceKey"u8);
+        reply.BulkOrNull(links.Source is not null, links.Source);
+        reply.SimpleString("rules"u8);
+        SeriesRows.BeginEntries(reply, links.Rules.Count);
+        foreach (var (destination, rule) in links.Rules)
+        {
+            SeriesRows.BeginEntry(reply, destination, parts: 3);
+            reply.Integer(rule.Buckets.Duration);
+            reply.SimpleString(Encoding.ASCII.GetBytes(Bucketing.NameOf(rule.Buckets.Kind).ToUpperInvariant()));
+            reply.Integer(rule.Buckets.Alignment);
+        }
+    }
+
+    private static void WriteBlocks(RespWriter reply, ref SeriesValue series)
+    {
+        reply.SimpleString("Chunks"u8);
+        reply.ArrayHeader(series.Blocks);
+        using var samples = series.ScanStored(0, long.MaxValue);
+        while (samples.Next() is { Count: > 0 } block)
+        {
+            reply.MapHeader(5);
+            Number(reply, "startTimestamp"u8, block[0].Time);
+            Number(reply, "endTimestamp"u8, block[^1].Time);
+            Number(reply, "samples"u8, block.Count);
+            Number(reply, "size"u8, SeriesValue.BlockBytes);
+            reply.SimpleString("bytesPerSample"u8);
+            reply.Double((double)SeriesValue.BlockBytes / block.Count);
+        }
+    }
+}

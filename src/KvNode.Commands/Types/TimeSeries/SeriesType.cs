@@ -1,0 +1,96 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.TimeSeries;
+
+/// <summary>Time series, with the commands and the payloads of RedisTimeSeries.</summary>
+internal sealed class SeriesType : DataType
+{
+    /// <summary>PERSISTED.</summary>
+    public const ValueKind Tag = (ValueKind)9;
+
+    // One TS.MADD repeats its key for each sample, up to so many bytes.
+    private const int RepeatedKeyBytesMax = 64 * 1024;
+
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<SeriesHead>(), MayBeEmpty = true, ReportsItems = true };
+
+    public override ReadOnlySpan<byte> Name => "TSDB-TYPE"u8;
+
+    public override CommandSpec[] Commands => [.. SeriesWriteCommands.Table, .. SeriesReadCommands.Table, .. ManySeriesCommands.Table];
+
+    public override IRdbCodec? Rdb { get; } = new SeriesCodec();
+
+    public static bool HasSource(ReadOnlySpan<byte> metadata) => MemoryMarshal.TryRead<SeriesHead>(metadata, out var head) && head.Has(SeriesFlags.HasSource);
+
+    public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "raw"u8;
+
+    /// <summary>A copy has no links, as in Redis.</summary>
+    public override void Arrive(WriteView db, ReadOnlySpan<byte> key, Arrival arrival, ReadOnlySpan<byte> oldKey)
+    {
+        LabelIndex.Add(db, key);
+        if (arrival == Arrival.Renamed)
+        {
+            Compaction.Rename(db, oldKey, key);
+        }
+        else if (arrival == Arrival.Copied && !db.Series(key).Links.IsEmpty)
+        {
+            SeriesWriteCommands.Link(db, key, new SeriesLinks());
+        }
+    }
+
+    public override void ForgetAll(WriteView db) => LabelIndex.Clear(db);
+
+    /// <summary>IGNORE and the links come behind the samples, which would otherwise be dropped or aggregated again.</summary>
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
+    {
+        var head = MemoryMarshal.Read<SeriesHead>(items.Metadata);
+        var settings = new Dictionary<byte, byte[]>();
+        var hasItem = items.MoveNext();
+        for (; hasItem && items.Kind == SeriesValue.SettingKind; hasItem = items.MoveNext())
+        {
+            var name = items.Name[0];
+            settings[name] = items.Read(items.ValueLength).ToArray();
+        }
+
+        var labels = settings.GetValueOrDefault(SeriesValue.LabelsName);
+        var options = settings.TryGetValue(SeriesValue.OptionsName, out var stored) ? MemoryMarshal.Read<SeriesOptions>(stored) : SeriesOptions.Default;
+        SeriesWords.WriteSettings(sink, "TS.CREATE"u8, key, head, options with { IgnoredTime = 0, IgnoredValue = 0 }, labels);
+        var samples = new Sample[SeriesValue.BlockRoom];
+        byte[] open = [];
+        for (; hasItem; hasItem = items.MoveNext())
+        {
+            var time = SeriesValue.TimeOf(items.Name);
+            if (time == head.OpenTime)
+            {
+                open = items.Read(items.ValueLength).ToArray();
+            }
+            else
+            {
+                WriteBlock(sink, key, samples.AsSpan(0, SampleCoder.Decode(time, items.Read(items.ValueLength), samples)), head.Cutoff);
+            }
+        }
+
+        WriteBlock(sink, key, samples.AsSpan(0, SampleCoder.Decode(head.OpenTime, [.. open, .. head.Tail[..head.TailBytes]], samples)), head.Cutoff);
+        if (head.Has(SeriesFlags.Ignores))
+        {
+            SeriesWords.WriteSettings(sink, "TS.ALTER"u8, key, head, options, labels);
+        }
+
+        if (settings.TryGetValue(SeriesValue.LinksName, out var links))
+        {
+            SeriesWords.WriteLinks(sink, key, links);
+        }
+    }
+
+    private static void WriteBlock(ICommandSink sink, ReadOnlySpan<byte> key, ReadOnlySpan<Sample> samples, long cutoff)
+    {
+        var most = 1 + (RepeatedKeyBytesMax / (1 + key.Length));
+        for (var at = SampleCursor.CountBefore(samples, cutoff); at < samples.Length; at += most)
+        {
+            SeriesWords.WriteSamples(sink, key, samples.Slice(at, Math.Min(most, samples.Length - at)));
+        }
+    }
+}

@@ -1,0 +1,45 @@
+using KvNode.Testing;
+using static KvNode.Conformance.RedisServers;
+
+namespace KvNode.Conformance;
+
+/// <summary>Bloom filters and time series reach replicas. No package has the modules, so a second node stands for a Redis with them.</summary>
+public sealed class ModuleTransferTests
+{
+    private static readonly string[] Writes =
+    [
+        "TS.MADD raw 12 2 raw 25 4 raw 3 7", "TS.DEL raw 12 12; RENAME sums totals; TS.INCRBY raw 0.1 TIMESTAMP 31", "COPY raw copy; TS.ADD copy 50 1; BF.MADD seen b c d",
+        .. WriteRowCases.OfOtherModules.Select(static line => $"DEL t u; {line}"),
+    ];
+
+    [Fact]
+    public void AReplicaGetsTheValuesAndRulesAndARedisWithoutTheModulesGetsTheRest()
+    {
+        using var directory = new TempDirectory("modules");
+        using var first = NodeProcess.Start(directory.Sub("source"), "--durability", "low");
+        using var second = NodeProcess.Start(directory.Sub("target"), "--durability", "low");
+        using var servers = new RedisServers();
+        using var source = first.Connect(Patience);
+        using var target = second.Connect(Patience);
+        SampleKeys.Run(first.Port, "TS.CREATE raw LABELS a b; TS.CREATE sums; TS.CREATERULE raw sums AGGREGATION sum 10; TS.MADD raw 1 1 raw 11 5; BF.INSERT seen CAPACITY 2 ITEMS a");
+        var redis = servers.Start("--replicaof", "127.0.0.1", $"{first.Port}");
+        Assert.Equal("+OK", target.Text("REPLICAOF", "127.0.0.1", first.Port));
+        WaitForLink(redis);
+        Until(() => Content(source) == Content(target), () => Content(target));
+        foreach (var writes in Writes)
+        {
+            SampleKeys.Run(first.Port, $"MULTI; {writes}; INCR steps; EXEC");
+            Until(() => Content(source) == Content(target), () => $"after {writes}: {Content(target)}");
+        }
+
+        Until(redis, "GET steps", $"\"{Writes.Length}\"");
+        Assert.Contains("sync_full:2\r", source.Call("INFO", "stats").Text, StringComparison.Ordinal);
+        Assert.Equal("+OK", target.Text("REPLICAOF", "NO", "ONE"));
+        SampleKeys.Run(first.Port, "TS.ADD raw 99 1");
+        SampleKeys.Run(second.Port, "TS.ADD raw 99 1");
+        Assert.Equal(Content(source), Content(target));
+    }
+
+    private static string Content(RespClient client) => client.Text("TS.QUERYINDEX", "a=b") + client.Text("GET", "steps") + string.Concat(
+        client.Call("KEYS", "*").Texts().Select(key => key + client.Text("TS.RANGE", key, "-", "+", "LATEST") + client.Text("TS.INFO", key) + client.Text("BF.SCANDUMP", key, 1)));
+}

@@ -1,0 +1,244 @@
+using System.Globalization;
+using KvNode.Commands.Types.TimeSeries;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+using KvNode.Testing;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+public sealed class SeriesTests : IDisposable
+{
+    private static readonly string[] Aggregators = ["min", "max", "sum", "avg", "count", "first", "last", "range", "std.p", "std.s", "var.p", "var.s", "twa"];
+
+    private readonly CommandRunner _runner = new();
+
+    public void Dispose() => _runner.Dispose();
+
+    [Theory]
+    [InlineData("TS.MADD a 30 1 a 10 2 none 1 1", "[30,'-ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode','-ERR TSDB: the key is not a TSDB key']")]
+    [InlineData("TS.ADD a 20 2 ON_DUPLICATE SUM; TS.DECRBY a 1 TIMESTAMP 20; TS.GET a", "[20,'4']")]
+    [InlineData("TS.ALTER a DUPLICATE_POLICY LAST IGNORE 5 1; TS.MADD a 25 4 a 25 4.5 a 31 4.5", "[20,25,31]")]
+    [InlineData("TS.ALTER a RETENTION 10; TS.MADD a 9 1 a 11 1 a 21 1; TS.ALTER a RETENTION 0; TS.RANGE a - +", "[[11,'1'],[20,'3'],[21,'1']]")]
+    [InlineData("TS.RANGE a 0 99 FILTER_BY_TS 20 10 20 FILTER_BY_VALUE 2 9", "[[20,'3']]")]
+    [InlineData("TS.REVRANGE a 1 99 ALIGN start AGGREGATION last 4 BUCKETTIMESTAMP ~ EMPTY", "[[19,'3'],[15,'1.5'],[11,'1.5']]")]
+    [InlineData("TS.RANGE a 11 17 AGGREGATION max 4 EMPTY", "[[8,'NaN'],[12,'NaN'],[16,'NaN']]")]
+    [InlineData("TS.CREATE d; TS.CREATERULE a d AGGREGATION sum 10; TS.MADD a 21 1 a 22 2; RENAME a z; TS.ADD z 30 5; TS.RANGE d - + LATEST", "[[20,'3'],[30,'5']]")]
+    [InlineData("TS.CREATE d; TS.CREATERULE a d AGGREGATION sum 10; COPY a c; DEL d; TS.CREATE d; TS.MADD a 21 1 a 30 2 c 21 1 c 30 2; TS.GET d LATEST", "[]")]
+    [InlineData("TS.QUERYINDEX room=(x,y) kind!=t", "['b']")]
+    [InlineData("RENAME a z; COPY b c; DEL b; TS.QUERYINDEX room=x", "['c','z']")]
+    [InlineData("TS.ALTER a LABELS room y; TS.MGET SELECTED_LABELS kind FILTER room=x kind=", "[['b',[['kind',null]],[10,'2']]]")]
+    [InlineData("SWAPDB 0 1; TS.CREATE n LABELS a 1 b 2 c 3; SWAPDB 0 1; TS.QUERYINDEX room=x", "['a','b']")]
+    [InlineData("TS.MRANGE - + WITHLABELS FILTER room=x GROUPBY room REDUCE sum", "[['room=x',[['room','x'],['__reducer__','sum'],['__source__','a,b']],[[10,'3.5'],[20,'3']]]]")]
+    public void CommandsAnswerAsTheManualSays(string commands, string reply)
+    {
+        _ = Run("TS.ADD a 10 1.5 LABELS room x kind t; TS.ADD a 20 3; TS.ADD b 10 2 LABELS room x");
+        Assert.Equal(reply.Replace('\'', '"'), Wire.ToJson(Run(commands)).ToJsonString());
+    }
+
+    [Theory]
+    [InlineData("TS.ADD n 1 nan", "invalid value")]
+    [InlineData("TS.ADD n -1 1", "must be a nonnegative integer")]
+    [InlineData("TS.ADD n 1 1 CHUNK_SIZE 40", "CHUNK_SIZE value")]
+    [InlineData("TS.ADD a 20000000 1e308 ON_DUPLICATE SUM", "invalid value")]
+    [InlineData("TS.INCRBY a 1 TIMESTAMP 5", "equal to or higher")]
+    [InlineData("TS.ALTER a RETENTION 1 LABELS a b,c", "Couldn't parse LABELS")]
+    [InlineData("TS.ALTER a LINKS abcdefg", "Couldn't parse LINKS")]
+    [InlineData("TS.CREATERULE a a AGGREGATION avg 1", "should be different")]
+    [InlineData("TS.RANGE a - + AGGREGATION avg 2 EMPTY", "at most 10000000 buckets")]
+    [InlineData("TS.MGET FILTER a!=b", "at least one matcher")]
+    public void BadInputChangesNothing(string command, string error)
+    {
+        var before = ":1\r\n" + Run("TS.ADD a 0 1; TS.ADD a 20000000 1e308; DUMP a");
+        Assert.Contains(error, _runner.Run(command), StringComparison.Ordinal);
+        Assert.Equal(before, Run("DBSIZE") + Run("DUMP a"));
+    }
+
+    [Fact]
+    public void LabelsAndRulesEndAtTheirBounds()
+    {
+        Assert.Equal("+OK\r\n", Run($"TS.CREATE s LABELS a {new string('v', 16_379)}"));
+        Assert.Contains("at most 16384 bytes", Run($"TS.CREATE t LABELS a {new string('v', 16_380)}"), StringComparison.Ordinal);
+        var replies = Enumerable.Range(0, 65).Select(i => Run($"TS.CREATE d{i}; TS.CREATERULE s d{i} AGGREGATION min 1")).ToArray();
+        Assert.Equal(["+OK\r\n", "-ERR TSDB: a series has at most 64 rules\r\n"], replies[63..]);
+    }
+
+    [Fact]
+    public void ASlowGaugeIsSmallAndRetentionGivesItsSpaceBack()
+    {
+        const int Count = 20_000;
+        var random = new Random(1);
+        var level = 2000;
+        var samples = Enumerable.Range(1, Count).Select(i => FormattableString.Invariant($"s {(i * 10_000L) + random.Next(20)} {(level += random.Next(-9, 10)) / 100.0}"));
+        _ = Run($"TS.CREATE s; TS.MADD {string.Join(' ', samples)}");
+        Assert.Equal(Count, Samples("TS.RANGE s - +").Count);
+        Assert.InRange(StoredBytes(), 2 * Count, 4 * Count);
+        _ = Run("TS.ALTER s RETENTION 300000000; TS.ADD s 499000000 1");
+        Assert.InRange(StoredBytes(), 1, 1000);
+    }
+
+    [Fact]
+    public void StaleEntriesOfTheIndexGoAsNewOnesCome()
+    {
+        for (var i = 0; i < 300; i++)
+        {
+            _ = Run($"TS.CREATE s{i} LABELS a {i}; DEL s{i - 10}");
+        }
+
+        using var view = _runner.Store.Store.OpenView();
+        view.Database = KeyspaceView.SystemDatabase;
+        Assert.InRange(view.CountItems("T"u8), 10, 25);
+    }
+
+    [Theory]
+    [InlineData("COMPRESSED")]
+    [InlineData("UNCOMPRESSED")]
+    public void AnySamplesSurviveBothEncodingsAndNoDamagedPayloadHarms(string encoding) => Seeds.Run(nameof(AnySamplesSurviveBothEncodingsAndNoDamagedPayloadHarms), random =>
+    {
+        var model = new SortedDictionary<long, double> { [0] = double.Epsilon, [long.MaxValue] = double.MinValue };
+        for (var i = 0; i < 900; i++)
+        {
+            model[random.NextInt64() >> random.Next(63)] = (i % 3) switch { 0 => random.NextSingle(), 1 => Math.Round(random.NextDouble() * 99, i % 9), _ => random.NextInt64() };
+        }
+
+        var words = model.OrderBy(_ => random.Next()).Select(static pair => FormattableString.Invariant($"s {pair.Key} {pair.Value:R}"));
+        var payload = Wire.Bytes((string)Wire.ToJson(Run($"FLUSHALL; TS.CREATE s ENCODING {encoding} LABELS a b; TS.MADD {string.Join(' ', words)}; DUMP s"))!);
+        Assert.Equal("+OK\r\n", Restore("r", payload));
+        Assert.Equal(model.Select(static pair => (pair.Key, pair.Value)), Samples("TS.RANGE r - +"));
+        Assert.Equal("*2\r\n", Run("TS.QUERYINDEX a=b")[..4]);
+        for (var i = 0; i < 300; i++)
+        {
+            using var damaged = new RespWriter();
+            var bytes = payload[..^RdbPayload.FooterBytes];
+            bytes[random.Next(10, i % 2 == 0 ? 150 : bytes.Length)] = (byte)random.Next(256);
+            damaged.Raw(bytes);
+            RdbPayload.Close(damaged);
+            Assert.Equal(Restore($"d{i}", damaged.Written.ToArray()) == "+OK\r\n", Run($"TS.REVRANGE d{i} - + COUNT 1")[0] == '*');
+        }
+    });
+
+    /// <summary>A file keeps the open bucket of a rule, which the source's samples no longer show.</summary>
+    [Fact]
+    public void ARuleGoesOnAfterARoundTripThroughRedisFormat()
+    {
+        _ = Run("TS.CREATE s RETENTION 1");
+        Array.ForEach(Aggregators, kind => Run($"TS.CREATE {kind}; TS.CREATERULE s {kind} AGGREGATION {kind} 10"));
+        _ = Run("TS.MADD s 5 9 s 11 1 s 13 7 s 16 2");
+        var before = Aggregators.Select(kind => Run($"TS.GET {kind} LATEST")).ToArray();
+        using var payload = new RespWriter();
+        using (var view = _runner.Store.Store.OpenView())
+        {
+            payload.Raw([RdbTypes.Module]);
+            new SeriesCodec().Write(payload, view, "s"u8, step: null);
+        }
+
+        RdbPayload.Close(payload);
+        Assert.Equal(":1\r\n+OK\r\n", Run("DEL s") + Restore("s", payload.Written.ToArray()));
+        Assert.Equal(before, Aggregators.Select(kind => Run($"TS.GET {kind} LATEST")));
+        Assert.Equal("*2\r\n:10\r\n+3.5\r\n", Run("TS.ADD s 19 4; TS.ADD s 20 0; TS.GET avg"));
+    }
+
+    [Fact]
+    public void RangesAndRulesEqualAPlainCalculation() => Seeds.Run(nameof(RangesAndRulesEqualAPlainCalculation), random =>
+    {
+        var model = new SortedDictionary<long, double>();
+        var (duration, alignment) = (random.Next(5, 90), random.Next(200));
+        _ = Run("FLUSHALL; TS.CREATE s DUPLICATE_POLICY LAST");
+        Array.ForEach(Aggregators, kind => Run($"TS.CREATE {kind}; TS.CREATERULE s {kind} AGGREGATION {kind} {duration} {alignment}"));
+        for (var round = 0; round < 60; round++)
+        {
+            Change(model, random);
+            var (from, to) = (random.Next(2000), random.Next(1500, 9000));
+            foreach (var kind in Aggregators)
+            {
+                AssertClose(Plain(model, kind, duration, alignment, 0, long.MaxValue), Samples($"TS.RANGE {kind} - + LATEST"), kind);
+                var expected = Plain(model, kind, round + 1, 3, from, to);
+                AssertClose(expected, Samples($"TS.RANGE s {from} {to} ALIGN 3 AGGREGATION {kind} {round + 1}"), kind);
+                AssertClose(expected, [.. Samples($"TS.REVRANGE s {from} {to} ALIGN 3 AGGREGATION {kind} {round + 1}").AsEnumerable().Reverse()], kind);
+            }
+
+            Assert.Equal(model.Select(static pair => (pair.Key, pair.Value)), Samples("TS.RANGE s - +"));
+        }
+    });
+
+    private static void AssertClose(List<(long Time, double Value)> expected, List<(long Time, double Value)> actual, string kind)
+    {
+        Assert.True(expected.Select(static sample => sample.Time).SequenceEqual(actual.Select(static sample => sample.Time)), $"the buckets of {kind}");
+        Assert.All(expected.Zip(actual), pair => Assert.True(Math.Abs(pair.First.Value - pair.Second.Value) < 1e-4, $"{kind}: {pair}"));
+    }
+
+    private static List<(long, double)> Plain(SortedDictionary<long, double> model, string kind, long duration, long alignment, long first, long to) =>
+    [
+        .. from pair in model
+           where pair.Key >= first && pair.Key <= to
+           group pair.Value by ((long)Math.Floor((pair.Key - alignment) / (double)duration) * duration) + alignment into bucket
+           let squares = bucket.Sum(value => Math.Pow(value - bucket.Average(), 2))
+           let variance = squares / Math.Max(1, bucket.Count() - (kind.EndsWith('s') ? 1 : 0))
+           select (Math.Max(0, bucket.Key), kind switch
+           {
+               "min" => bucket.Min(),
+               "max" => bucket.Max(),
+               "sum" => bucket.Sum(),
+               "avg" => bucket.Average(),
+               "count" => bucket.Count(),
+               "first" => bucket.First(),
+               "last" => bucket.Last(),
+               "range" => bucket.Max() - bucket.Min(),
+               "twa" => Weighted([.. model], Math.Max(bucket.Key, first), Math.Min(bucket.Key + duration, to)) ?? bucket.First(),
+               _ => kind[0] == 's' ? Math.Sqrt(variance) : variance,
+           }),
+    ];
+
+    /// <summary>The mean height of the line through all samples, where it runs between two times.</summary>
+    private static double? Weighted(KeyValuePair<long, double>[] all, long from, long to)
+    {
+        var (area, width) = (0.0, 0L);
+        for (var i = 1; i < all.Length; i++)
+        {
+            var (one, other) = (all[i - 1], all[i]);
+            var (left, right) = (Math.Max(from, one.Key), Math.Min(to, other.Key));
+            width += Math.Max(0, right - left);
+            area += Math.Max(0, right - left) * double.Lerp(one.Value, other.Value, (((left + right) / 2.0) - one.Key) / (other.Key - one.Key));
+        }
+
+        return width == 0 ? null : area / width;
+    }
+
+    private void Change(SortedDictionary<long, double> model, Random random)
+    {
+        var last = model.Keys.LastOrDefault();
+        if (random.Next(4) == 0)
+        {
+            var from = Math.Max(0, last - random.Next(random.Next(2) == 0 ? 700 : (int)last + 1));
+            var to = from + random.Next(900);
+            Assert.Equal($":{model.Keys.Where(time => time >= from && time <= to).ToList().Count(model.Remove)}\r\n", Run($"TS.DEL s {from} {to}"));
+            return;
+        }
+
+        var words = new List<string>();
+        for (var i = 0; i < 50; i++)
+        {
+            var time = random.Next(4) == 0 ? random.NextInt64(last + 1) : last += random.Next(random.Next(30) == 0 ? 200 : 6);
+            model[time] = random.Next(5) == 0 ? random.NextDouble() : random.Next(-999, 999) / 10.0;
+            words.Add(FormattableString.Invariant($"s {time} {model[time]:R}"));
+        }
+
+        Assert.DoesNotContain("-", Run($"TS.MADD {string.Join(' ', words)}"), StringComparison.Ordinal);
+    }
+
+    /// <returns>The last reply.</returns>
+    private string Run(string commands) => commands.Split("; ").Select(command => _runner.Run(command)).ToList()[^1];
+
+    private string Restore(string key, byte[] payload) => _runner.Run(Wire.Bytes("RESTORE"), Wire.Bytes(key), Wire.Bytes("0"), payload);
+
+    private List<(long Time, double Value)> Samples(string command) =>
+        [.. Wire.ToJson(Run(command)).AsArray().Select(static sample => ((long)sample![0]!, double.Parse((string)sample[1]!, CultureInfo.InvariantCulture)))];
+
+    private long StoredBytes()
+    {
+        using var view = _runner.Store.Store.OpenView();
+        var (items, bytes) = view.SampleItems("s"u8, long.MaxValue);
+        return bytes + (items * Collection.BytesOfItem(0, 0));
+    }
+}
