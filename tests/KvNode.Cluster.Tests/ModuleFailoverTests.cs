@@ -58,7 +58,8 @@ public sealed class ModuleFailoverTests
         Assert.Equal(["raw"], client.Require("TS.QUERYINDEX", "kind=raw").Texts());
         foreach (var (kind, function) in Rules)
         {
-            var expected = model.GroupBy(static pair => pair.Key / Duration, static pair => pair.Value).Select(bucket => ((long)bucket.Key * Duration, function([.. bucket]))).ToList();
+            var expected = model.GroupBy(static pair => pair.Key / Duration, static pair => pair.Value)
+                .Select(bucket => ((long)bucket.Key * Duration, function([.. bucket]))).ToList();
             Assert.Equal(expected, SamplesOf(client.Require("TS.RANGE", kind, "-", "+", "LATEST")));
             Assert.Equal(expected, SamplesOf(client.Require("TS.RANGE", "raw", "-", "+", "AGGREGATION", kind, Duration)));
         }

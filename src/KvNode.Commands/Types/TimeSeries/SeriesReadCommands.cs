@@ -31,7 +31,7 @@ internal static class SeriesReadCommands
             Syntax = "key [DEBUG]",
             Complexity = "O(1); with DEBUG O(N) where N is the number of samples.",
             Level = ClusterLevel.Fifth,
-            Cost = new() { LeavesItems = true, Work = static (args, view) => args.Count > 2 || view.Series(args[1]).Head.Retention > 0 ? Estimate(view, args[1], 0, long.MaxValue) : 0 },
+            Cost = new() { LeavesItems = true, Work = EstimateInfo },
         },
         RangeRow("TS.RANGE", "Returns the samples of a range, or an aggregate for each bucket.", isReverse: false),
         RangeRow("TS.REVRANGE", "Returns the same as TS.RANGE, from the newest to the oldest.", isReverse: true),
@@ -79,6 +79,9 @@ internal static class SeriesReadCommands
             Level = ClusterLevel.Fifth,
             Cost = new() { LeavesItems = true, Work = EstimateRange },
         };
+
+    /// <summary>Without DEBUG it walks only the samples beyond the retention.</summary>
+    private static long EstimateInfo(CommandArgs args, KeyspaceView view) => Estimate(view, args[1], 0, args.Count > 2 ? long.MaxValue : view.Series(args[1]).Head.Cutoff);
 
     private static long EstimateRange(CommandArgs args, KeyspaceView view) => args.HasWord(from: 4, "EMPTY"u8) ? CommandLimits.PromptCostMax + 1
         : Estimate(view, args[1], SeriesRows.TryParseTime(args[2], out var from) ? from : 0, SeriesRows.TryParseTime(args[3], out var to) ? to : long.MaxValue);

@@ -238,7 +238,8 @@ internal static class SeriesWriteCommands
         isRight = (source.Source is null || reply.Refuse("ERR TSDB: the source key already has a source rule"u8))
             && (destination.Rules.Count == 0 || reply.Refuse("ERR TSDB: the destination key already has a dst rule"u8))
             && (destination.Source is null || reply.Refuse("ERR TSDB: the destination key already has a src rule"u8))
-            && (source.Rules.Count < CommandLimits.SeriesRulesMax || reply.Refuse(RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8)));
+            && (source.Rules.Count < CommandLimits.SeriesRulesMax
+                || reply.Refuse(RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8)));
         if (isRight)
         {
             source.Rules.Add((args[2].ToArray(), new RuleState { Buckets = buckets with { Alignment = alignment } }));
