@@ -11,9 +11,6 @@ internal abstract class DataType
     private static readonly DataType?[] s_byTag = new DataType?[16];
     private static readonly (IRdbCodec Codec, RdbEncoding Encoding)?[] s_byRdbType = new (IRdbCodec, RdbEncoding)?[256];
 
-    // The types of modules share one type byte.
-    private static readonly List<IRdbCodec> s_ofModules = [];
-
     /// <summary>How the store keeps a value.</summary>
     public abstract ValueLayout Layout { get; }
 
@@ -29,6 +26,10 @@ internal abstract class DataType
     /// <summary>The row of its HSCAN or the like, which COMMAND lists behind SCAN; null: it has none.</summary>
     public virtual CommandSpec? ScanCommand => null;
 
+    /// <summary>The codecs of modules share one type byte, and differ by the id behind it.</summary>
+    private static IEnumerable<IRdbCodec> OfModules =>
+        s_byTag.Select(static type => type?.Rdb).OfType<IRdbCodec>().Where(static codec => codec.Encodings[0].Type == RdbTypes.Module);
+
     /// <summary>The type of a value that the store has.</summary>
     public static DataType Of(ValueKind tag) => s_byTag[(int)tag] ?? throw ValueLayouts.Unknown(tag);
 
@@ -41,7 +42,7 @@ internal abstract class DataType
             return bytes.IsEmpty ? null : s_byRdbType[bytes[0]]?.Codec;
         }
 
-        foreach (var codec in s_ofModules)
+        foreach (var codec in OfModules)
         {
             if (codec.Encodings[0].Fits(bytes))
             {
@@ -63,7 +64,7 @@ internal abstract class DataType
             return s_byRdbType[rdbType]?.Encoding;
         }
 
-        ulong[] ids = [.. s_ofModules.Where(codec => codec.Level <= level).SelectMany(static codec => codec.Encodings[0].ModuleIds)];
+        ulong[] ids = [.. OfModules.Where(codec => codec.Level <= level).SelectMany(static codec => codec.Encodings[0].ModuleIds)];
         return ids.Length == 0 ? null : new RdbEncoding(rdbType, RdbForm.Module) { ModuleIds = ids };
     }
 
@@ -99,14 +100,8 @@ internal abstract class DataType
         {
             Invariant.Check(s_byTag[(int)type.Layout.Tag] is null, "each type of value has a tag of its own");
             s_byTag[(int)type.Layout.Tag] = type;
-            foreach (var encoding in type.Rdb?.Encodings ?? [])
+            foreach (var encoding in type.Rdb?.Encodings.Where(static encoding => encoding.Type != RdbTypes.Module) ?? [])
             {
-                if (encoding.Type == RdbTypes.Module)
-                {
-                    s_ofModules.Add(type.Rdb!);
-                    continue;
-                }
-
                 Invariant.Check(s_byRdbType[encoding.Type] is null, "one codec reads a type byte");
                 s_byRdbType[encoding.Type] = (type.Rdb!, encoding);
             }
