@@ -60,7 +60,7 @@ public sealed class BloomTests : IDisposable
     [Theory]
     [InlineData(20_000)]
     [InlineData(300)]
-    public void NoItemIsForgottenAndFalsePositivesStayBelowTheRateInEachCopy(int capacity)
+    public void NoItemIsForgottenAndFalsePositivesStayNearTheRateInEachCopy(int capacity)
     {
         var (known, others) = (string.Join(' ', Enumerable.Range(0, 20_000)), string.Join(' ', Enumerable.Range(20_000, 20_000)));
         _ = _runner.Run($"BF.INSERT f CAPACITY {capacity} ERROR 0.02 ITEMS {known}");
