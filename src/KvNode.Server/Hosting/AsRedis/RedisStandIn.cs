@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Native;
-using KvNode.Server.Admin;
 using KvNode.Server.Http;
 
 namespace KvNode.Server.Hosting;
@@ -69,7 +68,7 @@ internal sealed class RedisStandIn : IDisposable
 
     /// <summary>The answer of such a link to <c>--version</c>, from which launchers read Redis's version. Null for any other call.</summary>
     public static string? VersionFor(string[] arguments) => OwnProgram.CalledName is "redis-server" or "valkey-server" && arguments is ["--version" or "-v"]
-        ? $"Redis server v={ProductVersion.Redis} sha=00000000:0 malloc=libc bits=64 build=0 ({CommandLine.VersionText})"
+        ? $"Redis server v={RedisVersion.Current} sha=00000000:0 malloc=libc bits=64 build=0 ({CommandLine.VersionText})"
         : null;
 
     /// <summary>The node has its directory and its ports.</summary>

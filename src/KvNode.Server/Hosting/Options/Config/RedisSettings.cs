@@ -220,8 +220,10 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     private static string? WarningOf(string name, string value) => name switch
     {
-        "loadmodule" when value.Contains("rejson.so", StringComparison.Ordinal) => "the commands of JSON are built in",
-        "loadmodule" => "the module's commands do not exist",
+        "loadmodule" when value.Contains("redisbloom.so", StringComparison.Ordinal) => "Bloom filters are built in, and the other sketches do not exist",
+        "loadmodule" => "the module's commands are built in",
+        "ts-retention-policy" or "ts-duplicate-policy" or "ts-compaction-policy" or "bf-error-rate" or "bf-initial-size" or "bf-expansion-factor" =>
+            "a new key has Redis's defaults, unless its command names others",
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
         "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground, unless its command line begins with redis-server",
         "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error, unless its command line begins with redis-server",
