@@ -44,7 +44,7 @@ public sealed class TypeClientTests
 
     private static void Filter(BloomCommands bloom)
     {
-        Assert.True(bloom.Reserve("f", 0.001, 50, expansion: 3));
+        Assert.True(bloom.Reserve("f", 0.001, 50));
         Assert.True(bloom.Add("f", "a"));
         Assert.Equal([false, true], bloom.MAdd("f", "a", "b"));
         Assert.Equal([true], bloom.Insert("f", ["c"], nocreate: true));
@@ -55,7 +55,7 @@ public sealed class TypeClientTests
 
         Assert.True(bloom.Exists("g", "c"));
         Assert.Equal([true, false], bloom.MExists("g", ["b", "d"]));
-        Assert.Equal((3, 50, 3), (bloom.Card("g"), bloom.Info("g").Capacity, bloom.Info("g").ExpansionRate));
+        Assert.Equal((3, 50, 2), (bloom.Card("g"), bloom.Info("g").Capacity, bloom.Info("g").ExpansionRate));
     }
 
     private static void Record(TimeSeriesCommands series)
