@@ -327,7 +327,8 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         return true;
     }
 
-    private void NoteModule(ReadOnlySpan<byte> name) => _moduleAt ??= name.Contains((byte)'.') ? _written.Length : null;
+    /// <summary>JSON does not count, because its commands follow the transaction.</summary>
+    private void NoteModule(ReadOnlySpan<byte> name) => _moduleAt ??= name.StartsWith("BF."u8) || name.StartsWith("TS."u8) ? _written.Length : null;
 
     private void Add(ReadOnlySpan<byte> word)
     {

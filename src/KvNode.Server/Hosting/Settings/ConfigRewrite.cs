@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
@@ -81,7 +82,7 @@ internal sealed class ConfigRewrite
         foreach (var (name, value) in settings.Idle.Where(static idle => idle.Key != "appendonly").OrderBy(static idle => idle.Key, StringComparer.Ordinal))
         {
             var isRefused = name.StartsWith("set-max-listpack-", StringComparison.Ordinal) ? _lines.Last(name) is null
-                : name == "maxmemory-samples" && long.TryParse(value, System.Globalization.CultureInfo.InvariantCulture, out var samples) && samples > SamplesMax;
+                : name == "maxmemory-samples" && long.TryParse(value, CultureInfo.InvariantCulture, out var samples) && samples > SamplesMax;
             if (!isRefused)
             {
                 Put(name, value);
@@ -114,9 +115,11 @@ internal sealed class ConfigRewrite
     {
         var old = Find(static line => line.Name == "requirepass" || (line.Name == "user" && line.Words() is [var name, ..] && name.AsSpan().SequenceEqual("default"u8)));
         var security = _before.Security;
-        var isElsewhere = security.UserFile.Length > 0 || !old.TrueForAll(_text.Has) || (security.Password.Length > 0 && security.Password != _lines.Last("requirepass")?.Value())
-            || _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 } || _start.Arguments.Any(static word => word.Contains("-requirepass", StringComparison.Ordinal));
-        if (!isElsewhere && !FirstUsers.Read(security).HasPasswordsOf(ofDefault))
+        var isInOtherFile = security.UserFile.Length > 0 || !old.TrueForAll(_text.Has)
+            || (security.Password.Length > 0 && security.Password != _lines.Last("requirepass")?.Value());
+        var hasFlag = _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 }
+            || _start.Arguments.Any(static word => word.Contains("-requirepass", StringComparison.Ordinal));
+        if (!isInOtherFile && !hasFlag && !FirstUsers.Read(security).HasPasswordsOf(ofDefault))
         {
             var rules = ofDefault.Written.Split(' ').Select(static rule => PasswordHash.IsRule(rule) ? rule : ConfigText.Quote(Encoding.Latin1.GetBytes(rule)));
             _text.Replace(old, $"user default {string.Join(' ', rules)}");

@@ -16,7 +16,7 @@ internal sealed class SettingChanges
 
     public void Add(LiveSetting setting, string text) => _texts[setting] = text;
 
-    /// <param name="options">Those of the process's start.</param>
+    /// <param name="options">The options with which the process has started.</param>
     public NodeOptions ApplyTo(NodeOptions options) => _texts.Aggregate(options, static (changed, change) => change.Key.Change(changed, change.Value)) with
     {
         Wanted = Wanted ?? options.Wanted,

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Native;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -95,7 +95,7 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
 
         if (PlainPort > 0 && options.IsClusterMode)
         {
-            warnings.Add($"CLUSTER and redirects name tls-port {TlsPort}, also to the clients of port {PlainPort}");
+            warnings.Add($"Redirects and the lists of nodes name tls-port {TlsPort}, also to the clients of port {PlainPort}");
         }
 
         return options with
