@@ -40,6 +40,32 @@ public sealed class ModuleTransferTests
         Assert.Equal(Content(source), Content(target));
     }
 
+    [Fact]
+    public void AnRdbFileBringsThemByAVolumeAndBySync()
+    {
+        using var directory = new TempDirectory("modules");
+        using var first = NodeProcess.Start(directory.Sub("source"), "--durability", "low");
+        using var source = first.Connect(Patience);
+        SampleKeys.Run(first.Port, "TS.CREATE raw LABELS a b; BF.INSERT seen CAPACITY 2 ITEMS a b c d e");
+        Assert.False(source.Call("EVAL", "for i = 1, 5000 do redis.call('TS.ADD', 'raw', i * 7, i / 3) end", 0).IsError);
+        var file = Path.Combine(Directory.CreateDirectory(directory.Sub("volume")).FullName, "dump.rdb");
+        _ = Tool.RunOk("redis-cli", ["-p", $"{first.Port}", "--rdb", file]);
+
+        using var second = NodeProcess.Start(directory.Sub("volume"));
+        using var target = second.Connect(Patience);
+        Assert.Equal(Values(source), Values(target));
+        string[][] sources = [[file], [$"127.0.0.1:{first.Port}", "--once"]];
+        foreach (var from in sources)
+        {
+            Assert.Equal("+OK", target.Text("FLUSHALL"));
+            _ = SampleKeys.Program(0, ["sync", from[0], $"127.0.0.1:{second.Port}", .. from[1..]]);
+            Assert.Equal(Values(source), Values(target));
+        }
+
+        static string Values(RespClient client) => client.Text("TS.MRANGE", "-", "+", "WITHLABELS", "FILTER", "a=b") + client.Text("BF.INFO", "seen")
+            + client.Text("BF.MEXISTS", "seen", "a", "b", "c", "d", "e", "f");
+    }
+
     private static string Content(RespClient client) => client.Text("TS.QUERYINDEX", "a=b") + client.Text("GET", "steps") + string.Concat(
         client.Call("KEYS", "*").Texts().Select(key => key + client.Text("TS.RANGE", key, "-", "+", "LATEST") + client.Text("TS.INFO", key) + client.Text("BF.SCANDUMP", key, 1)));
 }

@@ -158,10 +158,28 @@ public sealed class RandomLogTests : IDisposable
                 "REPLICAS", "REPLICAS", "EXPIRED a", $"SLOTS.HOLD {_batch} 300", $"SLOTS.END {_batch} {random.Next(2)}", $"SLOTS.DEL {SlotSortKey.Of("b"u8).Slot}",
                 .. NextOfMirrors(),
             ];
+            return OneOf(steps, random.Next(Databases));
+        }
+
+        /// <summary>Random words are hardly ever a sample or a rule. Other commands meet the key <c>a</c> too.</summary>
+        private LogCommand NextOfModules()
+        {
+            var (series, time) = (random.Next(4) == 0 ? "a" : "series", random.Next(1000));
+            string[] steps =
+            [
+                $"TS.ADD {series} {time} {random.NextDouble()} ON_DUPLICATE SUM LABELS kind raw", $"TS.INCRBY {series} 0.1", $"TS.DECRBY {series} 0.3", "TS.CREATE means",
+                $"TS.CREATERULE {series} means AGGREGATION twa 70", $"TS.DELETERULE {series} means", $"TS.DEL {series} {time} {time + 200}", $"TS.ALTER {series} LABELS n {time}",
+                $"BF.RESERVE filter{time % 3} 0.1 2", $"BF.INSERT filter{time % 3} CAPACITY 2 ITEMS {time} x{time}",
+            ];
+            return OneOf(steps, database: 0);
+        }
+
+        private LogCommand OneOf(string[] steps, int database)
+        {
             byte[][] words = [.. steps[random.Next(steps.Length)].Split(' ').Select(static word => Wire.Bytes(word.Replace('\t', ' ')))];
             var (raw, ranges) = Wire.Encode(words);
             _ = CommandTable.Default.TryFindRow(new CommandArgs(raw, ranges), out var row);
-            return new LogCommand(row!, words, random.Next(Databases));
+            return new LogCommand(row!, words, database);
         }
 
         /// <summary>All keys are mirrored, or those that begin with one letter.</summary>
@@ -183,6 +201,11 @@ public sealed class RandomLogTests : IDisposable
             if (random.Next(20) == 0)
             {
                 return NextOfNodes();
+            }
+
+            if (random.Next(15) == 0)
+            {
+                return NextOfModules();
             }
 
             var row = _fuzz.Rows[random.Next(Rows)];

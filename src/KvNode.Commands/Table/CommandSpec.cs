@@ -66,7 +66,15 @@ internal abstract class CommandSpec(
     public CostRules Cost { get; init; } = new();
 
     /// <inheritdoc cref="RoutingRules"/>
-    public RoutingRules Routing { get; init; }
+    public RoutingRules Routing
+    {
+        get;
+        init
+        {
+            field = value;
+            _stats = value.StandsFor?._stats ?? _stats;
+        }
+    }
 
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>
     public WaitRule? Wait { get; init; }
@@ -118,20 +126,6 @@ internal abstract class CommandSpec(
 
     /// <summary>Refuses bad options before anything is logged or read; false after it has written the error.</summary>
     public ArgumentCheck? Check { get; init; }
-
-    /// <summary>Chooses a row that runs in this one's place for some arguments, after the gate. Null for most.</summary>
-    public Func<CommandArgs, CommandSpec?>? Variant { get; init; }
-
-    /// <summary>The row whose <see cref="Variant"/> this is, and whose rights and counters it has; null for the rows of a table.</summary>
-    public CommandSpec? StandsFor
-    {
-        get;
-        init
-        {
-            field = value;
-            _stats = value!._stats;
-        }
-    }
 
     /// <summary>Makes the bytes that go into the log, or among the reads of a transaction, when they differ from those that the client
     /// sent; null for most.</summary>

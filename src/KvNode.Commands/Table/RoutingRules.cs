@@ -9,6 +9,12 @@ internal readonly struct RoutingRules
     /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
     public Func<CommandArgs, bool>? IsReadOnly { get; init; }
 
+    /// <summary>Chooses a row that runs in this one's place for some arguments, after the gate. Null for most.</summary>
+    public Func<CommandArgs, CommandSpec?>? Variant { get; init; }
+
+    /// <summary>The row whose <see cref="Variant"/> this is, and whose rights and counters it has. Null for the rows of a table.</summary>
+    public CommandSpec? StandsFor { get; init; }
+
     /// <inheritdoc cref="PushRule"/>
     public PushRule? Pushes { get; init; }
 

@@ -70,7 +70,7 @@ internal sealed class CommandSet
 
     public bool Contains(CommandSpec command, CommandArgs args)
     {
-        command = command.StandsFor ?? command;
+        command = command.Routing.StandsFor ?? command;
         if (IsAll || _allowed.Contains(command))
         {
             return true;

@@ -24,12 +24,14 @@ internal static class Application
 
     private static async Task<int> RunAsync(CommandLine line, string[] arguments)
     {
-        switch (RedisStandIn.VersionFor(arguments) is { } version ? new Invocation.Say(version + "\n") : Parse(line, RedisStandIn.ArgumentsOf(arguments)))
+        var words = RedisStandIn.ArgumentsOf(arguments);
+        switch (RedisStandIn.VersionFor(arguments) is { } version ? new Invocation.Say(version + "\n") : Parse(line, words))
         {
-            case Invocation.RunNode { Options: { AsRedis: { } redis, Line: { } start } } when Daemon.IsWanted(redis):
-                return await Daemon.StartAsync(start);
+            case Invocation.RunNode { Options.AsRedis: { } redis } when Daemon.IsWanted(redis):
+                return await Daemon.StartAsync(line.Keep(words));
             case Invocation.RunNode run:
-                return await KvNodeHost.RunAsync(run.Options, line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>()));
+                var unknown = line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>());
+                return await KvNodeHost.RunAsync(run.Options with { Line = line.Keep(words) }, unknown);
             case Invocation.ParseSnapshot parse:
                 using (var input = Console.OpenStandardInput())
                 using (var output = Console.OpenStandardOutput())

@@ -181,7 +181,7 @@ internal static class Dispatcher
             return Turn.Next;
         }
 
-        spec = spec.Variant?.Invoke(args) ?? spec;
+        spec = spec.Routing.Variant?.Invoke(args) ?? spec;
         var facts = new RouteFacts(
             IsInTransaction: client.Queued.IsOpen,
             HasOutstanding: !pass.Direct,

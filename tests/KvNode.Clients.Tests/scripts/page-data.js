@@ -1,6 +1,6 @@
 'use strict';
 
-// A person reads JSON, long values, other databases, indexes and feeds.
+// A person reads JSON, long values, series, other databases, indexes and feeds.
 //   HTTP_URL=http://127.0.0.1:PORT node page-data.js
 
 const assert = require('node:assert');
@@ -130,9 +130,23 @@ async function indexes(page) {
   await page.locator('#indexes tr', { hasText: /json29ready1 documentJSON at json:s\*/ }).waitFor();
 }
 
+async function seriesAndFilters(page) {
+  await repeat(3000, "'TS.ADD', 'heat', i * 1000, 20 + i % 1500");
+  await showValue(page, 'heat', 'Averages from');
+  assert.match(await page.locator('#value').textContent(), /3,000 samples/);
+
+  // Two teeth of a saw: the line rises but for one fall.
+  const heights = (await page.locator('#value polyline').getAttribute('points')).split(' ').map((point) => Number(point.split(',')[1]));
+  assert.equal(heights.length, 300);
+  assert.ok(heights[140] < heights[0] && heights[160] > heights[140] && heights[290] < heights[160]);
+  await send('BF.MADD', 'seen', 'a', 'b');
+  await showValue(page, 'seen', 'Capacity');
+  assert.match(await page.locator('#value').textContent(), /2 items/);
+}
+
 withBrowser(async (open) => {
   const page = await open();
-  for (const part of [json, longValues, lateReply, otherDatabase, feeds, indexes]) {
+  for (const part of [json, longValues, seriesAndFilters, lateReply, otherDatabase, feeds, indexes]) {
     await part(page);
     assert.equal(await page.locator('i').count(), 0, `markup after ${part.name}`);
   }

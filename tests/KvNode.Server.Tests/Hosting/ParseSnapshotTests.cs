@@ -180,7 +180,7 @@ public sealed class ParseSnapshotTests : IDisposable
 
     [Fact]
     public void KindsThatThisProgramDoesNotKnowAreRefused() =>
-        AssertRefused(OwnOf(new Record("a"u8.ToArray(), []) { Kind = (ValueKind)9, Fields = [([1], [2])] }), "impossible numbers");
+        AssertRefused(OwnOf(new Record("a"u8.ToArray(), []) { Kind = (ValueKind)14, Fields = [([1], [2])] }), "impossible numbers");
 
     [Fact]
     public void KeysAtTheLimitPassAndLongerOnesDoNot()

@@ -61,7 +61,7 @@ internal static class ConfigCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => OwnConfigCommands.NamesOwnSetting(args)
                 || (NamesNoImmutable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
-            Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null,
+            Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null },
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
@@ -69,11 +69,10 @@ internal static class ConfigCommands
         };
         ofNode = new AsyncCommand(row.Name, row.Arity, KeySpec.None, Flags, "server", Summary, OwnConfigCommands.SetAsync)
         {
-            StandsFor = row,
             IsSecret = row.IsSecret,
 
             // The user may just have lost the right at another node.
-            Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
+            Routing = new() { StandsFor = row, CatchesUp = static _ => true, ReportsLag = true },
         };
         return row;
     }

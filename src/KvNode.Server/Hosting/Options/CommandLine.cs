@@ -69,13 +69,11 @@ internal sealed class CommandLine
     public Invocation Parse(string[] arguments)
     {
         var invocation = HelpRequests.Answer(arguments, this) ?? (arguments is [CliArguments.Name, .. var words] ? ParseCli(words) : Parse(arguments, cli: null));
-        return invocation switch
-        {
-            Invocation.Refuse refuse => Suggestions.Refuse(refuse.Reason, arguments, Pages),
-            Invocation.RunNode run => new Invocation.RunNode(run.Options with { Line = new StartLine(arguments, _environment, _files) }),
-            _ => invocation,
-        };
+        return invocation is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, Pages) : invocation;
     }
+
+    /// <summary>Keeps a line that this object has parsed, for a daemon and for CONFIG REWRITE.</summary>
+    public StartLine Keep(string[] arguments) => new(arguments, _environment, _files);
 
     private void FillRoot()
     {

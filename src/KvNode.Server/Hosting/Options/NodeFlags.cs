@@ -10,10 +10,11 @@ internal static class NodeFlags
     {
         string[] words = [.. arguments];
         var beginsWithFlag = words is [] or [['-', _, ..], ..];
-        var invocation = beginsWithFlag && !RedisArguments.EndWithStandardInput(words) ? new CommandLine(static _ => null).Parse(words) : null;
+        var line = new CommandLine(static _ => null);
+        var invocation = beginsWithFlag && !RedisArguments.EndWithStandardInput(words) ? line.Parse(words) : null;
         return invocation switch
         {
-            Invocation.RunNode run => run.Options,
+            Invocation.RunNode run => run.Options with { Line = line.Keep(words) },
             Invocation.Refuse refuse => throw Refusal(refuse.Reason),
             _ => throw Refusal("only the flags of a node are allowed: no subcommand, file, --help, --version or --parse-snapshot"),
         };

@@ -96,7 +96,7 @@ internal sealed record NodeOptions
     /// <summary>Null unless the command line begins with <c>redis-server</c>.</summary>
     public RedisProcessOptions? AsRedis { get; init; }
 
-    /// <summary>Null: no parser has made these options.</summary>
+    /// <summary>Null: the caller of the parser has not kept it.</summary>
     public StartLine? Line { get; init; }
 
     /// <summary><c>--http-config</c>.</summary>
