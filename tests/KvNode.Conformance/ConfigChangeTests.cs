@@ -127,6 +127,44 @@ public sealed class ConfigChangeTests
     }
 
     [Fact]
+    public void RedisTakesTheRewrittenUsersAndAnEditedPasswordCounts()
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        var head = $"bind 127.0.0.1\nport {line.Port}\nuser same on >same ~* +@all\n";
+        File.WriteAllText(file, head + "requirepass old\nuser app on >revoked ~* +@all\nuser gone on >gone +@all\n");
+        using (RedisLine.WhenReady(line.Spawn("redis.conf")))
+        using (var client = new RespClient(line.Port, RedisLine.Patience))
+        {
+            string[] commands = ["AUTH old", "ACL SETUSER app resetpass >next (~other +get)", "ACL DELUSER gone", "CONFIG SET requirepass new"];
+            Assert.All(commands, command => Assert.DoesNotMatch("^-", Ask(client, command)));
+
+            // Redis refuses a file with a name that it does not know.
+            var names = client.Call("COMMAND", "LIST").Texts().Concat(client.Call("ACL", "CAT").Texts().Select(static name => "@" + name));
+            Assert.All(names, name => Assert.Equal("+OK", client.Text("ACL", "SETUSER", "for-" + name, "+" + name)));
+            Assert.Equal(("+OK", "+OK"), (client.Text("CONFIG", "REWRITE"), client.Text("CONFIG", "SET", "requirepass", "later")));
+        }
+
+        Assert.StartsWith(head, File.ReadAllText(file), StringComparison.Ordinal);
+        var start = new ChildStart { Program = RedisProcess.ProgramOf(Oracle.Redis8), Arguments = [file], WorkingDirectory = line.Directory.Path };
+        using (RedisLine.WhenReady(new ChildProcess(start)))
+        {
+            Assert.Equal(("+OK", "+OK", "+OK"), (line.Ask("AUTH", "app", "next"), line.Ask("AUTH", "same", "same"), line.Ask("AUTH", "new")));
+            Assert.All([line.Ask("AUTH", "app", "revoked"), line.Ask("AUTH", "gone", "gone")], static reply => Assert.StartsWith("-WRONGPASS", reply, StringComparison.Ordinal));
+        }
+
+        using (RedisLine.WhenReady(line.Spawn("redis.conf")))
+        {
+            Assert.Equal("+OK", line.Ask("AUTH", "later"));
+        }
+
+        var others = File.ReadAllLines(file).Where(static text => !text.StartsWith("user default", StringComparison.Ordinal));
+        File.WriteAllLines(file, [.. others, "user default on >third ~* &* +@all"]);
+        using var edited = RedisLine.WhenReady(line.Spawn("redis.conf"));
+        Assert.Equal("+OK", line.Ask("AUTH", "third"));
+    }
+
+    [Fact]
     public void ARewriteThatCannotBeDoneSaysSoAndChangesNothing()
     {
         using var line = new RedisLine(isRedis: false);

@@ -141,6 +141,27 @@ public sealed class RedisStartTests
         Assert.Equal(refusal is null, File.Exists(line.Directory.Sub("redis-owner")));
     }
 
+    [Fact]
+    public void WithoutDirTheFilesOfTheWorkingDirectoryLoadAndTheNodeStaysThere()
+    {
+        using var line = new RedisLine(isRedis: false);
+        using (var redis = RedisProcess.Start(Oracle.Redis8))
+        using (var writer = redis.Connect())
+        {
+            Assert.Equal(("+OK", "+OK"), (writer.Text("SET", "k", "v"), writer.Text("SAVE")));
+            File.Copy(Path.Combine(redis.Directory, "dump.rdb"), line.Directory.Sub("dump.rdb"));
+        }
+
+        using (line.Start())
+        {
+            Assert.Equal(":2", line.Ask("APPEND", "k", "w"));
+        }
+
+        File.Delete(line.Directory.Sub("dump.rdb"));
+        using var again = line.Start();
+        Assert.Equal("\"vw\"", line.Ask("GET", "k"));
+    }
+
     /// <summary>The entry point takes a name that it does not know for a file of another service.</summary>
     [Fact]
     public void TheEntryPointOfTheImageKnowsTheFilesOfANode()

@@ -210,7 +210,7 @@ internal sealed record ClusterSettings
     // Flags of the node decide most of them.
     private static readonly ClusterSetting[] FixedRows = Array.ConvertAll<string, ClusterSetting>(
     [
-        "cluster-enabled", "dir", "bind", "port", "tls-port", "unixsocket",
+        "cluster-enabled", "dir", "bind", "port", "tls-port", "unixsocket", "daemonize", "pidfile", "logfile",
         "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "aclfile", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
         "backup-to", "backup-every", "backup-keep-days", "backup-key-file", "backup-addressing",

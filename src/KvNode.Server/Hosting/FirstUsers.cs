@@ -80,9 +80,8 @@ internal sealed class FirstUsers
         (_password is null || users.Default.Rights.Passwords.Contains(_password[1..], StringComparer.Ordinal))
         && _listed.All(user => users.Find(Encoding.Latin1.GetBytes(user.Name))?.Rights.IsSameAs(user.Rights) == true);
 
-    /// <summary>These users give <c>default</c> the same passwords.</summary>
-    public bool HasPasswordsOf(UserRights ofDefault) => (_default ?? UserRights.OfDefault()) is var own
-        && own.HasNoPassword == ofDefault.HasNoPassword && own.Passwords.ToHashSet(StringComparer.Ordinal).SetEquals(ofDefault.Passwords);
+    /// <returns>Null: there is no such user. The user <c>default</c> always exists.</returns>
+    public UserRights? RightsOf(string name) => name == User.DefaultName ? _default ?? UserRights.OfDefault() : _listed.FirstOrDefault(user => user.Name == name)?.Rights;
 
     /// <summary>The commands that set the user default, and add the users that the cluster lacks.</summary>
     /// <returns>Null: together with those of the cluster they might exceed <see cref="CommandLimits.UsersBytesMax"/>.</returns>

@@ -26,6 +26,8 @@ internal sealed class DirectoryOwner
         _directory = Path.GetFullPath(options.DataDirectory);
         _own = [options.RedisFiles.NamesText.ReplaceLineEndings(" "), redis.Port, redis.WritesFiles ? "files" : NoFiles];
         _isNew = ClusterRecovery.IsNew(_directory);
+        var inner = Path.Combine(_directory, "data");
+        HiddenNode = _isNew && !ClusterRecovery.IsNew(inner) ? inner : null;
         var path = Path.Combine(_directory, FileName);
         if (_isNew || !File.Exists(path) || File.ReadAllLines(path) is not [var names, var port, var files])
         {
@@ -43,6 +45,9 @@ internal sealed class DirectoryOwner
             throw Refusal(files == NoFiles ? $"on port {port}" : $"that saves its files on port {port}", path);
         }
     }
+
+    /// <summary>The default directory of an earlier start, if <c>dir</c> now names the one around it; else null.</summary>
+    public string? HiddenNode { get; }
 
     /// <summary>Call it while the node holds the directory.</summary>
     public void Claim()

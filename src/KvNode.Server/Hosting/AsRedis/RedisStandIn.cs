@@ -87,6 +87,11 @@ internal sealed class RedisStandIn : IDisposable
             Log.SettingWarning(runner.Log, $"The node logs to standard error: {_logProblem}");
         }
 
+        if (_owner.HiddenNode is { } hidden)
+        {
+            Log.SettingWarning(runner.Log, $"This node is new, and '{hidden}' has the data of a node that ran without dir. To serve that data, name it as dir");
+        }
+
         // A start that fails must leave the pid file of a running server alone. A long load has passed those checks, and must not hold up a supervisor.
         if (await Task.WhenAny(running, _listening.Task, Task.Delay(Limits.UnannouncedStartTimeMax)) == running)
         {

@@ -8,7 +8,9 @@ namespace KvNode.Server.Hosting;
 /// <summary>The node's flags in one parsed line, with the defaults that depend on other flags.</summary>
 internal sealed class FlagValues(FlagTable flags, FlagSources sources, ParseResult result)
 {
-    public string DataDirectory => result.GetRequiredValue(flags.Data);
+    public string DataDirectory => field ??= IsSet(flags.Data) || sources.File is not { } file
+        ? result.GetRequiredValue(flags.Data)
+        : file.DefaultDirectory(flags.Data.Default);
 
     public string LogDirectory => OrElse(result.GetValue(flags.LogDirectory), DataDirectory);
 

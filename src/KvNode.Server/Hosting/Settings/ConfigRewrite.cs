@@ -110,20 +110,13 @@ internal sealed class ConfigRewrite
         }
     }
 
-    /// <summary>The cluster has only the hash of a password, which Redis would not take from <c>requirepass</c>. A line for the user takes its place.</summary>
-    public void PutPassword(UserRights ofDefault)
+    public void PutUsers(UserDirectory users)
     {
-        var old = Find(static line => line.Name == "requirepass" || (line.Name == "user" && line.Words() is [var name, ..] && name.AsSpan().SequenceEqual("default"u8)));
-        var security = _before.Security;
-        var isInOtherFile = security.UserFile.Length > 0 || !old.TrueForAll(_text.Has)
-            || (security.Password.Length > 0 && security.Password != _lines.Last("requirepass")?.Value());
-        var hasFlag = _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 }
+        var password = _before.Security.Password;
+        var hasFlag = (password.Length > 0 && password != _lines.Last("requirepass")?.Value())
+            || _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 }
             || _start.Arguments.Any(static word => word.Contains("-requirepass", StringComparison.Ordinal));
-        if (!isInOtherFile && !hasFlag && !FirstUsers.Read(security).HasPasswordsOf(ofDefault))
-        {
-            var rules = ofDefault.Written.Split(' ').Select(static rule => PasswordHash.IsRule(rule) ? rule : ConfigText.Quote(Encoding.Latin1.GetBytes(rule)));
-            _text.Replace(old, $"user default {string.Join(' ', rules)}");
-        }
+        new UserRewrite(_lines, _text, _before.Security) { HasPasswordFlag = hasFlag }.Put(users);
     }
 
     /// <summary>Replaces the file in one step, unless the node could not start with the new one.</summary>

@@ -47,9 +47,18 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
     public static void RequireSound(NodeOptions options, string name)
     {
         var commandBytes = (long)ProtocolLimits.CommandBytesAroundValue + options.MaxValueBytes;
-        var problem = options.QueryBufferBytes < commandBytes ? "client-query-buffer-limit must be at least proto-max-bulk-len and 1mb more: set both in one command"
-            : options.Problem();
-        if (problem is not null)
+        if (options.OutputBufferBytes < commandBytes)
+        {
+            var size = ValueParsers.SizeText(options.OutputBufferBytes);
+            throw new SettingRefusedException(name, $"such a value would not fit into the {size} of --client-output-buffer: restart the node with this setting");
+        }
+
+        if (options.QueryBufferBytes < commandBytes)
+        {
+            throw new SettingRefusedException(name, "client-query-buffer-limit must be at least proto-max-bulk-len and 1mb more: set both in one command");
+        }
+
+        if (options.Problem() is { } problem)
         {
             throw new SettingRefusedException(name, problem);
         }

@@ -139,7 +139,7 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
         rewrite.PutOfNode(_options, changes.Changed);
         rewrite.PutOfCluster(ClusterSettings.Of(Control.Store));
         rewrite.PutSource(Control.State.Primary);
-        rewrite.PutPassword(Control.State.Users.Default.Rights);
+        rewrite.PutUsers(Control.State.Users);
         changes.Wanted = parts.Watch.NoteRewritten(rewrite.Write());
     }
 

@@ -95,8 +95,8 @@ internal sealed class SettingsWatch : IAsyncDisposable
             written.ForEach(name => values[name] = next.Values[name]);
             var ofFiles = (_wanted.OfFiles ?? Enumerable.Empty<string>()).Where(static name => name != Source).Concat(written).ToHashSet(StringComparer.Ordinal);
             ofFiles.UnionWith(next.OfFiles?.Where(static name => name == Source) ?? []);
-            _wanted = _wanted with { Values = values, Source = next.Source, OfFiles = ofFiles };
-            Note(name => name == Source || written.Contains(name));
+            _wanted = _wanted with { Values = values, Source = next.Source, Password = next.Password, OfFiles = ofFiles };
+            Note(name => name is Source or Password || written.Contains(name));
             return _wanted;
         }
     }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
+using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;
 
@@ -101,6 +102,16 @@ internal sealed class ConfigFile
     /// <summary>The place and the text of a flag's value; null when the file does not have it.</summary>
     public (string Source, string Text, ConfigOrigin Origin)? ValueOf(string flag) => _values.TryGetValue(flag, out var value) ? value : null;
 
+    /// <summary>Redis's default <c>dir</c> is the working directory. A node goes there if Redis's files are there, or if it has done so before.</summary>
+    /// <param name="own">The default of <c>--data</c>. A node that is there stays there.</param>
+    public string DefaultDirectory(string own)
+    {
+        const string OfRedis = ".";
+        var isThere = _arguments.NamesRedis && ClusterRecovery.IsNew(own)
+            && (!ClusterRecovery.IsNew(OfRedis) || RedisFiles.Of(_lines, isComplete: true).FindAny(OfRedis) is not null);
+        return isThere ? OfRedis : own;
+    }
+
     /// <inheritdoc cref="RedisListening.Addresses"/>
     public ListenAddress[]? RedisAddresses(ListenAddress[]? own, ConfigOrigin origin) => _listening.Addresses(own, origin);
 
@@ -115,9 +126,9 @@ internal sealed class ConfigFile
             options = options with { Security = options.Security with { LiteralSecret = secret.Literal } };
         }
 
-        if (_arguments.NamesRedis && options.Security.Password is { Length: > 0 } password)
+        if (_arguments.NamesRedis && PasswordOfDefault(options.Security) is { } password)
         {
-            options = options with { Wanted = options.Wanted with { Password = PasswordHash.Rule(Encoding.UTF8.GetBytes(password)) } };
+            options = options with { Wanted = options.Wanted with { Password = password } };
         }
 
         var hasRedisArguments = _lines.All.Any(static line => line.Origin == ConfigOrigin.Argument && !RedisSettings.ReadsFlag($"--{line.Name}"));
@@ -132,6 +143,24 @@ internal sealed class ConfigFile
             Warnings = [.. options.Warnings, .. _warnings],
         };
         return RedisAnnouncing.Complete(options, _lines);
+    }
+
+    /// <summary>CONFIG REWRITE turns <c>requirepass</c> into a line for that user, and an edit of its password must still count.</summary>
+    /// <returns>The rule with the hash; null: the user has no password, or several.</returns>
+    private static string? PasswordOfDefault(SecurityOptions security)
+    {
+        if (security.Password.Length > 0)
+        {
+            return PasswordHash.Rule(Encoding.UTF8.GetBytes(security.Password));
+        }
+
+        var rules = security.UserLines.Where(static line => line.Words is [var name, ..] && name.AsSpan().SequenceEqual("default"u8)).SelectMany(static line => line.Words);
+        return rules.Where(static rule => rule is [(byte)'>' or (byte)'#', ..]).ToList() switch
+        {
+            [[(byte)'>', .. var plain]] => "#" + PasswordHash.Of(plain),
+            [var hash] => PasswordHash.Rule(hash),
+            _ => null,
+        };
     }
 
     private void AddFlag(ConfigLine line, ISetting setting)
