@@ -1,5 +1,5 @@
 // node start.js IMAGE: starts the image as a test suite starts Redis's, and prints what its clients see.
-const { mkdtempSync, writeFileSync } = require('node:fs');
+const { mkdtempSync } = require('node:fs');
 const { RedisContainer } = require('@testcontainers/redis');
 const { createClient } = require('redis');
 
@@ -20,9 +20,8 @@ async function main() {
   await plain.stop();
 
   const folder = mkdtempSync('/tmp/volume-');
-  writeFileSync(`${folder}.redis`, 'SET first data\n');
-  const kept = await describe().withPassword('secret').withPersistence(folder).withInitialData(`${folder}.redis`).start();
-  await ask(kept, 'SET', 'second', 'write');
+  const kept = await describe().withPassword('secret').withPersistence(folder).start();
+  await ask(kept, 'MSET', 'first', 'data', 'second', 'write');
   await kept.restart();
   console.log(...await ask(kept, 'MGET', 'first', 'second'));
   await kept.stop();
