@@ -10,7 +10,7 @@ internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values
     /// <summary>The names whose values come from a file; null without a file.</summary>
     public IReadOnlySet<string>? OfFiles { get; init; }
 
-    /// <summary>The rule with the hash of <c>requirepass</c>, or of the one password of <c>user default</c>, if the command line begins with <c>redis-server</c>. Else null.</summary>
+    /// <summary>The rule with the hash of the password of <c>default</c>, if the command line begins with <c>redis-server</c>. Else null.</summary>
     public string? Password { get; init; }
 }
 
