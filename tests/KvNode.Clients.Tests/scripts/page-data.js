@@ -133,7 +133,7 @@ async function indexes(page) {
 async function seriesAndFilters(page) {
   await repeat(3000, "'TS.ADD', 'heat', i * 1000, 20 + i % 1500");
   await showValue(page, 'heat', 'Averages from');
-  assert.match(await page.locator('#value').textContent(), /3,000 samples/);
+  assert.match(await page.locator('#value').textContent(), /3,000\ssamples/);
 
   // Two teeth of a saw: the line rises but for one fall.
   const heights = (await page.locator('#value polyline').getAttribute('points')).split(' ').map((point) => Number(point.split(',')[1]));
@@ -141,7 +141,7 @@ async function seriesAndFilters(page) {
   assert.ok(heights[140] < heights[0] && heights[160] > heights[140] && heights[290] < heights[160]);
   await send('BF.MADD', 'seen', 'a', 'b');
   await showValue(page, 'seen', 'Capacity');
-  assert.match(await page.locator('#value').textContent(), /2 items/);
+  assert.match(await page.locator('#value').textContent(), /2\sitems/);
 }
 
 withBrowser(async (open) => {
