@@ -16,8 +16,8 @@ internal sealed class FeedGuard(Feed[] feeds) : IWriteGuard
 
     public void Run(WriteCommand command, ref WriteContext cx)
     {
-        // Each command of a script or a wrapper comes here by itself.
-        var runsOthers = command.Acl.HasFlag(AclCategories.Scripting) || command.Reach.InnerCommandAt > 0;
+        // Each command of a script or a wrapper comes here by itself. HasFlag would allocate for each write until the JIT has optimized this method.
+        var runsOthers = (command.Acl & AclCategories.Scripting) != AclCategories.None || command.Reach.InnerCommandAt > 0;
         if (Applies(cx) && !runsOthers && !command.IsOfNodes && NamesFeed(command, cx.Args))
         {
             RunAndJudge(command, ref cx);
