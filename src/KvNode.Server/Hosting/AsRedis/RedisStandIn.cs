@@ -62,12 +62,12 @@ internal sealed class RedisStandIn : IDisposable
     }
 
     /// <summary>Launchers take the path of a program, and no further word. So a link with one of Redis's names stands for that word.</summary>
-    public static string[] ArgumentsOf(string[] arguments) => OwnProgram.CalledName is "redis-server" or "valkey-server" && arguments is not ["redis-server" or "valkey-server", ..]
+    public static string[] ArgumentsOf(string[] arguments) => RedisArguments.IsServerName(OwnProgram.CalledName) && !RedisArguments.IsServerName(arguments.FirstOrDefault())
         ? ["redis-server", .. arguments]
         : arguments;
 
     /// <summary>The answer of such a link to <c>--version</c>, from which launchers read Redis's version. Null for any other call.</summary>
-    public static string? VersionFor(string[] arguments) => OwnProgram.CalledName is "redis-server" or "valkey-server" && arguments is ["--version" or "-v"]
+    public static string? VersionFor(string[] arguments) => RedisArguments.IsServerName(OwnProgram.CalledName) && arguments is ["--version" or "-v"]
         ? $"Redis server v={RedisVersion.Current} sha=00000000:0 malloc=libc bits=64 build=0 ({CommandLine.VersionText})"
         : null;
 

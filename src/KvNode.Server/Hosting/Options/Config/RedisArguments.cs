@@ -14,11 +14,13 @@ internal sealed record RedisArguments(string[] Rest)
 
     public IReadOnlyList<ConfigLine> Lines { get; private init; } = [];
 
+    public static bool IsServerName(string? word) => word is "redis-server" or "valkey-server";
+
     /// <summary>A line of only KvNode's flags, and that of a subcommand, stay as they are.</summary>
     /// <param name="flags">KvNode's, by their names without dashes.</param>
     public static RedisArguments Split(string[] arguments, IReadOnlyDictionary<string, ISetting> flags, Func<string, bool> isSubcommand)
     {
-        var namesRedis = arguments is ["redis-server" or "valkey-server", ..];
+        var namesRedis = arguments is [var program, ..] && IsServerName(program);
         var words = namesRedis ? arguments[1..] : arguments;
         var (files, lines, rest) = (new List<string>(), new List<ConfigLine>(), new List<string>());
         if (words is [var first, ..] && !isSubcommand(first) && IsFile(first, namesRedis))

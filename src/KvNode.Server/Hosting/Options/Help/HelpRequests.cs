@@ -39,7 +39,8 @@ internal static class HelpRequests
         // A first word that names a file is a redis.conf.
         [HelpName or CompletionName] or [HelpName or CompletionName, ['-', ..], ..] when File.Exists(arguments[0]) => null,
         [HelpName or CompletionName, .., "--help" or "-help" or "-h" or "-?"] => Show(line.Pages.Of(arguments[0])),
-        [HelpName] or [HelpName, "redis-server" or "valkey-server"] => Show(line.Pages.Node),
+        [HelpName] => Show(line.Pages.Node),
+        [HelpName, var name] when RedisArguments.IsServerName(name) => Show(line.Pages.Node),
         [HelpName, var topic, ..] => Explain(topic, line.Pages),
         [CompletionName, var shell] when CompletionScripts.Of(shell) is { } script => new Invocation.Say(script + "\n"),
         [CompletionName, ..] =>

@@ -21,7 +21,7 @@ internal static class Suggestions
             return ". A node takes --port or --addr, and 'kvnode cli -p' talks to one";
         }
 
-        if (page.IsOfNode && arguments is [[not '-', ..] and not ("redis-server" or "valkey-server") and var first, ..] && !File.Exists(first))
+        if (page.IsOfNode && arguments is [[not '-', ..] and var first, ..] && !RedisArguments.IsServerName(first) && !File.Exists(first))
         {
             var hint = Typos.Hint(first, [.. pages.Subcommands.Select(static entry => entry.Name), "redis-server", "--version"]);
             return hint.Length == 0 && CommandTable.Default.TryFind(Encoding.UTF8.GetBytes(first), out _) ? $". Did you mean 'kvnode cli {first}'?" : hint;
