@@ -80,7 +80,8 @@ internal sealed record BloomShape(BloomChain Chain, BloomLayer[] Layers)
     {
         // Each further layer has half the rate of the one before, so all together stay below twice that of the first.
         var options = BloomOptions.ExactSize | BloomOptions.WideHash | (scales ? BloomOptions.None : BloomOptions.NonScaling);
-        return BloomLayer.For(capacity, scales ? errorRate / 2 : errorRate, options) is { } first ? new(new BloomChain(0, 1, options, expansion), [first]) : null;
+        var firstRate = scales ? errorRate / 2 : errorRate;
+        return BloomLayer.For(capacity, firstRate, options) is { } first ? new(new BloomChain(0, 1, options, expansion), [first]) : null;
     }
 
     /// <summary>Reads the first chunk of BF.SCANDUMP. The caller asks for the <see cref="Fault"/>.</summary>

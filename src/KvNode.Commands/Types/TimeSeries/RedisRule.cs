@@ -80,7 +80,8 @@ internal static class RedisRule
                 return new Aggregate { Count = 1, A = reader.Real(), B = value };
             case Aggregator.Sum or Aggregator.Count or Aggregator.Last or Aggregator.First:
                 var isEmpty = (kind == Aggregator.First || reader.Version == VersionWithEmptyFlag) && reader.Number() != 0 && kind == Aggregator.First;
-                return new Aggregate { Count = isEmpty ? 0 : kind == Aggregator.Count ? (long)value : 1, A = value, B = value };
+                var samples = kind == Aggregator.Count ? (long)value : 1;
+                return new Aggregate { Count = isEmpty ? 0 : samples, A = value, B = value };
             case Aggregator.Avg:
                 var count = reader.Real();
                 return new Aggregate { Count = (long)count, A = reader.Number() == 0 ? value : value * Math.Max(1, (long)count) };

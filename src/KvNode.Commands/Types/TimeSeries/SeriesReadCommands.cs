@@ -83,8 +83,17 @@ internal static class SeriesReadCommands
     /// <summary>Without DEBUG it walks only the samples beyond the retention.</summary>
     private static long EstimateInfo(CommandArgs args, KeyspaceView view) => Estimate(view, args[1], 0, args.Count > 2 ? long.MaxValue : view.Series(args[1]).Head.Cutoff);
 
-    private static long EstimateRange(CommandArgs args, KeyspaceView view) => args.HasWord(from: 4, "EMPTY"u8) ? CommandLimits.PromptCostMax + 1
-        : Estimate(view, args[1], SeriesRows.TryParseTime(args[2], out var from) ? from : 0, SeriesRows.TryParseTime(args[3], out var to) ? to : long.MaxValue);
+    private static long EstimateRange(CommandArgs args, KeyspaceView view)
+    {
+        if (args.HasWord(from: 4, "EMPTY"u8))
+        {
+            return CommandLimits.PromptCostMax + 1;
+        }
+
+        var from = SeriesRows.TryParseTime(args[2], out var first) ? first : 0;
+        var to = SeriesRows.TryParseTime(args[3], out var last) ? last : long.MaxValue;
+        return Estimate(view, args[1], from, to);
+    }
 
     private static long Estimate(KeyspaceView view, ReadOnlySpan<byte> key, long from, long to)
     {

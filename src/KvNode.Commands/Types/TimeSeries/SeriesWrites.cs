@@ -78,7 +78,7 @@ internal static class SeriesWrites
         return removed;
     }
 
-    /// <summary>It must precede each change that lowers the cutoff. Samples beyond the retention would otherwise come back, but only at some servers.</summary>
+    /// <summary>Removes all samples beyond the retention. Call it before each change that lowers the cutoff, or they come back at some servers.</summary>
     public static void TrimAll(ref SeriesValue series) => _ = series.Remove(0, series.Head.Cutoff - 1);
 
     /// <summary>Gives back the space of samples beyond the retention, up to a bound.</summary>
