@@ -32,9 +32,6 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     private int _keyBytes;
     private int _firstEnd;
 
-    // The position of the first command of a module.
-    private int? _moduleAt;
-
     /// <summary>Takes what was written as soon as it is a piece worth sending; null: all is kept.</summary>
     public CopyPiece? Sent { get; init; }
 
@@ -59,8 +56,10 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 
     public long StringBytesMax { get; init; } = CommandLimits.ValueBytes.Default;
 
-    /// <summary>A Redis without that module would discard a transaction with these commands, and so lose the writes of other types too.</summary>
-    public bool HasModuleCommand => _moduleAt is not null;
+    public PendingLinks? Links { get; init; }
+
+    /// <summary>A command that <see cref="ReplicaTransaction.IsOfModule"/> was written since <see cref="Reset"/>, and may have been taken back.</summary>
+    public bool HasModuleCommand { get; private set; }
 
     public bool IsEmpty => _written.Length == 0;
 
@@ -72,7 +71,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     {
         _written.Reset();
         _swaps.Clear();
-        _moduleAt = null;
+        HasModuleCommand = false;
         (_database, _openWords, _firstEnd, IsBroken) = (0, 0, 0, false);
     }
 
@@ -124,7 +123,6 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             }
 
             _written.Truncate(mark);
-            _moduleAt = _moduleAt >= mark ? null : _moduleAt;
             (_database, _openWords) = (-1, 0);
             _firstEnd = mark == 0 ? 0 : _firstEnd;
         }
@@ -281,7 +279,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             return null;
         }
 
-        NoteModule(name);
+        HasModuleCommand |= ReplicaTransaction.IsOfModule(name);
         Select(_target);
         _written.ArrayHeader(1 + arguments);
         _written.Bulk(name);
@@ -318,7 +316,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
             return false;
         }
 
-        NoteModule(name);
+        HasModuleCommand |= ReplicaTransaction.IsOfModule(name);
         Select(database);
         _openAt = _written.Length;
         Add(name);
@@ -326,9 +324,6 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         NoteKey(key);
         return true;
     }
-
-    /// <summary>JSON does not count, because its commands follow the transaction.</summary>
-    private void NoteModule(ReadOnlySpan<byte> name) => _moduleAt ??= name.StartsWith("BF."u8) || name.StartsWith("TS."u8) ? _written.Length : null;
 
     private void Add(ReadOnlySpan<byte> word)
     {

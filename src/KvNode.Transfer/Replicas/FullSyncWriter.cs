@@ -85,7 +85,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     public long WriteCommands()
     {
         var bytes = 0L;
-        using var commands = new ChangeWriter { Sent = Take, ClockOffset = view.ClockOffset };
+        var links = new PendingLinks();
+        using var commands = new ChangeWriter { Sent = Take, ClockOffset = view.ClockOffset, Links = links };
         if (Slots is not null)
         {
             Take(SlotNote.Of(SlotTable.In(view)).Encode());
@@ -111,6 +112,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
                     DataType.Of(keys.Info.Kind).RewriteTimes(view, keys.Key, members: null, commands.In(database));
                 }
             }
+
+            links.Write(commands.In(database));
         }
 
         _ = commands.End();

@@ -14,6 +14,7 @@ internal sealed class ReplicaStream : IChangeSink
 #pragma warning restore CA1001
 {
     private readonly ChangeWriter _changes;
+    private readonly CopyPiece _write;
     private ClusterState _state = null!;
     private volatile ReplicaBacklog? _backlog;
     private ReplicationPosition _position;
@@ -25,7 +26,11 @@ internal sealed class ReplicaStream : IChangeSink
     // As it was before the present entry.
     private SlotTable? _table;
 
-    public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap, Level = () => _state.EntryLevel };
+    public ReplicaStream()
+    {
+        _changes = new ChangeWriter { Swapped = Expired.Swap, Level = () => _state.EntryLevel };
+        _write = Write;
+    }
 
     public IValueWatcher Watcher => _changes;
 
@@ -183,24 +188,22 @@ internal sealed class ReplicaStream : IChangeSink
         }
         else if (!_changes.IsEmpty)
         {
-            Write(isSeveral && areOneStep && !_changes.HasModuleCommand);
+            WriteChanges(isSeveral && areOneStep);
         }
 
         _changes.Reset();
         return !isBroken;
     }
 
-    private void Write(bool isSeveral)
+    private void WriteChanges(bool isTransaction)
     {
-        if (isSeveral)
+        if (isTransaction)
         {
-            Write("*1\r\n$5\r\nMULTI\r\n"u8);
+            ReplicaTransaction.Write(_changes.Written, _changes.HasModuleCommand, _write);
         }
-
-        Write(_changes.Written);
-        if (isSeveral)
+        else
         {
-            Write("*1\r\n$4\r\nEXEC\r\n"u8);
+            Write(_changes.Written);
         }
 
         _position = _position with { WrittenMs = TimeMs };

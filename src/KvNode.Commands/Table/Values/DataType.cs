@@ -11,6 +11,9 @@ internal abstract class DataType
     private static readonly DataType?[] s_byTag = new DataType?[16];
     private static readonly (IRdbCodec Codec, RdbEncoding Encoding)?[] s_byRdbType = new (IRdbCodec, RdbEncoding)?[256];
 
+    // The codecs of modules share one type byte, and differ by the id behind it.
+    private static readonly List<IRdbCodec> s_ofModules = [];
+
     /// <summary>How the store keeps a value.</summary>
     public abstract ValueLayout Layout { get; }
 
@@ -26,10 +29,6 @@ internal abstract class DataType
     /// <summary>The row of its HSCAN or the like, which COMMAND lists behind SCAN; null: it has none.</summary>
     public virtual CommandSpec? ScanCommand => null;
 
-    /// <summary>The codecs of modules share one type byte, and differ by the id behind it.</summary>
-    private static IEnumerable<IRdbCodec> OfModules =>
-        s_byTag.Select(static type => type?.Rdb).OfType<IRdbCodec>().Where(static codec => codec.Encodings[0].Type == RdbTypes.Module);
-
     /// <summary>The type of a value that the store has.</summary>
     public static DataType Of(ValueKind tag) => s_byTag[(int)tag] ?? throw ValueLayouts.Unknown(tag);
 
@@ -42,7 +41,7 @@ internal abstract class DataType
             return bytes.IsEmpty ? null : s_byRdbType[bytes[0]]?.Codec;
         }
 
-        foreach (var codec in OfModules)
+        foreach (var codec in s_ofModules)
         {
             if (codec.Encodings[0].Fits(bytes))
             {
@@ -64,7 +63,7 @@ internal abstract class DataType
             return s_byRdbType[rdbType]?.Encoding;
         }
 
-        ulong[] ids = [.. OfModules.Where(codec => codec.Level <= level).SelectMany(static codec => codec.Encodings[0].ModuleIds)];
+        ulong[] ids = [.. s_ofModules.Where(codec => codec.Level <= level).SelectMany(static codec => codec.Encodings[0].ModuleIds)];
         return ids.Length == 0 ? null : new RdbEncoding(rdbType, RdbForm.Module) { ModuleIds = ids };
     }
 
@@ -100,6 +99,11 @@ internal abstract class DataType
         {
             Invariant.Check(s_byTag[(int)type.Layout.Tag] is null, "each type of value has a tag of its own");
             s_byTag[(int)type.Layout.Tag] = type;
+            if (type.Rdb?.Encodings[0].Type == RdbTypes.Module)
+            {
+                s_ofModules.Add(type.Rdb);
+            }
+
             foreach (var encoding in type.Rdb?.Encodings.Where(static encoding => encoding.Type != RdbTypes.Module) ?? [])
             {
                 Invariant.Check(s_byRdbType[encoding.Type] is null, "one codec reads a type byte");
@@ -158,6 +162,11 @@ internal abstract class DataType
     /// <see cref="ValueLayout.IsReportedWhole"/> writes its value here.</summary>
     /// <param name="members">Null: all.</param>
     public virtual void RewriteTimes(KeyspaceView db, ReadOnlySpan<byte> key, IReadOnlyList<byte[]>? members, ICommandSink sink)
+    {
+    }
+
+    /// <summary>Writes the commands for the links that <c>Rewrite</c> has given to <see cref="ICommandSink.Links"/>. The server has all keys of the database.</summary>
+    public virtual void RewriteLinks(SortedDictionary<byte[], byte[]> linksByKey, ICommandSink sink)
     {
     }
 

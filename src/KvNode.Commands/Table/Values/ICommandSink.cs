@@ -29,6 +29,9 @@ internal interface ICommandSink
     /// <summary>The reader may get elements that a value does not have, if later commands remove them.</summary>
     bool TakesStandIns => false;
 
+    /// <summary>Takes the links between values until the database's last key; null: the sink gets no whole database.</summary>
+    PendingLinks? Links => null;
+
     /// <summary>Writes the name of a command. The caller writes the arguments, each with <c>Bulk</c>.</summary>
     /// <param name="bytes">The length of the arguments that can be long.</param>
     /// <returns>Null: the sink drops the command.</returns>

@@ -79,7 +79,36 @@ internal sealed class SeriesType : DataType
             SeriesWords.WriteSettings(sink, "TS.ALTER"u8, key, head, options, labels);
         }
 
-        if (settings.TryGetValue(SeriesValue.LinksName, out var links))
+        if (!settings.TryGetValue(SeriesValue.LinksName, out var links))
+        {
+            return;
+        }
+
+        if (sink.Links is { } pending)
+        {
+            pending.Add(this, key, links);
+        }
+        else
+        {
+            SeriesWords.WriteLinks(sink, key, links);
+        }
+    }
+
+    /// <summary>A rule counts only if its destination names the source too.</summary>
+    public override void RewriteLinks(SortedDictionary<byte[], byte[]> linksByKey, ICommandSink sink)
+    {
+        foreach (var (key, links) in linksByKey)
+        {
+            for (var rules = new RuleWalk(links); rules.MoveNext();)
+            {
+                if (SeriesLinks.TryGetSource(linksByKey.GetValueOrDefault(rules.Destination.ToArray()), out var source) && source.SequenceEqual(key))
+                {
+                    SeriesWords.WriteRule(sink, key, rules.Destination, rules.State.Buckets);
+                }
+            }
+        }
+
+        foreach (var (key, links) in linksByKey)
         {
             SeriesWords.WriteLinks(sink, key, links);
         }

@@ -5,13 +5,19 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Commands.Types.TimeSeries;
 
 /// <summary>The commands that repeat a series at another server.</summary>
-/// <remarks>Redis has no command for the open bucket of a rule, and its TS.CREATERULE needs both keys. So links travel as <c>TS.ALTER key LINKS bytes</c>,
-/// which a Redis takes for a TS.ALTER without options. Each write of a destination is a command of its own, so a server without the rules has all samples too.</remarks>
+/// <remarks>Redis has no command for the open bucket of a rule. So <c>TS.ALTER key LINKS bytes</c> follows each TS.CREATERULE: KvNode reads the bucket from it,
+/// and a Redis takes it for a TS.ALTER without options. Each write of a destination is a command of its own, which replaces the result of the other server's rule.</remarks>
 internal static class SeriesWords
 {
-    private static readonly byte[][] Policies = [.. "block block last first min max sum".Split(' ').Select(Encoding.ASCII.GetBytes)];
-
-    public static ReadOnlySpan<byte> NameOf(DuplicatePolicy policy) => Policies[(int)policy];
+    public static ReadOnlySpan<byte> NameOf(DuplicatePolicy policy) => policy switch
+    {
+        DuplicatePolicy.Last => "last"u8,
+        DuplicatePolicy.First => "first"u8,
+        DuplicatePolicy.Min => "min"u8,
+        DuplicatePolicy.Max => "max"u8,
+        DuplicatePolicy.Sum => "sum"u8,
+        _ => "block"u8,
+    };
 
     /// <returns>None for any other word.</returns>
     public static DuplicatePolicy ParsePolicy(ReadOnlySpan<byte> word)
@@ -72,6 +78,19 @@ internal static class SeriesWords
 
     public static void WriteDelete(ICommandSink? sink, ReadOnlySpan<byte> key, long from, long to) =>
         sink?.Write("TS.DEL"u8, key, from, CommandNumbers.Text(to, stackalloc byte[CommandNumbers.TextBytesMax]));
+
+    public static void WriteRule(ICommandSink? sink, ReadOnlySpan<byte> source, ReadOnlySpan<byte> destination, Bucketing buckets)
+    {
+        if (sink?.Begin("TS.CREATERULE"u8, 6, destination.Length) is { } command)
+        {
+            command.Pair(source, destination);
+            command.Pair("AGGREGATION"u8, Bucketing.NameOf(buckets.Kind));
+            command.Bulk(buckets.Duration);
+            command.Bulk(buckets.Alignment);
+        }
+    }
+
+    public static void WriteRuleRemoval(ICommandSink? sink, ReadOnlySpan<byte> source, ReadOnlySpan<byte> destination) => sink?.Write("TS.DELETERULE"u8, source, destination);
 
     public static void WriteLinks(ICommandSink? sink, ReadOnlySpan<byte> key, ReadOnlySpan<byte> links) => sink?.Write("TS.ALTER"u8, key, "LINKS"u8, links);
 

@@ -242,8 +242,10 @@ internal static class SeriesWriteCommands
                 || reply.Refuse(RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8)));
         if (isRight)
         {
-            source.Rules.Add((args[2].ToArray(), new RuleState { Buckets = buckets with { Alignment = alignment } }));
+            buckets = buckets with { Alignment = alignment };
+            source.Rules.Add((args[2].ToArray(), new RuleState { Buckets = buckets }));
             destination.Source = args[1].ToArray();
+            SeriesWords.WriteRule(cx.Db.Series(args[1]).Changes, args[1], args[2], buckets);
             Link(cx.Db, args[1], source);
             Link(cx.Db, args[2], destination);
             reply.Ok();
@@ -265,6 +267,7 @@ internal static class SeriesWriteCommands
         }
 
         source.Rules.RemoveAt(rule);
+        SeriesWords.WriteRuleRemoval(cx.Db.Series(cx.Args[1]).Changes, cx.Args[1], cx.Args[2]);
         Link(cx.Db, cx.Args[1], source);
         Link(cx.Db, cx.Args[2], Compaction.LiveLinks(cx.Db, cx.Args[2]));
         cx.Reply.Ok();

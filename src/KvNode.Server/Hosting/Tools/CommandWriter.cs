@@ -21,6 +21,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, ClockOffset offset,
     private const int PieceBytes = 64 * 1024;
 
     private readonly RespWriter _written = new();
+    private readonly PendingLinks _links = new();
     private byte[] _piece = new byte[PieceBytes];
     private int _database;
     private bool _inCommand;
@@ -36,6 +37,8 @@ internal sealed class CommandWriter(ISnapshotRecords record, ClockOffset offset,
     CommandDialect ICommandSink.Dialect => CommandDialect.Current;
 
     ClockOffset ICommandSink.ClockOffset => offset;
+
+    PendingLinks ICommandSink.Links => _links;
 
     long IItemSource.Count => record.ItemCount;
 
@@ -84,10 +87,11 @@ internal sealed class CommandWriter(ISnapshotRecords record, ClockOffset offset,
         Flush();
     }
 
-    public void Flush()
+    /// <summary>Follows the last record.</summary>
+    public void End()
     {
-        WriteOut();
-        output.Flush();
+        _links.Write(this);
+        Flush();
     }
 
     public RespWriter Begin(ReadOnlySpan<byte> name, int arguments, long bytes = 0)
@@ -150,6 +154,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, ClockOffset offset,
     {
         if (database != _database)
         {
+            _links.Write(this);
             _database = database;
             _written.Select(database);
         }
@@ -227,6 +232,12 @@ internal sealed class CommandWriter(ISnapshotRecords record, ClockOffset offset,
         {
             _written.Bulk(Encoding.Latin1.GetBytes(rule));
         }
+    }
+
+    private void Flush()
+    {
+        WriteOut();
+        output.Flush();
     }
 
     private void WriteOutIfLong()

@@ -21,7 +21,7 @@ namespace KvNode.Server.Hosting;
 /// <para>Nothing is written before the whole input has been read once and verified, checksums and end included: so a
 /// damaged file gives no output at all, not the part before the damage. For that the input is read twice; one that
 /// cannot be read again (a pipe) is copied, still compressed, to an unnamed file in the temporary directory (TMPDIR)
-/// first. Only the definitions of search indexes, and the ids of pending stream entries that may be deleted, stay in memory.
+/// first. Only the definitions of search indexes, the rules of time series, and the ids of pending stream entries that may be deleted, stay in memory.
 /// Should the second reading fail (the file changed meanwhile), the output is cut inside a
 /// command, which redis-cli reports as an error.</para>
 /// <para>A bitraft file whose keys all begin with <c>k</c> cannot be told from a kvnode file. Such a file is taken as
@@ -298,7 +298,7 @@ internal static class ParseSnapshot
                 $"the file changed while it was read; the output is incomplete: {e.Message}", e);
         }
 
-        writer.Flush();
+        writer.End();
     }
 
     /// <summary>A feed goes with its stream. Other records of the system database have no slot.</summary>
