@@ -3,7 +3,7 @@
 #
 # It takes about two hours, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values cost counts feed search texts million vectors latency large etcd cache shards failover disk restart waits compression zones
+# With names, it measures and writes only these parts: values cost counts feed types search texts million vectors latency large etcd cache shards failover disk restart waits compression zones
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   DISK_ROWS=                       the rows of bench/disk.sh for the part disk
@@ -13,7 +13,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values cost counts feed search texts million vectors latency large etcd cache shards failover disk restart waits compression zones"
+all_parts="values cost counts feed types search texts million vectors latency large etcd cache shards failover disk restart waits compression zones"
 parts=${*:-$all_parts}
 
 measure() { # part [variable=value...] command...
@@ -29,6 +29,7 @@ measure_all() {
     measure cost REPS=2 bench/run.sh cost
     measure counts bench/counts.sh
     measure feed REPS=5 ROW_SECONDS=1 bench/feed.sh
+    measure types bench/types.sh
     measure search bench/search.sh
     measure texts BASELINE= bench/texts.sh
     measure million BASELINE= TEXTS=1000000 bench/texts.sh
@@ -99,6 +100,10 @@ write_part() { # part
         feed)
             table feed 1 "1 3 4" "^. no feed [|]" | place feed
             table feed 2 "1 2 4 5" XADD | place delay
+            ;;
+        types)
+            table types 1 | place types
+            table types 2 | place sizes
             ;;
         shards) table shards 1 "1 2 4 7" | place resharding ;;
         compression)

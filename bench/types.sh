@@ -1,39 +1,87 @@
 #!/usr/bin/env bash
-# The server's CPU for Bloom filters and time series, beside its own SET, GET and ZRANGE; their false positives and their bytes.
-# Usage: bench/types.sh PORT PID [REQUESTS]    PORT and PID are those of an empty server on this machine: KvNode, Kvrocks or Redis.
+# The server's CPU time for Bloom filters and time series, beside its own SET, GET and ZRANGE; their false positives and their bytes.
+#
+#   KVNODE=... KVROCKS=...     the programs
+#   SERVERS="kvnode kvrocks"
+#   REQUESTS=1000000           of one pipelined load, and the samples of the long series. Kvrocks gets fewer, because it rewrites a filter for each item
+#   REPS=3                     the table has the medians
 set -euo pipefail
+# shellcheck source=bench/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+KEYS=0
+DATA=$work
+. bench/stores.sh
 
-port=$1 pid=$2 requests=${3:-1000000}
+SERVERS=${SERVERS:-kvnode kvrocks}
+REQUESTS=${REQUESTS:-1000000}
+rows=("SET" "GET" "BF.ADD" "BF.EXISTS" "TS.ADD" "ZRANGE" "TS.RANGE")
 
-cli() { redis-cli -p "$port" "$@"; }
-cpu_ticks() { awk '{ print $14 + $15 }' "/proc/$pid/stat"; }
-
-# Prints the microseconds of CPU for each of so many runs of a command.
-measure() {
-  local runs=$1 pipeline=$2 range=$3 before
-  shift 3
-  before=$(cpu_ticks)
-  redis-benchmark -p "$port" -q -c $((pipeline > 1 ? 16 : 1)) -P "$pipeline" -n "$runs" -r "$range" "$@" >/dev/null
-  awk -v name="$1" -v ticks=$(($(cpu_ticks) - before)) -v hz="$(getconf CLK_TCK)" -v runs="$runs" 'BEGIN { printf "%-10s %10.2f us\n", name, ticks * 1e6 / hz / runs }'
+# Notes the microseconds of CPU time for one run of a command.
+note_cost() { # server runs pipeline range command...
+    local before clients=1
+    [ "$3" = 1 ] || clients=16
+    before=$(cpu_ticks "$1")
+    redis-benchmark -p "${port[$1]}" -q -c $clients -P "$3" -n "$2" -r "$4" "${@:5}" >"$work/load.log" 2>&1 || give_up "$1 refused $5"
+    awk -v row="$1,$5" -v ticks=$(($(cpu_ticks "$1") - before)) -v hz="$(getconf CLK_TCK)" -v runs="$2" 'BEGIN { print row "," ticks * 1e6 / hz / runs }' >>"$results"
 }
 
-# Prints commands of 1,000 items each. An item is an awk expression of its number i.
-commands() { awk -v count="$2" "BEGIN { for (i = 0; i < count; i++) printf \"%s %s%s\", i % 1000 ? \"\" : \"$1\", $3, i % 1000 == 999 || i == count - 1 ? \"\\n\" : \"\" }"; }
+# Sends commands of 1,000 items each, and prints the replies. An item is an awk expression of its number i.
+send_items() { # server command count item
+    awk -v count="$3" "BEGIN { for (i = 0; i < count; i++) printf \"%s %s%s\", i % 1000 ? \"\" : \"$2\", $4, i % 1000 == 999 || i == count - 1 ? \"\\n\" : \"\" }" | ask "$1"
+}
 
-measure "$requests" 64 10000 SET key:__rand_int__ value
-measure "$requests" 64 10000 GET key:__rand_int__
-cli BF.RESERVE filter 0.01 10000000 >/dev/null
-measure "$requests" 64 10000000 BF.ADD filter __rand_int__
-measure "$requests" 64 10000000 BF.EXISTS filter __rand_int__
-measure "$requests" 64 10000 TS.ADD series:__rand_int__ '*' 20.5 ON_DUPLICATE LAST
+# The adds go to a filter that is nearly empty, so each one sets all its bits. Half of the asked items are in the filter.
+measure_pipelined() { # server
+    local requests=$REQUESTS filter_requests=$REQUESTS pipeline=64
+    is_kvnode "$1" || requests=$((REQUESTS / 50)) filter_requests=128 pipeline=8
+    ask "$1" FLUSHALL >/dev/null
+    note_cost "$1" "$requests" 64 10000 SET key:__rand_int__ value
+    note_cost "$1" "$requests" 64 10000 GET key:__rand_int__
+    note_cost "$1" "$requests" 64 10000 TS.ADD series:__rand_int__ '*' 20.5 ON_DUPLICATE LAST
+    ask "$1" BF.RESERVE filter 0.01 10000000 >/dev/null
+    note_cost "$1" "$filter_requests" $pipeline 1000000000 BF.ADD filter __rand_int__
+    send_items "$1" "BF.MADD filter" $((filter_requests / 4)) 'sprintf("%012d", i)' >/dev/null
+    note_cost "$1" "$filter_requests" $pipeline $((filter_requests / 2)) BF.EXISTS filter __rand_int__
+}
 
-cli BF.RESERVE full 0.01 "$requests" >/dev/null
-commands "BF.MADD full" "$requests" i | cli >/dev/null
-commands "BF.MEXISTS full" "$requests" '"other" i' | cli | awk '{ found += $1 } END { printf "false positives at capacity: %.4f, asked: 0.01\n", found / NR }'
+# The gauge has a sample every 10 s, with two decimals.
+measure_ranges() { # server
+    ask "$1" TS.CREATE gauge >/dev/null
+    send_items "$1" TS.MADD "$REQUESTS" 'sprintf("gauge %.0f %.2f", i * 10000, 20 + 5 * sin(i / 500))' >/dev/null
+    send_items "$1" "ZADD sorted" "$REQUESTS" 'i " " i' >/dev/null
+    for _ in $(seq "$REPS"); do
+        note_cost "$1" 20 1 1 TS.RANGE gauge - + AGGREGATION avg 36000000
+        note_cost "$1" 2 1 1 ZRANGE sorted 0 -1
+    done
+}
 
-cli TS.CREATE gauge >/dev/null
-commands TS.MADD "$requests" 'sprintf("gauge %.0f %.2f", i * 10000, 20 + 5 * sin(i / 500))' | cli >/dev/null
-commands "ZADD sorted" "$requests" 'i " " i' | cli >/dev/null
-cli MEMORY USAGE gauge SAMPLES 0 | awk -v count="$requests" '{ printf "bytes for a sample: %.2f\n", $1 / count }'
-measure 20 1 1 TS.RANGE gauge - + AGGREGATION avg 36000000
-measure 5 1 1 ZRANGE sorted 0 -1
+print_costs() {
+    printf '| µs of CPU time |%s\n|---|%s\n' "$(for server in $SERVERS; do printf ' %s |' "$server"; done)" "$(for _ in $SERVERS; do printf -- '---|'; done)"
+    awk -F, -v servers="$SERVERS" -v rows="${rows[*]}" "$awk_median"'
+        { key = $1 SUBSEP $2; us[key, ++n[key]] = $3 }
+        END { columns = split(servers, server, " "); count = split(rows, row, " ")
+              for (r = 1; r <= count; r++) {
+                  printf "| `%s` |", row[r]
+                  for (c = 1; c <= columns; c++) { time = median(us, server[c] SUBSEP row[r]); printf time < 100 ? " %.2f |" : " %.0f |", time }
+                  print "" } }' "$results"
+}
+
+print_sizes() {
+    printf '\n| KvNode | measured |\n|---|---|\n'
+    ask kvnode MEMORY USAGE gauge SAMPLES 0 | awk -v count="$REQUESTS" '{ printf "| live bytes for a sample | %.2f |\n", $1 / count }'
+    ask kvnode BF.RESERVE full 0.01 "$REQUESTS" >/dev/null
+    send_items kvnode "BF.MADD full" "$REQUESTS" i >/dev/null
+    send_items kvnode "BF.MEXISTS full" "$REQUESTS" '"other" i' |
+        awk '{ found += $1 } END { printf "| false positives at capacity, with 1 %% asked | %.2f %% |\n", 100 * found / NR }'
+}
+
+require redis-benchmark redis-tools
+# shellcheck disable=SC2119
+set_up
+for server in $SERVERS; do
+    start_server "$server"
+    for _ in $(seq "$REPS"); do measure_pipelined "$server"; done
+    measure_ranges "$server"
+done
+print_costs
+! has "$SERVERS" kvnode || print_sizes

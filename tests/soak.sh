@@ -33,6 +33,7 @@
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
 #   SlowReadBoundTests
 #                     100 and more slow reads at once, and a cursor of 400 MB, at a node of 256 MiB; takes its own time
+#   ModuleSizeTests   100 million samples of a time series at a node of 256 MiB; takes its own time
 #   StockLuaTests     random scripts: the same results as in the original Lua
 #   PriceTests        random calls of Lua's functions: each ends within its budget
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
@@ -66,7 +67,7 @@
 #                     each in a process of its own, with its log in artifacts/soak
 #   Upgrades          EarlierProgramTests, SearchModelTests and Containers.KubernetesTests
 #   Soaks             all others
-# All of them without it. Crashes, upgrades, LongLogTests, FailoverTests and the two of bounds run the program of ./build.sh release,
+# All of them without it. Crashes, upgrades, LongLogTests, FailoverTests, ModuleSizeTests and the two of bounds run the program of ./build.sh release,
 # the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it. The last line names the classes that failed.
 set -euo pipefail
@@ -76,7 +77,7 @@ minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
-    HostileLoginTests SlowReadBoundTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
+    HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
@@ -160,6 +161,7 @@ for class in $classes; do
             project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
         HostileLoginTests | SlowReadBoundTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests | CollectionOrderTests) project=KvNode.Conformance ;;
+        ModuleSizeTests) project=KvNode.Conformance program=$PWD/artifacts/release/kvnode ;;
         StockLuaTests | PriceTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac

@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
 
@@ -9,6 +10,8 @@ public sealed class ModuleTransferTests
     private static readonly string[] Writes =
     [
         "TS.MADD raw 12 2 raw 25 4 raw 3 7", "TS.DEL raw 12 12; RENAME sums totals; TS.INCRBY raw 0.1 TIMESTAMP 31", "COPY raw copy; TS.ADD copy 50 1; BF.MADD seen b c d",
+        "BF.ADD next a; PEXPIRE next 9000000; RENAME next copy; BF.ADD copy b; SET next 1", "TS.ADD raw 41 1; MOVE totals 1; SWAPDB 0 1; SWAPDB 0 1; TS.ADD raw 42 1; SELECT 1; MOVE totals 0; SELECT 0",
+        "TS.CREATE peaks; TS.CREATERULE raw peaks AGGREGATION max 5; TS.ADD raw 43 9; TS.ADD raw 47 1; TS.DELETERULE raw peaks; DEL peaks; SET peaks 1",
         .. WriteRowCases.OfOtherModules.Select(static line => $"DEL t u; {line}"),
     ];
 
@@ -64,6 +67,33 @@ public sealed class ModuleTransferTests
 
         static string Values(RespClient client) => client.Text("TS.MRANGE", "-", "+", "WITHLABELS", "FILTER", "a=b") + client.Text("BF.INFO", "seen")
             + client.Text("BF.MEXISTS", "seen", "a", "b", "c", "d", "e", "f");
+    }
+
+    /// <summary>A Redis takes <c>TS.ALTER key LINKS</c> for a command without options, so the test leaves these out.</summary>
+    [Fact]
+    public void TheCommandsOfASnapshotGiveARedisTheLiveRules()
+    {
+        using var directory = new TempDirectory("modules");
+        using var first = NodeProcess.Start(directory.Sub("source"), "--durability", "low");
+        using var second = NodeProcess.Start(directory.Sub("target"), "--durability", "low");
+        const string Series = "TS.CREATE a; TS.CREATE m; TS.CREATE y; TS.CREATE z; TS.CREATERULE m a AGGREGATION sum 10 3; TS.CREATERULE m z AGGREGATION std.p 20";
+        SampleKeys.Run(first.Port, $"{Series}; TS.CREATERULE m y AGGREGATION min 5; DEL y; TS.CREATE y; SELECT 3; {Series}; RAFTSNAPSHOT");
+        var snapshot = Directory.GetDirectories(Path.Combine(first.Options.DataDirectory, "snapshots")).Single();
+        var commands = Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", snapshot]).Output;
+        using var source = first.Connect(Patience);
+        using var target = second.Connect(Patience);
+        target.SendRaw(Encoding.Latin1.GetBytes(Encoding.Latin1.GetString(commands).Replace("LINKS", "OTHER", StringComparison.Ordinal)));
+        for (var reply = target.Call("ECHO", "the end"); reply.Text != "the end"; reply = target.Read())
+        {
+            Assert.False(reply.IsError, reply.Text);
+        }
+
+        foreach (var database in (int[])[0, 3])
+        {
+            Assert.Equal(("+OK", "+OK"), (source.Text("SELECT", database), target.Text("SELECT", database)));
+            Assert.Contains("STD.P", target.Text("TS.INFO", "m"), StringComparison.Ordinal);
+            Assert.Equal(Content(source), Content(target));
+        }
     }
 
     private static string Content(RespClient client) => client.Text("TS.QUERYINDEX", "a=b") + client.Text("GET", "steps") + string.Concat(

@@ -66,6 +66,26 @@ public sealed class ReplicaStreamTests : IDisposable
         Assert.Equal(expected, Text(node));
     }
 
+    /// <summary>All writes of a case are one entry. A Redis without the module would discard a transaction with <c>BF.MADD</c>.</summary>
+    [Theory]
+    [InlineData("BF.ADD f x;BF.ADD g x", "BF.MADD f x|BF.MADD g x")]
+    [InlineData("SET a 1;BF.ADD f x;SET b 2", "MULTI|SET a 1|SET b 2|EXEC|BF.MADD f x")]
+    [InlineData("TS.ADD t 5 1;PEXPIREAT t 9000;SET a 1;TS.DEL t 5 5", "MULTI|SET a 1|EXEC|TS.ADD t 5 1 ON_DUPLICATE block|MULTI|PEXPIREAT t 9000|EXEC|TS.DEL t 5 5")]
+    [InlineData("BF.ADD f x;DEL k f;SET f 1;SET a 1", "MULTI|DEL k|SET a 1|EXEC|BF.MADD f x|MULTI|DEL f|SET f 1|EXEC")]
+    [InlineData("BF.ADD f x;RENAME f h;RENAME h k;SET a 1;BF.ADD k y", "MULTI|SET a 1|EXEC|BF.MADD f x|MULTI|RENAME f h|RENAME h k|EXEC|BF.MADD k y")]
+    [InlineData("BF.ADD f x;MOVE f 2;SET a 1", "MULTI|SET a 1|EXEC|BF.MADD f x|MULTI|SELECT 2|DEL f|SELECT 0|MOVE f 2|EXEC")]
+    [InlineData("BF.ADD f x;SWAPDB 0 1;SET a 1", "BF.MADD f x|MULTI|SWAPDB 0 1|SET a 1|EXEC")]
+    [InlineData("BF.ADD f x;FLUSHDB;SET a 1", "BF.MADD f x|MULTI|FLUSHDB|SET a 1|EXEC")]
+    [InlineData("BF.ADD f x;PUBLISH news f", "BF.MADD f x|MULTI|PUBLISH news f|EXEC")]
+    [InlineData("BF.ADD f x;DEL f;XGROUP CREATE f r 0 MKSTREAM", "BF.MADD f x|MULTI|DEL f|XGROUP CREATE f r 0 MKSTREAM|XGROUP SETID f r 0-0 ENTRIESREAD -1|EXEC")]
+    public void TheWritesOfModulesFollowTheTransaction(string commands, string expected)
+    {
+        using var node = new MachineNode(_directory.Sub("a"));
+        Apply(node, 1, 1000, "SET k 5", "BF.ADD f a", "BF.ADD g a", "TS.CREATE t", "REPLICAS");
+        Apply(node, 2, 1001, commands.Split(';'));
+        Assert.Equal(expected, Text(node));
+    }
+
     /// <summary>The entry 1-1 is deleted and 2-1 is not, and both are pending. Nodes of an older release make the bytes of level 2.</summary>
     [Theory]
     [InlineData(2, "COPY x y", "XADD y 2-1 f v|XADD y 3-1 f v|XSETID y 3-1 ENTRIESADDED 3 MAXDELETEDID 0-0|XGROUP", "FORCE|EXEC")]

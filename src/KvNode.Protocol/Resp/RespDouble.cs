@@ -54,7 +54,7 @@ internal static class RespDouble
     {
         const NumberStyles Decimal = NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
         isInRange = true;
-        if (TryParseWhole(text, out value))
+        if (TryParseShort(text, out value))
         {
             return true;
         }
@@ -77,17 +77,43 @@ internal static class RespDouble
         return true;
     }
 
-    /// <summary>Most scores are counts or times: a few digits, which a double holds exactly.</summary>
-    private static bool TryParseWhole(ReadOnlySpan<byte> text, out double value)
+    /// <summary>Most scores and samples have a few digits, perhaps with a point. A double holds the digits and the power of ten exactly, so their quotient
+    /// is the nearest double, as the general way would find it.</summary>
+    private static bool TryParseShort(ReadOnlySpan<byte> text, out double value)
     {
         const int ExactDigitsMax = 15;
-        var (whole, at) = (0L, 0);
-        for (; at < Math.Min(text.Length, ExactDigitsMax) && char.IsAsciiDigit((char)text[at]); at++)
+        value = 0;
+        if (text.Length is 0 or > ExactDigitsMax)
         {
-            whole = (whole * 10) + (text[at] - '0');
+            return false;
         }
 
-        value = whole;
-        return at > 0 && at == text.Length;
+        var digits = 0L;
+        var at = 0;
+        for (; at < text.Length && char.IsAsciiDigit((char)text[at]); at++)
+        {
+            digits = (digits * 10) + (text[at] - '0');
+        }
+
+        if (at == text.Length)
+        {
+            value = digits;
+            return true;
+        }
+
+        if (at == 0 || text[at] != '.')
+        {
+            return false;
+        }
+
+        var scale = 1L;
+        for (at++; at < text.Length && char.IsAsciiDigit((char)text[at]); at++)
+        {
+            digits = (digits * 10) + (text[at] - '0');
+            scale *= 10;
+        }
+
+        value = (double)digits / scale;
+        return at == text.Length;
     }
 }

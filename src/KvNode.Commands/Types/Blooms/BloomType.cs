@@ -13,7 +13,7 @@ internal sealed class BloomType : DataType
     public const ValueKind Tag = (ValueKind)8;
 
     // Neighboring blocks share one BF.LOADCHUNK up to this length.
-    private const int RunBytesMax = 64 * BloomValue.BlockBytes;
+    private const int RunBytesMax = 16 * 1024;
 
     public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<BloomHead>(), MayBeEmpty = true };
 

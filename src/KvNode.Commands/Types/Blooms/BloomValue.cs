@@ -29,16 +29,22 @@ internal record struct BloomHead(BloomChain Chain, BloomLayer Last);
 /// PERSISTED, names big-endian. The metadata is a <see cref="BloomHead"/>.
 /// <code>
 /// a  layer 2           -> BloomLayer; for each layer but the last
-/// b  layer 2, block 4  -> 256 bytes, fewer at the layer's end; an absent block is zeros
+/// b  layer 2, block 4  -> 128 bytes, fewer at the layer's end; an absent block is zeros
 /// </code></remarks>
 internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICollectionValue
 {
-    public const int BlockBytes = 256;
+    /// <summary>Each bit that an add sets copies a block. Smaller blocks cost no less CPU, because a flush then has more records.</summary>
+    public const int BlockBytes = 128;
+
     public const byte LayerKind = (byte)'a';
 
     private const byte BlockKind = (byte)'b';
     private const int BlockBits = 8 * BlockBytes;
     private const int NameBytes = sizeof(ushort) + sizeof(uint);
+
+    // The blocks that are fetched from memory together. A lookup of an absent item mostly ends within the first group.
+    private const int AskedTogether = 4;
+    private const int SetTogether = 16;
 
     private Collection _items = new(view, key, BloomType.Tag);
 
@@ -213,16 +219,35 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
         return false;
     }
 
+    /// <summary>Finds the next bits of an item, and fetches their blocks from memory together.</summary>
+    /// <param name="first">The number of the first hash.</param>
+    /// <param name="names">Gets the name of each bit's block.</param>
+    private readonly Span<long> Locate(int index, scoped in BloomLayer layer, BloomHash hash, int first, Span<long> room, scoped Span<byte> names)
+    {
+        var bits = room[..Math.Min(room.Length, layer.Hashes - first)];
+        for (var i = 0; i < bits.Length; i++)
+        {
+            bits[i] = hash.BitAt(first + i, layer.UsedBits);
+            Name(names[(i * NameBytes)..], index, bits[i] / BlockBits);
+        }
+
+        _items.Fetch(BlockKind, names[..(bits.Length * NameBytes)], NameBytes);
+        return bits;
+    }
+
     private readonly bool Has(int index, in BloomLayer layer, BloomHash hash)
     {
-        Span<byte> name = stackalloc byte[NameBytes];
-        for (var i = 0; i < layer.Hashes; i++)
+        Span<long> bitRoom = stackalloc long[AskedTogether];
+        Span<byte> names = stackalloc byte[AskedTogether * NameBytes];
+        for (var first = 0; first < layer.Hashes; first += AskedTogether)
         {
-            var bit = hash.BitAt(i, layer.UsedBits);
-            Name(name, index, bit / BlockBits);
-            if (!_items.TryGet(BlockKind, name, out var block) || !IsSet(block, bit))
+            var bits = Locate(index, layer, hash, first, bitRoom, names);
+            for (var i = 0; i < bits.Length; i++)
             {
-                return false;
+                if (!_items.TryGet(BlockKind, names.Slice(i * NameBytes, NameBytes), out var block) || !IsSet(block, bits[i]))
+                {
+                    return false;
+                }
             }
         }
 
@@ -232,20 +257,25 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     /// <returns>False when all were set before.</returns>
     private bool SetBits(int index, scoped in BloomLayer layer, BloomHash hash)
     {
-        Span<byte> name = stackalloc byte[NameBytes];
+        Span<long> bitRoom = stackalloc long[SetTogether];
+        Span<byte> names = stackalloc byte[SetTogether * NameBytes];
         Span<byte> room = stackalloc byte[BlockBytes];
         var isChanged = false;
-        for (var i = 0; i < layer.Hashes; i++)
+        for (var first = 0; first < layer.Hashes; first += SetTogether)
         {
-            var bit = hash.BitAt(i, layer.UsedBits);
-            Name(name, index, bit / BlockBits);
-            var exists = _items.TryGet(BlockKind, name, out var stored);
-            if (!exists || !IsSet(stored, bit))
+            var bits = Locate(index, layer, hash, first, bitRoom, names);
+            for (var i = 0; i < bits.Length; i++)
             {
-                var block = Fill(room, stored, layer.Bytes - (bit / BlockBits * BlockBytes));
-                block[(int)(bit % BlockBits / 8)] |= (byte)(1 << (int)(bit % 8));
-                _items.Put(BlockKind, name, block, isNew: !exists);
-                isChanged = true;
+                var bit = bits[i];
+                var name = names.Slice(i * NameBytes, NameBytes);
+                var exists = _items.TryGet(BlockKind, name, out var stored);
+                if (!exists || !IsSet(stored, bit))
+                {
+                    var block = Fill(room, stored, layer.Bytes - (bit / BlockBits * BlockBytes));
+                    block[(int)(bit % BlockBits / 8)] |= (byte)(1 << (int)(bit % 8));
+                    _items.Put(BlockKind, name, block, isNew: !exists);
+                    isChanged = true;
+                }
             }
         }
 

@@ -181,6 +181,38 @@ internal sealed class LayerStack
     public bool TryGetItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value) =>
         TryFindItem(collectionId, name, hash, out value) && !(_hasItemRanges && IsInDeletedRange(ItemRanges, Tables.Items, name, hash, Sequence, value));
 
+    /// <summary>Fetches items from memory into the processor's cache. Each step runs for all of them before the next, so their cache misses overlap.</summary>
+    public void FetchItems(ReadOnlySpan<ulong> hashes)
+    {
+        var (top, flushing, leaves) = (Top.Index, Flushing?.Index, Disk.Leaves);
+        foreach (var hash in hashes)
+        {
+            top.PrefetchSlot(hash);
+            flushing?.PrefetchSlot(hash);
+            leaves?.PrefetchSlots(hash);
+        }
+
+        Span<nint> keys = stackalloc nint[hashes.Length];
+        for (var i = 0; i < hashes.Length; i++)
+        {
+            keys[i] = top.PrefetchKey(hashes[i]);
+            if (keys[i] == 0 && flushing is not null)
+            {
+                keys[i] = flushing.PrefetchKey(hashes[i]);
+            }
+
+            if (keys[i] == 0)
+            {
+                leaves?.PrefetchRecord(Tables.Items, hashes[i]);
+            }
+        }
+
+        foreach (var key in keys)
+        {
+            BufferIndex.PrefetchValue(key);
+        }
+    }
+
     /// <summary>Walks the user keys of a table.</summary>
     /// <param name="clockMs">Keys that expire by this time are not live.</param>
     public MergedCursor ScanKeys(int table, in KeyRange range, long clockMs)

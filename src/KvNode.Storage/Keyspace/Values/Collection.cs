@@ -234,6 +234,19 @@ public ref struct Collection
         return isFound;
     }
 
+    /// <summary>Makes the lookups of a few items cheaper, if they follow at once. It changes no result, and the meter does not count it.</summary>
+    /// <param name="members">Their names, one behind the other, each of <paramref name="memberBytes"/>.</param>
+    public readonly void Fetch(byte kind, scoped ReadOnlySpan<byte> members, int memberBytes)
+    {
+        Span<ulong> hashes = stackalloc ulong[members.Length / memberBytes];
+        for (var i = 0; i < hashes.Length; i++)
+        {
+            hashes[i] = KeyHash.Of(Tables.Items, _view.NameItem(_id, kind, members.Slice(i * memberBytes, memberBytes)));
+        }
+
+        _view.Layers.FetchItems(hashes);
+    }
+
     /// <summary>A member of this name is stored, due or not.</summary>
     public readonly bool Contains(scoped ReadOnlySpan<byte> member) => TryGet(_view, _id, _inline, Member, member, out _);
 
