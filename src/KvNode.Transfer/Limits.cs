@@ -50,6 +50,9 @@ internal static class TransferLimits
     /// <summary>A sync sends the entries of a longer stream as commands, and keeps them in a temporary file until then.</summary>
     public const int SyncWholeStreamBytesMax = 8 * 1024 * KiB;
 
+    /// <summary>A longer filter or series goes to the target of a sync as commands. So it passes the target's limit for an argument, and no log entry is long.</summary>
+    public const int SyncWholeModuleValueBytesMax = 512 * KiB;
+
     /// <summary>Commands that another server gets from <c>kvnode sync</c> in one transaction; one of any length always.</summary>
     public const int SyncBatchBytes = 256 * KiB;
 

@@ -69,6 +69,31 @@ public sealed class ModuleTransferTests
             + client.Text("BF.MEXISTS", "seen", "a", "b", "c", "d", "e", "f");
     }
 
+    [Fact]
+    public void SyncBringsValuesThatAreLongerThanAnArgumentMayBe()
+    {
+        using var directory = new TempDirectory("modules");
+        using var first = NodeProcess.Start(directory.Sub("source"), "--durability", "low");
+        using var second = NodeProcess.Start(directory.Sub("target"), "--durability", "low", "--max-value", "1mb");
+        using var source = first.Connect(Patience);
+        using var target = second.Connect(Patience);
+        SampleKeys.Run(first.Port, "BF.INSERT seen CAPACITY 40 EXPANSION 30000 ITEMS a; PEXPIRE seen 9000000");
+        SampleKeys.Run(first.Port, "TS.CREATE raw IGNORE 5 9 DUPLICATE_POLICY LAST LABELS a b; TS.CREATE sums; TS.CREATERULE raw sums AGGREGATION sum 70000");
+        for (var from = 0; from < 200_000; from += 10_000)
+        {
+            const string Fill = "for i = ARGV[1] + 1, ARGV[1] + 10000 do redis.call('TS.ADD', 'raw', i * 7, i / 3); if i % 50 == 0 then redis.call('BF.ADD', 'seen', i) end end";
+            Assert.False(source.Call("EVAL", Fill, 0, from).IsError);
+        }
+
+        Assert.All((string[])["seen", "raw"], key => Assert.InRange(source.Call("DUMP", key).Bytes!.Length, 1 << 20, 8 << 20));
+        var file = directory.Sub("dump.rdb");
+        _ = Tool.RunOk("redis-cli", ["-p", $"{first.Port}", "--rdb", file]);
+        _ = SampleKeys.Program(0, "sync", file, $"127.0.0.1:{second.Port}");
+        Assert.Equal(source.Call("DUMP", "seen").Bytes, target.Call("DUMP", "seen").Bytes);
+        Assert.Equal(source.Text("PEXPIRETIME", "seen"), target.Text("PEXPIRETIME", "seen"));
+        Assert.Equal(Content(source), Content(target));
+    }
+
     /// <summary>A Redis takes <c>TS.ALTER key LINKS</c> for a command without options, so the test leaves these out.</summary>
     [Fact]
     public void TheCommandsOfASnapshotGiveARedisTheLiveRules()

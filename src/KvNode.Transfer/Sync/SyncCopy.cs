@@ -192,7 +192,7 @@ internal sealed class SyncCopy(
         if (!RdbTypes.IsStream(value[0]))
         {
             _items.Begin(database, key).Command("DEL"u8, key);
-            _items.Add(database, key, value);
+            _items.Add(database, key, value, value[0] == RdbTypes.Module ? CommitIfFull : null);
             return;
         }
 

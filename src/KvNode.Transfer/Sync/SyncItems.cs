@@ -1,7 +1,9 @@
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Types.Blooms;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Streams;
+using KvNode.Commands.Types.TimeSeries;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -41,13 +43,15 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
 
     public static bool HasFieldTimes(ReadOnlySpan<byte> value) => !value.IsEmpty && DataType.CodecOf(value) is TimedHashCodec;
 
-    /// <summary>RESTORE must not bring this value: it is <see cref="AmbiguousValues">ambiguous</see>, or the target would drop fields whose times have passed.</summary>
-    public bool NeedsCommands(ReadOnlySpan<byte> value) => (HoldsFieldTimes && HasFieldTimes(value)) || AmbiguousValues.IsOne(value, _packed);
+    /// <summary>RESTORE must not bring this value: it is <see cref="AmbiguousValues">ambiguous</see>, the target would drop fields whose times have passed,
+    /// or the payload may be longer than the target allows.</summary>
+    public bool NeedsCommands(ReadOnlySpan<byte> value) => (HoldsFieldTimes && HasFieldTimes(value)) || AmbiguousValues.IsOne(value, _packed) || IsLongModuleValue(value);
 
     /// <summary>Adds elements to what the target has of the key.</summary>
-    public void Add(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
+    /// <param name="added">Called after each command.</param>
+    public void Add(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)
     {
-        if (!TryAdd(database, key, payload))
+        if (!TryAdd(database, key, payload, added))
         {
             refusals.Add(RdbNames.OfValue(payload), "the target does not take it");
         }
@@ -148,6 +152,9 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         _words += words;
         return _open!;
     }
+
+    /// <summary>A file gives other long values in pieces, but that of a module whole.</summary>
+    private static bool IsLongModuleValue(ReadOnlySpan<byte> value) => value.Length > TransferLimits.SyncWholeModuleValueBytesMax && DataType.CodecOf(value) is BloomCodec or SeriesCodec;
 
     /// <returns>False: there are no commands for this type.</returns>
     private bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)

@@ -88,6 +88,37 @@ internal sealed class BloomCodec : IRdbCodec
         return true;
     }
 
+    /// <summary>The header makes a filter of zeros, so pieces without a set bit need no command.</summary>
+    public bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink)
+    {
+        if (ReadShape(bytes) is not { } shape || shape.Fault() is not null)
+        {
+            return false;
+        }
+
+        sink.Write("BF.LOADCHUNK"u8, key, 1, shape.Header());
+        var reader = new ModuleReader(bytes);
+        var position = 0L;
+        for (var layers = ReadChain(ref reader).Layers; layers > 0; layers--)
+        {
+            _ = ReadLayer(ref reader, out var bits);
+            for (; bits.TryNext(out var piece); position += piece.Length)
+            {
+                if (piece.ContainsAnyExcept((byte)0))
+                {
+                    BloomType.WriteChunk(sink, key, position, piece);
+                }
+            }
+
+            if (!bits.IsComplete)
+            {
+                throw new RdbFormatException("a Bloom filter is damaged");
+            }
+        }
+
+        return true;
+    }
+
     public string? FaultOf(ReadOnlySpan<byte> bytes) => ReadShape(bytes)?.Fault();
 
     /// <summary>A script of cluster level 1 pays this estimate, and there a module's payload costs nothing. The meter bounds the work.</summary>
