@@ -53,36 +53,29 @@ public sealed class PortableTests : IDisposable
         Assert.Equal(100, view.Count);
     }
 
-    /// <summary>A backup holds such a view.</summary>
+    /// <summary>A backup holds such a view, and so does a member that sends a snapshot.</summary>
     [Fact]
-    public void TheFileGrowsBesideAnOldViewAndBothStatesAreWhole()
+    public void FlushesGrowTheFileBesideAnOldViewAndBothStatesAreWhole()
     {
-        const int Keys = 20_000;
+        const int Rounds = 4;
+        const int Keys = 10_000;
         using var store = Open();
         store.Fill(0, 100, valueBytes: 10);
         store.Checkpoint();
-        using (var old = store.OpenView())
+        using var old = store.OpenView();
+        for (var round = 0; round < Rounds; round++)
         {
-            store.Fill(100, Keys, valueBytes: 1000);
-            store.RequestFlush();
-            Until(() => store.Flusher.IsFlushing || store.DurableIndex == store.AppliedIndex);
-
-            // New readers get in between the attempts to grow.
-            for (var i = 0; i < 100; i++)
-            {
-                using var fresh = store.OpenView();
-                Assert.True(fresh.Exists(Key(0)));
-                Thread.Sleep(10);
-            }
-
-            Assert.Equal(100, old.Count);
-            Assert.True(old.Exists(Key(99)));
+            store.Fill(100 + (round * Keys), Keys, valueBytes: 1000);
+            store.Checkpoint();
+            Assert.Equal(store.AppliedIndex, store.DurableIndex);
         }
 
-        Until(() => store.DurableIndex == store.AppliedIndex);
+        Assert.Equal(100, old.Count);
+        Assert.True(old.Exists(Key(99)));
         using var view = store.OpenView();
-        Assert.True(view.Exists(Key(Keys - 1)));
-        Assert.InRange(store.Status.FileBytes, 16 << 20, 64 << 20);
+        Assert.Equal(100 + (Rounds * Keys), view.Count);
+        Assert.InRange(store.Status.FileBytes, 32 << 20, 128 << 20);
+        Assert.Equal(store.Status.FileBytes, new FileInfo(Path.Combine(Root, "data.mdb")).Length);
     }
 
     [Fact]

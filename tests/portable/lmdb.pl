@@ -1,7 +1,7 @@
 #!/usr/bin/env perl
 # Copies an LMDB of LightningDB's package from standard input to standard output, and changes the copy so that the tests can load it here.
 #   lmdb.pl linux   liblmdb.so asks for one symbol of glibc 2.38, whose older twin does the same
-#   lmdb.pl wine    lmdb.dll commits its map's pages by a call that Wine refuses, and that a file of full length does not need
+#   lmdb.pl wine    lmdb.dll lengthens its file by a call that Wine refuses, and that is needless there, because WineFile.cs has done it
 use strict;
 use warnings;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 
 namespace KvNode.Native;
 
@@ -13,6 +14,9 @@ public static class Platform
     /// <summary>The native program is compiled with the switch off, so it has neither the tests of this flag nor the code behind them.</summary>
     [FeatureSwitchDefinition("KvNode.Portable")]
     public static bool IsPortable { get; } = !OperatingSystem.IsLinux() || !string.IsNullOrEmpty(Environment.GetEnvironmentVariable(TestVariable));
+
+    /// <summary>The program for Windows runs under Wine, as it does in the tests.</summary>
+    public static bool IsWine { get; } = OperatingSystem.IsWindows() && NativeLibrary.TryGetExport(NativeLibrary.Load("ntdll.dll"), "wine_get_version", out _);
 
     /// <summary>The version of the OpenSSL that .NET uses; null where it uses the system's own TLS.</summary>
     public static long? OpenSslVersion => OperatingSystem.IsLinux() ? System.Security.Cryptography.SafeEvpPKeyHandle.OpenSslVersion : null;

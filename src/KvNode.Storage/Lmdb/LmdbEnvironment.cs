@@ -66,9 +66,6 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <summary>Told when LMDB cannot read on for a read transaction, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
 
-    /// <summary>On the portable path: the last commit has failed, so nobody knows which meta page the disk has.</summary>
-    public bool IsInDoubt { get; private set; }
-
     /// <summary>Bytes of address space the map takes.</summary>
     public long MapBytes { get; }
 
@@ -103,16 +100,12 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             var configuration = new EnvironmentConfiguration { MapSize = bytes, MaxReaders = readersMax, MaxDatabases = DatabasesMax };
             try
             {
-                if (Platform.IsPortable && !flags.HasFlag(EnvironmentOpenFlags.ReadOnly))
+                if (WineFile.IsNeeded && !flags.HasFlag(EnvironmentOpenFlags.ReadOnly))
                 {
                     CoverMap(directory, flags, bytes);
                 }
 
                 return Open(directory, flags, configuration, locks, damaged);
-            }
-            catch (IOException e) when (Platform.IsPortable && SystemError.IsDiskFull(e) && bytes > mapBytesMin)
-            {
-                // The next round asks for a shorter file.
             }
             catch (LightningException e)
             {
@@ -169,12 +162,10 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         lock (_committing)
         {
             var needsSync = Platform.IsPortable && transaction.IsOutermostWrite();
-            IsInDoubt |= needsSync;
             var result = transaction.Commit();
             if (needsSync && result == MDBResultCode.Success)
             {
                 SyncMetaPage();
-                IsInDoubt = false;
             }
 
             if ((int)result is Linux.ENOSPC or Linux.EDQUOT && _flags != null)
@@ -204,22 +195,17 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         }
     }
 
-    /// <summary>Makes the data file as long as the map. LMDB on Windows would lengthen it by calls that Wine lacks.</summary>
+    /// <summary>Prepares the <see cref="WineFile"/>. LMDB creates a missing one with a map of only its meta pages.</summary>
     private static void CoverMap(string directory, EnvironmentOpenFlags flags, long mapBytes)
     {
         var path = Path.Combine(directory, DataFile);
         if (!File.Exists(path))
         {
-            // LMDB writes its meta pages only into an empty file.
             var smallest = new EnvironmentConfiguration { MapSize = PageFile.MetaPages * Environment.SystemPageSize };
             Open(directory, flags, smallest, locks: null, damaged: null).Dispose();
         }
 
-        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
-        if (RandomAccess.GetLength(file) < mapBytes)
-        {
-            RandomAccess.SetLength(file, mapBytes);
-        }
+        WineFile.Lengthen(path, mapBytes);
     }
 
     private bool HasRecovered()

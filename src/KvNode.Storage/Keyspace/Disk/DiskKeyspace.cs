@@ -1,6 +1,4 @@
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
-using System.Numerics;
 using System.Runtime.InteropServices;
 using KvNode.Native;
 using KvNode.Storage.Lmdb;
@@ -24,10 +22,6 @@ internal sealed class DiskKeyspace : IDisposable
 {
     private const string DataFile = StoreFolder.DataFile;
 
-    // The portable path makes the file as long as the map, so its map begins small, and smaller still on a full disk.
-    private const long PortableMapBytes = 16L << 20;
-    private const long EmptyMapBytes = 1L << 20;
-
     // LMDB writes at most 64 pages at once, or one long value: after a short write less than that is free. The margin
     // is for what others free or take meanwhile.
     private const long FreeBytesWhenFull = 16L << 20;
@@ -37,9 +31,6 @@ internal sealed class DiskKeyspace : IDisposable
 
     // The kernel's answers about its cache count for so long.
     private const int CacheLookMilliseconds = 1000;
-
-    private static readonly TimeSpan GrowAttemptTime = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan GrowPause = TimeSpan.FromMilliseconds(400);
 
     private string _directory;
     private readonly DiskOptions _options;
@@ -143,7 +134,7 @@ internal sealed class DiskKeyspace : IDisposable
             throw new DiskFormatException($"the store in '{directory}' is damaged: {finding}. {DamagedRecord.Remedy}");
         }
 
-        var environment = OpenEnvironment(directory, options, options.MapBytes);
+        var environment = OpenEnvironment(directory, options);
         try
         {
             if (environment.KeyBytesMax != Layout.LinkBytes)
@@ -237,7 +228,7 @@ internal sealed class DiskKeyspace : IDisposable
             throw new FileNotFoundException($"'{DataPath}' is lost");
         }
 
-        if (!TryTakeReadersToGrow())
+        if (!_pool.TryTakeAll(_options.GrowWaitMax))
         {
             throw new DiskFullException((int)MDBResultCode.MapFull, "growing the map",
                 $"readers were not returned within {_options.GrowWaitMax.TotalSeconds:0.#} s: a backup or a slow client holds an old state");
@@ -262,9 +253,7 @@ internal sealed class DiskKeyspace : IDisposable
         _pool.Reopen();
         if (_environment.MapBytes <= before)
         {
-            throw Platform.IsPortable
-                ? new DiskFullException(Linux.ENOSPC, "growing the map", $"no space left for a data file of {2 * before} bytes")
-                : new DiskFullException(Linux.ENOMEM, "growing the map", $"the address space allows no more than {before} bytes (ulimit -v)");
+            throw new DiskFullException(Linux.ENOMEM, "growing the map", $"the address space allows no more than {before} bytes (ulimit -v)");
         }
     }
 
@@ -309,8 +298,8 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
-    /// <summary>Length of the data file; on the portable path, without the end that has never held a page. Any thread.</summary>
-    public long FileBytes => Platform.IsPortable ? Volatile.Read(ref _usedBytes) : RandomAccess.GetLength(_dataFile);
+    /// <summary>Length of the data file; under Wine, without the end that has never held a page. Any thread.</summary>
+    public long FileBytes => WineFile.IsNeeded ? Volatile.Read(ref _usedBytes) : RandomAccess.GetLength(_dataFile);
 
     /// <summary>Closes the files. All readers must be returned and no write transaction open.</summary>
     /// <exception cref="InvalidOperationException">They are not, even after <see cref="DiskOptions.GrowWaitMax"/>. Then the
@@ -332,7 +321,6 @@ internal sealed class DiskKeyspace : IDisposable
         _disposed = true;
         _pool.CloseForEver("the store is closed");
         _environment.Dispose();
-        CutOffUnusedEnd();
         _dataFile.Dispose();
     }
 
@@ -347,45 +335,6 @@ internal sealed class DiskKeyspace : IDisposable
             _dataFile.Dispose();
             closed();
         }).Start);
-    }
-
-    /// <summary>New readers wait while the pool takes the others in. The portable path grows often, also beside a backup that runs for minutes,
-    /// so there it lets them in between short attempts.</summary>
-    private bool TryTakeReadersToGrow()
-    {
-        if (!Platform.IsPortable)
-        {
-            return _pool.TryTakeAll(_options.GrowWaitMax);
-        }
-
-        var began = Stopwatch.GetTimestamp();
-        while (!_pool.TryTakeAll(GrowAttemptTime))
-        {
-            if (Stopwatch.GetElapsedTime(began) >= _options.GrowWaitMax)
-            {
-                return false;
-            }
-
-            Thread.Sleep(GrowPause);
-        }
-
-        return true;
-    }
-
-    /// <summary>The portable path has made the file as long as the map. After a failed commit the disk may have a later meta page than we know.</summary>
-    private void CutOffUnusedEnd()
-    {
-        try
-        {
-            if (Platform.IsPortable && !_environment.IsInDoubt && RandomAccess.GetLength(_dataFile) > _usedBytes)
-            {
-                RandomAccess.SetLength(_dataFile, _usedBytes);
-            }
-        }
-        catch (IOException)
-        {
-            // Windows refuses while another program maps the file. The end only takes space.
-        }
     }
 
     private void ThrowIfWriting()
@@ -524,7 +473,7 @@ internal sealed class DiskKeyspace : IDisposable
         }
 
         _ = PrivateFiles.CreateDirectory(aside);
-        using (var environment = OpenEnvironment(aside, options, options.MapBytes))
+        using (var environment = OpenEnvironment(aside, options))
         {
             _ = DiskDatabases.Open(environment, aside);
         }
@@ -534,18 +483,11 @@ internal sealed class DiskKeyspace : IDisposable
         Directory.Delete(aside, recursive: true);
     }
 
-    private static LmdbEnvironment OpenEnvironment(string directory, DiskOptions options, long mapBytes)
+    private static LmdbEnvironment OpenEnvironment(string directory, DiskOptions options)
     {
         var file = new FileInfo(Path.Combine(directory, DataFile));
-        var fileBytes = file.Exists ? file.Length : 0;
-        var floor = Math.Max(options.MapBytesFloor, fileBytes * 2);
-        if (Platform.IsPortable)
-        {
-            mapBytes = Math.Max((long)BitOperations.RoundUpToPowerOf2((ulong)fileBytes), Math.Min(mapBytes, PortableMapBytes));
-            floor = file.Exists ? fileBytes : EmptyMapBytes;
-        }
-
-        return LmdbEnvironment.Open(directory, OpenFlags, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
+        var sizes = MapSizes.For(options.MapBytes, options.MapBytesFloor, file.Exists ? file.Length : 0);
+        return LmdbEnvironment.Open(directory, OpenFlags, sizes.FirstBytes, sizes.LeastBytes, options.ReadersMax + 1, options.Damaged);
     }
 
     private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||
