@@ -49,6 +49,25 @@ public sealed partial class HelpTests
     });
 
     [Fact]
+    public void TheManualPageHasEachEntryOfTheHelpInTheSectionOfItsCommand()
+    {
+        var sections = Say("--man-page").Split("\n.SH KVNODE ");
+        Assert.Equal(Pages.Length, sections.Length);
+        foreach (var (page, section) in Pages.Zip(sections))
+        {
+            Assert.All(page.Groups.SelectMany(static group => group.Entries), entry =>
+            {
+                Assert.Contains($".TP\n\\fB{ManualPage.Escape(entry.Name)}\\fR", section, StringComparison.Ordinal);
+                Assert.Contains(ManualPage.Escape(HelpText.Plain(entry.Meaning)), section, StringComparison.Ordinal);
+            });
+        }
+    }
+
+    [Fact]
+    public void TheManualPageKeepsTheCharactersThatPeopleType() =>
+        Assert.Equal(@"\-\-a \(aq\(tib\en\(aq \(dq\(ha\[u00B5]\(dq", ManualPage.Escape("--a '~b\\n' \"^µ\""));
+
+    [Fact]
     public void EachExampleParses() => Assert.All(Pages, page =>
     {
         Assert.NotEmpty(page.Examples);

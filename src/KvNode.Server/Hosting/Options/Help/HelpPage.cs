@@ -2,7 +2,7 @@ using KvNode.Commands.Settings;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The help of the node or of one subcommand. Completion and suggestions use it too.</summary>
+/// <summary>The help of the node or of one subcommand. Completion, suggestions and the manual page use it too.</summary>
 /// <param name="Name">Empty for the node.</param>
 /// <param name="Usage">Without the program's name, as the examples are.</param>
 internal sealed record HelpPage(string Name, string Summary, string[] Usage, string[] Examples, HelpGroup[] Groups)
@@ -43,6 +43,8 @@ internal sealed record HelpGroup(string Title, HelpEntry[] Entries)
 /// <param name="Meaning">Markdown.</param>
 internal sealed record HelpEntry(string Name, string Value, string Meaning)
 {
+    private const int ValueLengthMax = 40;
+
     public string Default { get; init; } = "";
 
     public string Variable { get; init; } = "";
@@ -60,6 +62,10 @@ internal sealed record HelpEntry(string Name, string Value, string Meaning)
         Default = row.TextOf(ClusterSettings.Default),
         Variable = ISetting.VariableOf(row.Name),
     };
+
+    /// <summary>A long list of choices moves into the meaning, where lines can break.</summary>
+    public HelpEntry WithShortValue() =>
+        Value.Length > ValueLengthMax ? this with { Value = "NAME", Meaning = $"{Meaning} One of: {string.Join(", ", Choices)}." } : this;
 
     /// <summary>The word behind this flag is its value. Only a switch has an optional one.</summary>
     public bool Takes(string word) => NeedsValue || (Value.Length > 0 && ValueParsers.TrueOrFalse(word, out _) is null);

@@ -8,11 +8,13 @@ internal static class HelpRequests
 
     private const string ListNames = "--list-names";
     private const string Complete = "--complete";
+    private const string ManPage = "--man-page";
 
     public static HelpEntry[] Entries =>
     [
         new(ListNames, "", "For scripts, as the only argument: lists the subcommands and the node's own flags, one a line."),
         new(Complete, "WORD ...", "For shells, as the first argument: lists the completions of the last word."),
+        new(ManPage, "", "For packages, as the only argument: prints the source of the manual page."),
     ];
 
     public static ToolCommand DescribeHelp() => new(HelpName, "Show the help of a subcommand or of one flag.")
@@ -34,6 +36,7 @@ internal static class HelpRequests
     {
         ["-v"] => Lines([CommandLine.VersionText]),
         [ListNames] => Lines(line.Tools.Select(static tool => tool.Name).Concat(line.Settings.Select(static setting => setting.Flag))),
+        [ManPage] => new Invocation.Say(ManualPage.Write(line.Pages)),
         [Complete, .. var before, var word] => Lines(ShellCompletion.Of(before, word, line.Pages)),
 
         // A first word that names a file is a redis.conf.

@@ -7,7 +7,6 @@ internal static class HelpText
 {
     public const int WidthMax = 100;
 
-    private const int ValueLengthMax = 40;
     private const string Indent = "  ";
     private const string MeaningIndent = "      ";
 
@@ -37,11 +36,7 @@ internal static class HelpText
 
     public static string Write(HelpEntry flag)
     {
-        if (flag.Value.Length > ValueLengthMax)
-        {
-            flag = flag with { Value = "NAME", Meaning = $"{flag.Meaning} One of: {string.Join(", ", flag.Choices)}." };
-        }
-
+        flag = flag.WithShortValue();
         var head = $"{Indent}{flag.Name} {flag.Value}".TrimEnd();
         if (flag.Default.Length > 0)
         {
