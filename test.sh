@@ -76,6 +76,7 @@ install_tools() {
     fi
     ! wants lint KvNode.Tidy || need_lint_tools
     ! wants cluster || need_model_tools
+    ! wants release || need_package_checkers
     ! wants containers KvNode.Cluster.Tests || need_container_tools
     if wants clients KvNode.Clients.Tests; then
         need_client_interpreters

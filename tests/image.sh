@@ -54,7 +54,8 @@ make_base() {
 }
 
 make_images() {
-    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=package --strip-components=1
+    mkdir "$work/package"
+    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work/package" --strip-components=1
     quietly buildah build "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
     quietly buildah build --pull-never --tag kvnode-redis --target redis "$work/package/image"
 }

@@ -38,14 +38,36 @@ expect_manual() { # package directory
     expect "the manual in $1" "$(cd "$root" && find docs -type f | sort)" "$(cd "$2" && find docs -type f -size +0 | sort)"
 }
 
-expect_licenses() { # package file
+# The .deb refers to Debian's copy of the Apache license.
+expect_licenses() { # package file [what stands for the Apache license]
     local part text
     for part in liblmdb-dev libssl-dev Microsoft.NETCore.App Microsoft.AspNetCore.App $(packages_of_program); do
         grep -q "^==== $part" "$2" || die 1 "$1 lacks the license of $part"
     done
-    for text in 'The OpenLDAP Public License' 'END OF TERMS AND CONDITIONS' 'Copyright (c) .NET Foundation'; do
+    for text in 'The OpenLDAP Public License' "${3:-END OF TERMS AND CONDITIONS}" 'Copyright (c) .NET Foundation'; do
         grep -qF "$text" "$2" || die 1 "the licenses of $1 lack '$text'"
     done
+}
+
+expect_manual_page() { # package file
+    local name
+    expect "the formatter's warnings for the manual page of $1" "" "$(LC_ALL=C.UTF-8 MANWIDTH=80 man --warnings --local-file "$2" 2>&1 >"$work/page")"
+    for name in $("$root/artifacts/release/kvnode" --list-names); do
+        grep -qE -e "^ +$name( |$)" "$work/page" || die 1 "the manual page of $1 lacks $name"
+    done
+}
+
+# tar lists a link with the size 0.
+expect_program_once() { # package, and its tar file on standard input
+    local bytes
+    bytes=$(stat --format=%s "$root/artifacts/release/kvnode")
+    expect "the copies of the program in $1" 1 "$(tar --list --verbose | awk -v bytes="$bytes" '$3 == bytes' | wc -l)"
+}
+
+# This needs no root.
+inspect_deb() { # file
+    dpkg-deb --fsys-tarfile "$1" | expect_program_once "the .deb"
+    quietly lintian --allow-root --no-cfg --fail-on error,warning "$1" || die 1 "lintian objects to the .deb (see above)"
 }
 
 inside() { chroot "$debian" env -u TMPDIR PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
@@ -53,6 +75,7 @@ inside() { chroot "$debian" env -u TMPDIR PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_
 redis() { redis-cli -p "$port" "$@"; }
 
 # Runs the service's command as its unit does: the same user, variables and settings.
+# shellcheck disable=SC2016 # The inner shell expands these variables.
 start_node() {
     env -u TMPDIR chroot "$debian" /bin/sh -c \
         'cd /var/lib/kvnode && set -a && KVNODE_DATA=$PWD && . /etc/default/kvnode && KVNODE_ADDR=127.0.0.1:$1 &&
@@ -113,7 +136,8 @@ try_deb() {
     expect_manual "the .deb" "$debian/usr/share/doc/kvnode"
     expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
     expect_lmdb "the .deb" "$debian/usr/bin/kvnode"
-    expect_licenses "the .deb" "$debian/usr/share/doc/kvnode/copyright"
+    expect_licenses "the .deb" "$debian/usr/share/doc/kvnode/copyright" 'The terms are in /usr/share/common-licenses/Apache-2.0'
+    expect_manual_page "the .deb" "$debian/usr/share/man/man1/kvnode.1.gz"
     expect "the chart" "" "$(diff -r "$root/deploy/chart" "$debian/usr/share/doc/kvnode/deploy/chart" 2>&1)"
     expect "the context of the image" "build: /usr/lib/kvnode/image" "$(grep -o 'build: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
     expect "the files of that context" "" "$(diff -r "$root/artifacts/release/image" "$debian/usr/lib/kvnode/image" 2>&1)"
@@ -171,7 +195,15 @@ try_lmdb_of_tool() { # directory
 }
 
 try_tarball() {
-    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=tarball --strip-components=1
+    local archive
+    archive=$(compgen -G "$root/artifacts/release/kvnode-*.tar.gz")
+    gzip --decompress <"$archive" | expect_program_once "the tarball"
+    tar --extract --file "$archive" --to-stdout "$(basename "$archive" .tar.gz)/kvnode" | cmp - "$root/artifacts/release/kvnode" ||
+        die 1 "the tarball's program cannot be extracted alone"
+    mkdir "$work/tarball"
+    tar --extract --file "$archive" --directory "$work/tarball" --strip-components=1
+    expect "the context of the tarball's image" "" "$(diff -r --no-dereference "$root/artifacts/release/image" "$work/tarball/image" 2>&1)"
+    expect_manual_page "the tarball" "$(env -u MANPATH PATH="$work/tarball:$PATH" man --where kvnode)"
     expect "the tarball's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tarball/kvnode" --version)"
     expect_manual "the tarball" "$work/tarball"
     expect_no_dead_link "the tarball" "$work/tarball"
@@ -193,6 +225,7 @@ expect_openssl() { # program
 }
 
 # The compiler is a stand-in. As MSBuild does, it links only if the program is missing.
+# shellcheck disable=SC1091,SC2154,SC2317 # The copy of release.sh sets these variables, and calls these functions.
 try_update_of_openssl() (
     local built=$root
     mkdir "$work/sources"
@@ -214,6 +247,8 @@ try_update_of_openssl() (
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_dotnet
 need_command redis-cli redis-tools
+need_package_checkers
+inspect_deb "$root"/artifacts/release/kvnode_*.deb
 try_tool
 try_tarball
 try_update_of_openssl

@@ -177,6 +177,11 @@ need_model_tools() {
     need_command spin spin
 }
 
+need_package_checkers() {
+    need_command lintian lintian
+    need_command man man-db
+}
+
 need_lint_tools() {
     need_headers
     need_command shellcheck shellcheck

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes what people install, in artifacts/release:
 #   kvnode                              the native program: one file that needs glibc only
-#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, its completions, and the files of deploy/
+#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd units, its settings, its completions, its manual page, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for Linux, Windows and macOS on x86-64 and arm64
 #   KvNode.Embedded.VERSION.nupkg       the library, with the same LMDB
@@ -12,6 +12,7 @@
 set -euo pipefail
 
 packaging=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)
+# shellcheck source=build.sh
 source "$packaging/../../../build.sh"
 
 native=$root/artifacts/native
@@ -22,6 +23,8 @@ native_objects=$root/artifacts/obj/KvNode.Server.native/release
 linked_program=$root/artifacts/bin/KvNode.Server.native/release/native/kvnode
 linked_stamp=$root/artifacts/linked.stamp
 tested_lmdb=0.9.24
+# Debian demands a mail address, and the project has none. The domain "invalid" is reserved for that case.
+maintainer='The KvNode authors <kvnode@kvnode.invalid>'
 repository_url=${KVNODE_REPOSITORY_URL:-${GITHUB_REPOSITORY:+${GITHUB_SERVER_URL:-}/$GITHUB_REPOSITORY}}
 repository_url=${repository_url%/}
 
@@ -192,25 +195,44 @@ write_completions() { # the directories for bash, zsh and fish
     "$new/kvnode" completion fish | install -D -m 644 /dev/stdin "$3/kvnode.fish"
 }
 
+write_manual_page() { # the directory of all manual pages
+    "$new/kvnode" --man-page | gzip --best --no-name | install -D -m 644 /dev/stdin "$1/man1/kvnode.1.gz"
+}
+
 make_tarball() { # version
-    local name=kvnode-$1-linux-$(uname -m)
-    local tree=$new/$name
+    local name tree others
+    name=kvnode-$1-linux-$(uname -m)
+    tree=$new/$name
     mkdir "$tree"
     cp "$new/kvnode" "$packaging/kvnode.default" "$tree"
     copy_units "$tree"
     write_completions "$tree"/completions/{bash,zsh,fish}
+    write_manual_page "$tree/man"
     make_image_context "$tree/image" "$tree/kvnode"
     copy_pages "$tree"
     copy_deploy "$tree" ..
     cp "$new/LICENSE" "$tree/LICENSE"
     unlink_sources "$tree"
-    # A hard link would fail under --one-top-level, or when somebody extracts only the program.
-    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 --hard-dereference "$name"
+    # tar stores a file under its first name, and the others as hard links. The program comes before image/kvnode, so that it can be extracted alone.
+    mapfile -t others < <(cd "$new" && find "$name" -mindepth 1 ! -path "$name/kvnode" | LC_ALL=C sort)
+    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --owner=0 --group=0 --no-recursion "$name" "$name/kvnode" "${others[@]}"
     rm -r "$tree"
 }
 
 # The newest version of glibc that the program asks for.
 glibc_needed() { objdump -T "$new/kvnode" | grep -o 'GLIBC_[0-9.]*' | sed 's/GLIBC_//' | sort -uV | tail -n 1; }
+
+# Debian keeps the Apache license in one place, and its packages must refer to that. The notices around each copy stay.
+write_copyright() { # file
+    sed '/TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION/,/END OF TERMS AND CONDITIONS/c\   The terms are in /usr/share/common-licenses/Apache-2.0.' \
+        "$new/LICENSE" | install -D -m 644 /dev/stdin "$1"
+}
+
+# Debian's tools read a format of their own, so this file only points to the real changelog.
+write_changelog() { # version file
+    sed -e "s/@VERSION@/$1/" -e "s/@MAINTAINER@/$maintainer/" -e "s/@DATE@/$(date --utc --rfc-email --reference="$root/CHANGELOG.md")/" "$packaging/deb/changelog" |
+        gzip --best --no-name | install -D -m 644 /dev/stdin "$2"
+}
 
 make_deb() { # version
     local architecture tree=$new/deb
@@ -218,17 +240,20 @@ make_deb() { # version
     install -D -m 755 "$new/kvnode" "$tree/usr/bin/kvnode"
     copy_units "$tree/usr/lib/systemd/system"
     write_completions "$tree"/usr/share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
+    write_manual_page "$tree/usr/share/man"
     make_image_context "$tree/usr/lib/kvnode/image" "$tree/usr/bin/kvnode"
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"
     copy_deploy "$tree/usr/share/doc/kvnode" /usr/lib/kvnode
-    cp "$new/LICENSE" "$tree/usr/share/doc/kvnode/copyright"
+    write_changelog "$1" "$tree/usr/share/doc/kvnode/changelog.gz"
+    write_copyright "$tree/usr/share/doc/kvnode/copyright"
     ln -s copyright "$tree/usr/share/doc/kvnode/LICENSE"
     unlink_sources "$tree/usr/share/doc/kvnode"
+    install -D -m 644 "$packaging/deb/lintian-overrides" "$tree/usr/share/lintian/overrides/kvnode"
     install -d "$tree/DEBIAN"
     install -m 755 "$packaging"/deb/{postinst,prerm,postrm} "$tree/DEBIAN"
     install -m 644 "$packaging/deb/conffiles" "$tree/DEBIAN"
-    sed -e "s/@VERSION@/$1/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@GLIBC@/$(glibc_needed)/" \
+    sed -e "s/@VERSION@/$1/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@GLIBC@/$(glibc_needed)/" -e "s/@MAINTAINER@/$maintainer/" \
         -e "s/@KIBIBYTES@/$(du -sk --exclude=DEBIAN "$tree" | cut -f 1)/" "$packaging/deb/control" >"$tree/DEBIAN/control"
     quietly dpkg-deb --build --root-owner-group "$tree" "$new/kvnode_$1_$architecture.deb"
     rm -r "$tree"
