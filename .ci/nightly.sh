@@ -5,6 +5,7 @@
 #   .ci/nightly.sh stalls       the stages cluster, clients and containers, while all nodes freeze for 2 s at random
 #   .ci/nightly.sh soaks        five minutes of each open-ended test
 #   .ci/nightly.sh upgrades     rolling upgrades from the programs of earlier releases
+#   .ci/nightly.sh trial        an hour of upgrades and faults on three distant nodes with all features on
 #   .ci/nightly.sh portable     the stage portable with its longer list of tests
 #   .ci/nightly.sh vm           the packages in a guest with systemd and Docker, and power cuts
 set -euo pipefail
@@ -19,9 +20,10 @@ case "$*" in
     stalls) command=(KVNODE_SEED="$seed" KVNODE_STALLS=1 .ci/run cluster clients containers) ;;
     soaks) command=(tests/soak.sh 5 Soaks) ;;
     upgrades) command=(tests/soak.sh 1 Upgrades) ;;
+    trial) command=(KVNODE_SEED="$seed" tests/soak.sh 60 LongTrialTests) ;;
     portable) command=(KVNODE_SEED="$seed" KVNODE_PORTABLE_NIGHTLY=1 .ci/run portable) ;;
     vm) command=(KVNODE_SEED="$seed" ./test.sh vm) ;;
-    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|portable|vm" ;;
+    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|trial|portable|vm" ;;
 esac
 
 mkdir -p artifacts

@@ -57,6 +57,8 @@
 #                     KVNODE_FAULTS='lose files,step all clocks' draws only these
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   ZoneNemesisTests  three sites at 2 and 50 ms with 1% loss: kills, partitions, new members and certificates; linearizable histories
+#   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.3.0, then faults of all kinds; no write is lost,
+#                     and memory, descriptors and files level off. It runs only by this name, and is meant for 60 minutes
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
 #   Containers.KubernetesTests
@@ -150,7 +152,7 @@ for class in $classes; do
             export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        SearchModelTests)
+        SearchModelTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
             KVNODE_RELEASE_1_3_0=$(tests/releases/build.sh 1.3.0)
             export KVNODE_RELEASE_1_3_0

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using KvNode.Testing;
 
@@ -8,13 +9,13 @@ namespace KvNode.Cluster.Tests.Harness;
 internal sealed class ClusterCertificates : IDisposable
 {
     private readonly TempDirectory _folder = new("certificates");
-    private readonly IssuedCertificate _authority = IssuedCertificate.Authority("cluster");
+    private readonly IssuedCertificate _authority = Backdate(IssuedCertificate.Authority("cluster"), issuer: null);
     private readonly X509ChainPolicy _policy = new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
 
     public ClusterCertificates()
     {
         _policy.CustomTrustStore.ImportFromPem(_authority.Pem);
-        IssuedCertificate.Leaf(_authority).WriteTo(_folder, _authority.Pem);
+        Backdate(IssuedCertificate.Leaf(_authority), _authority).WriteTo(_folder, _authority.Pem);
     }
 
     public string[] Flags => ["--tls-cert", _folder.Sub("tls.crt"), "--tls-key", _folder.Sub("tls.key"), "--tls-ca", _folder.Sub("ca.crt")];
@@ -24,7 +25,7 @@ internal sealed class ClusterCertificates : IDisposable
     /// <summary>Waits until each node shows a new certificate. Then it breaks the connections that the old one has opened.</summary>
     public void Renew(Cluster cluster)
     {
-        var issued = IssuedCertificate.Leaf(_authority, usages: "serverAuth");
+        var issued = Backdate(IssuedCertificate.Leaf(_authority, usages: "serverAuth"), _authority);
         issued.WriteTo(_folder, _authority.Pem);
         using var renewed = X509Certificate2.CreateFromPem(issued.Pem);
         foreach (var node in cluster.Nodes)
@@ -40,6 +41,25 @@ internal sealed class ClusterCertificates : IDisposable
     }
 
     public void Dispose() => _folder.Dispose();
+
+    /// <summary>Signs a certificate anew, so that it is valid also for a clock that <see cref="ClockFaults"/> has set back. OpenSSL 3.0 has no flag for that.</summary>
+    /// <param name="issuer">Null: it signs itself.</param>
+    private static IssuedCertificate Backdate(IssuedCertificate issued, IssuedCertificate? issuer)
+    {
+        using var certificate = X509Certificate2.CreateFromPem(issued.Pem);
+        using var key = ECDsa.Create();
+        key.ImportFromPem((issuer ?? issued).Key);
+        var request = new CertificateRequest(certificate.SubjectName, certificate.PublicKey, HashAlgorithmName.SHA256);
+        foreach (var extension in certificate.Extensions)
+        {
+            request.CertificateExtensions.Add(extension);
+        }
+
+        using var signed = request.Create(
+            certificate.IssuerName, X509SignatureGenerator.CreateForECDsa(key), DateTimeOffset.UtcNow.AddDays(-90), certificate.NotAfter, certificate.SerialNumberBytes.Span);
+        var pem = signed.ExportCertificatePem() + "\n";
+        return issued with { Pem = pem, Chain = issuer is null ? "" : pem };
+    }
 
     private static string? ShownBy(ClusterNode node)
     {
