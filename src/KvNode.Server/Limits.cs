@@ -18,6 +18,12 @@ internal static class Limits
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
+    /// <summary>The cluster's events that a node keeps. With the longest addresses they still fit into one question between members.</summary>
+    public const int EventsMax = 32;
+
+    /// <summary>A host name with its port.</summary>
+    public const int EventAddressCharsMax = 260;
+
     /// <summary>Clients that fetch a backup at the same time. Each takes a thread and a view of the store.</summary>
     public const int SentBackupsMax = 4;
 

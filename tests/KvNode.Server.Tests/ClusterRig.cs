@@ -84,7 +84,8 @@ internal sealed class RigNode : IAsyncDisposable
         _machine.Questions = MemberQuestions.TableOf(
             Engine, _store, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [directory]), new StartupWatch(Engine),
             new AutoCompaction(Engine, _store, slackPercent: 0, NullLogger.Instance),
-            new Scrub(Engine, _store, repair.Passes, repair.Health, repair, share: 1, Engine.Fail, NullLogger.Instance), repair, control: static () => null);
+            new Scrub(Engine, _store, repair.Passes, repair.Health, repair, share: 1, Engine.Fail, NullLogger.Instance), repair,
+            new EventExchange(Engine, new ClusterEvents()), control: static () => null);
     }
 
     public static TimeSpan Patience => TimeSpan.FromSeconds(60);

@@ -29,6 +29,7 @@ internal static class InfoReport
         new("Commandstats", static (to, _) => CallsInfo.Calls(to), IsDefault: false),
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),
+        Section("Events", EventsInfo.Write) with { IsDefault = false },
         Section("Cluster", NodeInfo.Cluster),
     ];
 

@@ -10,17 +10,32 @@ internal sealed record MemberDisk(long UsedBytes, long FreeBytes, long SizeBytes
 
     public static MemberQuestion Question { get; } = new("d", ArgumentShape.None, firstRelease: "1.1.0");
 
-    /// <summary>Null for an answer without a disk. A newer program may add fields.</summary>
-    public static MemberDisk? Decode(ReadOnlySpan<byte> answer) => answer.Length < Bytes ? null : new MemberDisk(
-        BinaryPrimitives.ReadInt64LittleEndian(answer), BinaryPrimitives.ReadInt64LittleEndian(answer[8..]), BinaryPrimitives.ReadInt64LittleEndian(answer[16..]));
+    /// <summary>When the member wrote its newest backup, in milliseconds since 1970; 0: it has none. Null: a release before 1.4.0 does not tell.</summary>
+    public long? LastBackupMs { get; init; }
 
-    /// <summary>ON THE WIRE: the three numbers, little-endian.</summary>
+    /// <summary>Null for an answer without a disk. A newer program may add fields.</summary>
+    public static MemberDisk? Decode(ReadOnlySpan<byte> answer)
+    {
+        if (answer.Length < Bytes)
+        {
+            return null;
+        }
+
+        return new MemberDisk(
+            BinaryPrimitives.ReadInt64LittleEndian(answer), BinaryPrimitives.ReadInt64LittleEndian(answer[8..]), BinaryPrimitives.ReadInt64LittleEndian(answer[16..]))
+        {
+            LastBackupMs = BinaryPrimitives.TryReadInt64LittleEndian(answer[Bytes..], out var unixMs) ? unixMs : null,
+        };
+    }
+
+    /// <summary>ON THE WIRE: the three numbers and the time of the backup, little-endian.</summary>
     public byte[] Encode()
     {
-        var answer = new byte[Bytes];
+        var answer = new byte[Bytes + sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(answer, UsedBytes);
         BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(8), FreeBytes);
         BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(16), SizeBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(Bytes), LastBackupMs ?? 0);
         return answer;
     }
 }

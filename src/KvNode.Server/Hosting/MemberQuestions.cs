@@ -30,7 +30,7 @@ internal static class MemberQuestions
     /// <param name="control">Gives null until the node has recovered.</param>
     public static QuestionTable TableOf(
         IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, AutoCompaction compaction,
-        Scrub scrub, StoreRepair repair, Func<INodeControl?> control)
+        Scrub scrub, StoreRepair repair, EventExchange events, Func<INodeControl?> control)
     {
         var state = executor.State;
         var archiver = state.Feature<ArchiveFeature>().Archiver;
@@ -45,6 +45,7 @@ internal static class MemberQuestions
             new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
             new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),
             new(MemberHealth.Question, _ => repair.AnswerHealth()),
+            new(EventExchange.Question, events.Answer),
         ];
         if (repair.IsRepairing)
         {

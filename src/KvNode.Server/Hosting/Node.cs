@@ -28,6 +28,7 @@ internal sealed class Node : IAsyncDisposable
 {
     private readonly NodeScope _scope = NodeScope.Current;
     private readonly ServerStats _stats = new();
+    private readonly ClusterEvents _events = new();
     private readonly NodeOptions _options;
     private readonly ILogger _log;
     private readonly TransportSecurity _security;
@@ -49,6 +50,8 @@ internal sealed class Node : IAsyncDisposable
     private readonly RaftEngine _engine;
     private readonly LeaderNews _news;
     private readonly MemberProbes _probes;
+    private readonly EventWatch _eventWatch;
+    private readonly EventExchange _eventExchange;
     private readonly Admission _admission;
     private readonly Listeners _listeners;
     private readonly OwnSettings _settings;
@@ -87,7 +90,9 @@ internal sealed class Node : IAsyncDisposable
         _condition = new MemberCondition(() => SlotTable.Of(_store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
         _engine = NewEngine(firstUsers);
         _news = new LeaderNews(options, _engine, _executor.Channels, _executor.State.Feature<SentinelNames>(), log);
-        _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
+        _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]) { LastBackupMs = _snapshots.FindNewestUnixMs };
+        _eventWatch = new EventWatch(_engine, _events, _repair.Health);
+        _eventExchange = new EventExchange(_engine, _events);
         _admission = new Admission(options, _engine, _store, _features, users, settings, mayHaveRemotePeers: !security.LoopbackOnly, log);
         _listeners = new Listeners(options, _clients, log);
         _settings = new OwnSettings(options, owner.Changes, new OwnSettings.NodeParts(log, _listeners, _certificates, _machine, _news.Addresses, settings));
@@ -95,7 +100,8 @@ internal sealed class Node : IAsyncDisposable
         _repair.Attach(_engine, _store, _machine, _executor.State.Users, _admission.Gate, _engine.Fail);
         _scrub = new Scrub(_engine, _store, _repair.Passes, _repair.Health, _repair, options.ScrubSharePercent, _engine.Fail, log);
         _periodic = new Periodic(
-            options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair, log);
+            options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair,
+            _eventWatch, _eventExchange, log);
         ConnectChannels();
         ConnectEngine();
         _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
@@ -312,8 +318,11 @@ internal sealed class Node : IAsyncDisposable
     {
         _engine.Noted += (isWarning, text) => Log.Membership(_log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _engine.LeaderChanged += _news.OnLeaderChanged;
+        _engine.LeaderChanged += _eventWatch.OnLeaderChanged;
+        _store.Compactor.Changed += _eventWatch.OnCompactionChanged;
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
-        _machine.Questions = MemberQuestions.TableOf(_engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, _compaction, _scrub, _repair, () => _control);
+        _machine.Questions = MemberQuestions.TableOf(
+            _engine, _store, _executor, _news.Addresses, _probes, _admission.Startup, _compaction, _scrub, _repair, _eventExchange, () => _control);
     }
 
     /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
@@ -404,6 +413,7 @@ internal sealed class Node : IAsyncDisposable
         await steps.RunAsync(_compaction.Rounds.StopAsync);
         await steps.RunAsync(_scrub.StopAsync);
         await steps.RunAsync(_repair.Rounds.StopAsync);
+        await steps.RunAsync(_eventExchange.Rounds.StopAsync);
         _memory.Dispose();
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();
@@ -522,7 +532,7 @@ internal sealed class Node : IAsyncDisposable
             Parts =
             [
                 _log, _probes, _news.Addresses, _condition, _admission.Rejoin, _admission.Gate, _engine, _engine.Acceptor, (Action<Exception>)_files.Fail, _security.Tls,
-                _repair.Health, _repair.Passes, _settings, .. _features.Parts,
+                _repair.Health, _repair.Passes, _settings, _events, .. _features.Parts,
             ],
         };
 

@@ -30,7 +30,7 @@ internal sealed class Periodic : IAsyncDisposable
     public Periodic(
         NodeOptions options, RaftEngine engine, Store store, Executor executor, ClientList clients, ChunkedReplies replies, FileWatch files,
         CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, AutoCompaction compaction,
-        Scrub scrub, StoreRepair repair, ILogger log)
+        Scrub scrub, StoreRepair repair, EventWatch events, EventExchange exchange, ILogger log)
     {
         var stats = executor.Stats;
         var staleRoles = new StaleRoleWatch(clients);
@@ -46,6 +46,8 @@ internal sealed class Periodic : IAsyncDisposable
             status => news.Addresses.Poll(status, engine),
             status => probes.Poll(status, store.Status.FileBytes),
             repair.Rounds.Poll,
+            _ => events.Poll(),
+            exchange.Rounds.Poll,
         ];
         Action<NodeStatus>[] withState =
         [

@@ -12,7 +12,7 @@ namespace KvNode.Server.Tests;
 public class CommandServerTests
 {
     private const string AllSections =
-        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Commandstats,Errorstats,Latencystats,Cluster,Keyspace";
+        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Commandstats,Errorstats,Latencystats,Events,Cluster,Keyspace";
 
     private const string DefaultSections =
         "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Errorstats,Cluster,Keyspace";
@@ -27,7 +27,7 @@ public class CommandServerTests
     [InlineData("INFO keyspace server", "Server,Keyspace")]
     [InlineData("INFO commandstats", "Commandstats")]
     [InlineData("INFO default", DefaultSections)]
-    [InlineData("INFO default commandstats latencystats", AllSections)]
+    [InlineData("INFO default commandstats latencystats events", AllSections)]
     [InlineData("INFO all", AllSections)]
     [InlineData("INFO everything", AllSections)]
     public void InfoGivesTheSectionsAskedForInItsOwnOrder(string line, string sections) =>

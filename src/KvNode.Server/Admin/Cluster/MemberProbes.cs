@@ -14,6 +14,9 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
 {
     private readonly ConcurrentDictionary<ulong, Probe> _probes = new();
 
+    /// <summary>Gives this node's <see cref="MemberDisk.LastBackupMs"/>.</summary>
+    public Func<long> LastBackupMs { get; init; } = static () => 0;
+
     /// <summary>Null before the first <see cref="Poll"/>, and while the system does not tell.</summary>
     public MemberDisk? OwnDisk { get; private set; }
 
@@ -51,8 +54,9 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
     {
         try
         {
+            var lastBackupMs = LastBackupMs();
             return directories.Select(static directory => new Volume(directory))
-                .Select(drive => new MemberDisk(usedBytes, drive.FreeBytes, drive.TotalBytes))
+                .Select(drive => new MemberDisk(usedBytes, drive.FreeBytes, drive.TotalBytes) { LastBackupMs = lastBackupMs })
                 .MinBy(static disk => (double)disk.FreeBytes / Math.Max(1, disk.SizeBytes));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -81,10 +81,12 @@ internal static class RaftInfo
             var answer = probe is null ? ""
                 : probe.RoundTrip is { } time ? string.Create(CultureInfo.InvariantCulture, $",answers=1,round_trip_usec={time.TotalMicroseconds:F0}")
                 : ",answers=0";
-            var disk = (member.Id == status.NodeId ? probes.OwnDisk : probe?.Disk) is { } known
+            var known = member.Id == status.NodeId ? probes.OwnDisk : probe?.Disk;
+            var disk = known is not null
                 ? string.Create(CultureInfo.InvariantCulture, $",disk_used={known.UsedBytes},disk_free={known.FreeBytes},disk_size={known.SizeBytes}")
                 : "";
-            to.Add($"raft_probe{number}", $"id={MemberCommands.IdOf(member.Id)}{answer}{disk}");
+            var backup = known?.LastBackupMs is { } unixMs ? string.Create(CultureInfo.InvariantCulture, $",last_backup_time={unixMs / 1000}") : "";
+            to.Add($"raft_probe{number}", $"id={MemberCommands.IdOf(member.Id)}{answer}{disk}{backup}");
         }
     }
 

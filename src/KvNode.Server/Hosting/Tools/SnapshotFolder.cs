@@ -12,19 +12,34 @@ internal sealed class SnapshotFolder : ISnapshotStore
     private readonly string _root;
     private readonly string _dataDirectory;
     private readonly ILogger _log;
+    private SnapshotInfo? _newest;
 
     public SnapshotFolder(NodeOptions options, ILogger log)
     {
         (_root, _dataDirectory) = (JoinPlaces(options, log), options.DataDirectory);
         _directory = new SnapshotDirectory(_root, options.SnapshotsKeep);
         _log = log;
-        Latest = _directory.List() is [var newest, ..] ? newest.Position : default;
+        _newest = _directory.List() is [var newest, ..] ? newest : null;
+        Latest = _newest?.Position ?? default;
     }
 
     public EntryId Latest { get; private set; }
 
     /// <summary>Complete ones, newest first.</summary>
     public IReadOnlyList<SnapshotInfo> List() => _directory.List();
+
+    /// <summary>The time of the newest backup; 0: there is none. It reads the folder only if somebody has deleted that backup. Any thread.</summary>
+    public long FindNewestUnixMs()
+    {
+        var known = Volatile.Read(ref _newest);
+        if (known is not null && !Directory.Exists(Path.Combine(_root, known.Id)))
+        {
+            // A backup that is written meanwhile wins.
+            _ = Interlocked.CompareExchange(ref _newest, _directory.List() is [var newest, ..] ? newest : null, known);
+        }
+
+        return Volatile.Read(ref _newest)?.UnixMs ?? 0;
+    }
 
     public string Save(ISnapshotReader reader, CancellationToken end)
     {
@@ -47,6 +62,7 @@ internal sealed class SnapshotFolder : ISnapshotStore
         var began = Stopwatch.GetTimestamp();
         var info = _directory.Save(reader, end);
         Latest = info.Position;
+        Volatile.Write(ref _newest, info);
         Log.SnapshotWritten(_log, info.Id, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return info.Id;
     }
