@@ -12,6 +12,46 @@ public sealed class PageTests
     public void APersonWithFewPermissionsGetsTheReasonsAndTheRest() => Visit("page-rights.js", """{"acl": [{"disabled": ["SLOWLOG", "CLIENT"]}]}""");
 
     [Fact]
+    public void APersonFindsKeysByPatternsAndLinksAndDeletesThem() => Visit("page-keys.js", "{}");
+
+    [Fact]
+    public void APersonTypesCommandsIntoTheConsole() => Visit("page-console.js", "{}");
+
+    [Fact]
+    public void NoOtherSiteCanSendCommandsOrFrameThePage()
+    {
+        var port = Ports.Free();
+        Visit("page-sites.js", $$"""{"origins": ["http://friend.test:{{port}}"]}""", $"{port}");
+    }
+
+    [Fact]
+    public void APersonAtAFollowerSeesTheBackupAndTheEventsOfTheOthers()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var first = Nodes.Start(directory.Sub("one"));
+        using var client = first.Connect();
+        Assert.Equal("+OK", client.Text("SET", "key", "value"));
+        using var second = Nodes.Start(directory.Sub("two"), "--join", $"127.0.0.1:{first.Port}");
+        WaitForInfo(first, "raft", "voter=1", times: 2);
+        WaitForInfo(first, "events", "kind=join", times: 1);
+        using var third = Nodes.Start(directory.Sub("three"), "--join", $"127.0.0.1:{first.Port}", "--http", $"127.0.0.1:{port}");
+        WaitForInfo(first, "raft", "voter=1", times: 3);
+        WaitForInfo(first, "events", "kind=join", times: 2);
+
+        // The second member starts again with a store that does not open.
+        _ = second.Terminate();
+        File.WriteAllBytes(Path.Combine(directory.Sub("two"), "lmdb", "data.mdb"), new byte[8192]);
+        using var repaired = NodeProcess.Spawn(second.Options, second.Port);
+        Assert.Equal("+OK", client.Text("SAVE"));
+        Assert.False(client.Call("RAFT", "COMPACT").IsError);
+
+        using var person = Libraries.Run(port, "node", "page-events.js", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}", $"127.0.0.1:{third.Port}");
+        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+    }
+
+    [Fact]
     public void APersonSeesAllShardsAndTheirMoves()
     {
         Libraries.RequireInstalled();
@@ -58,7 +98,13 @@ public sealed class PageTests
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 
-    private static void Visit(string script, string httpSettings)
+    private static void WaitForInfo(NodeProcess node, string section, string text, int times)
+    {
+        using var client = node.Connect();
+        ClusterOfThree.Until(() => client.Call("INFO", section).Text.Split(text).Length > times, $"INFO {section} does not have '{text}' {times} times");
+    }
+
+    private static void Visit(string script, string httpSettings, params string[] arguments)
     {
         Libraries.RequireInstalled();
         using var directory = new TempDirectory("page");
@@ -66,7 +112,7 @@ public sealed class PageTests
         var settings = Path.Combine(directory.Path, "webdis.json");
         File.WriteAllText(settings, httpSettings);
         using var node = Nodes.Start(directory.Sub("one"), "--http", $"127.0.0.1:{port}", "--http-config", settings);
-        using var person = Libraries.Run(port, "node", script);
+        using var person = Libraries.Run(port, "node", script, arguments);
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 }

@@ -9,27 +9,34 @@ const { chromium } = require('playwright-core');
 exports.withBrowser = async (visit) => {
   const browser = await chromium.launch({
     executablePath: '/usr/bin/chromium',
-    args: ['--disable-gpu', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run'],
+    args: ['--disable-gpu', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run',
+      '--host-resolver-rules=MAP *.test 127.0.0.1', '--no-proxy-server'],
   });
   const problems = [];
-  await visit(async ({ expectsRefusals, ...options } = {}) => {
+  await visit(async ({ at = process.env.HTTP_URL, expectsRefusals, isOtherSite, ...options } = {}) => {
     const page = await browser.newPage(options);
-    const isExpected = (message) => expectsRefusals && /status of 40[03]/.test(message.text());
+    const isExpected = (message) => isOtherSite || (expectsRefusals && /status of 40[03]/.test(message.text()));
     page.on('pageerror', (problem) => problems.push(problem.message));
     page.on('console', (message) => message.type() === 'error' && !isExpected(message) && problems.push(message.text()));
     page.setDefaultTimeout(60_000);
-    await page.goto(process.env.HTTP_URL);
+    await page.goto(at);
     return page;
   });
   assert.deepEqual(problems, []);
   await browser.close();
 };
 
-// Opens the first key with the prefix, and waits for a text in its value.
-exports.showValue = async (page, prefix, text) => {
-  await page.getByLabel('Keys that begin with').fill(prefix);
+exports.search = async (page, pattern) => {
+  await page.getByLabel('Prefix or pattern').fill(pattern);
   await page.getByRole('button', { name: 'Show' }).click();
-  await page.locator('#keys li button').first().click();
+};
+
+exports.confirm = (page) => page.locator('#question-yes').click();
+
+// Opens the first key that the search finds, and waits for a text in its value.
+exports.showValue = async (page, pattern, text) => {
+  await exports.search(page, pattern);
+  await page.locator('#keys a').first().click();
   await page.locator('#value').getByText(text).first().waitFor();
 };
 

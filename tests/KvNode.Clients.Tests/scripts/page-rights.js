@@ -24,8 +24,8 @@ withBrowser(async (open) => {
   await page.locator('#indexes tr', { hasText: /mineready1 document/ }).waitFor();
   await page.locator('#indexes tr', { hasText: /otherYou may not see this index/ }).waitFor();
   await page.getByRole('button', { name: 'More keys' }).click();
-  await page.getByRole('button', { name: /other:0 no\saccess/ }).waitFor();
-  assert.equal(await page.locator('#keys li').count(), 31);
+  await page.getByRole('link', { name: /other:0 no\saccess/ }).waitFor();
+  await page.waitForFunction(() => document.querySelectorAll('#keys li').length === 31);
   await showValue(page, 'other:', 'You may not see this value');
   await showValue(page, 'mine:', '"n": 42');
   await page.close();

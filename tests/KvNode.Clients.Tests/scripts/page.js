@@ -20,9 +20,9 @@ async function visit(open) {
   assert.match(await page.locator('#charts').innerText(), /p50[^]*p99[^]*ms[^]*now/);
 
   // Keys by prefix, page by page, with the keyboard only.
-  await page.getByLabel('Keys that begin with').fill('user:');
+  await page.getByLabel('Prefix or pattern').fill('user:');
   await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: 'user:10 string' }).waitFor();
+  await page.getByRole('link', { name: 'user:10 string' }).waitFor();
   assert.equal(await page.locator('#keys li').count(), 20);
   await page.getByRole('button', { name: 'More keys' }).press('Enter');
   await page.waitForFunction(() => document.querySelectorAll('#keys li').length === 30);
@@ -35,12 +35,12 @@ async function visit(open) {
   await show('a set', 'member');
   await show('a zset', '2.5');
   await show('a stream', 'field: value');
-  await show('a[b]*', 'expires');
+  await show('a\\[b]\\*', 'expires');
 
   // Keys that are not UTF-8, on both sides of the end of a page. A byte order mark belongs to its key.
   await show('raw:', 'number 0');
   await page.getByRole('button', { name: 'More keys' }).click();
-  await page.getByRole('button', { name: 'raw:\\x98 string' }).click();
+  await page.getByRole('link', { name: 'raw:\\x98 string' }).click();
   await page.locator('#value').getByText('number 24').waitFor();
   assert.equal(await page.locator('#keys li').count(), 25);
   await show('\ufeffmarked', 'behind a mark');

@@ -12,6 +12,7 @@ let mayHaveName = true;
 
 const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || NOT_OVER_HTTP.test(reply.message));
 const forbiddenError = name => new Error(`${name} is not allowed over HTTP`);
+const refusedDatabaseError = database => new Error(`NOPERM the node refuses SELECT ${database}: it lacks that database, or you lack the permission`);
 const run = async (...commands) => decode(await runForBytes(...commands));
 const runOne = async (...command) => orThrow((await run(command))[0]);
 
@@ -53,12 +54,12 @@ async function runAllowed(commands) {
     return replies;
 }
 
-const post = (path, body, headers = {}) => fetch(location.origin + location.pathname + path, { method: "POST", headers, body });
+const post = (path, body, options) => fetch(location.origin + location.pathname + path, { method: "POST", body, ...options });
 const errorOf = async response => new Error((await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`);
 
 async function postPipeline(commands) {
     const body = JSON.stringify(commands.map(words => words.map(toBase64)));
-    const response = await post("pipeline?arguments=base64", body, { "Content-Type": "application/json", "Upstash-Encoding": "base64" });
+    const response = await post("pipeline?arguments=base64", body, { headers: { "Content-Type": "application/json", "Upstash-Encoding": "base64" } });
     if (!response.ok) {
         throw await errorOf(response);
     }
@@ -68,15 +69,16 @@ async function postPipeline(commands) {
 // The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
 const runIn = (database, ...commands) => database === "" ? runForBytes(...commands) : Promise.all(commands.map(command => postPath(database, command)));
 
-async function postPath(database, [name, ...words]) {
-    const response = await post("?strict=0", `${[database, name, ...words.map(toPercents)].join("/")}.raw`);
+async function postPath(database, [name, ...words], signal) {
+    const response = await post("?strict=0", `${[database, name, ...words.map(toPercents)].join("/")}.raw`, { signal });
     if (!response.ok) {
         return response.status === 403 ? forbiddenError(name) : errorOf(response);
     }
 
-    // Each refusal of SELECT has this text, and the page names only databases that exist.
+    // Each refusal of SELECT has this text. MOVE, COPY and SWAPDB have it for a database among their arguments.
     const reply = readResp(new Uint8Array(await response.arrayBuffer()));
-    return reply?.message === "ERR DB index is out of range" ? new Error(`NOPERM the node refuses SELECT ${database}`) : reply;
+    const isRefused = database !== "" && reply?.message === "ERR DB index is out of range" && !/^(MOVE|COPY|SWAPDB)$/i.test(name);
+    return isRefused ? refusedDatabaseError(database) : reply;
 }
 
 function readResp(reply) {
@@ -93,7 +95,7 @@ function readResp(reply) {
             case "-":
                 return new Error(line);
             case ":":
-                return number;
+                return Number.isSafeInteger(number) ? number : BigInt(line);
             case "*":
                 return number < 0 ? null : Array.from({ length: number }, next);
         }
@@ -110,7 +112,7 @@ const hex = octet => octet.toString(16).padStart(2, "0");
 const toBytes = word => typeof word === "string" ? new TextEncoder().encode(word) : word;
 const toBase64 = word => btoa(Array.from(toBytes(word), octet => String.fromCharCode(octet)).join(""));
 const toPercents = word => Array.from(toBytes(word), octet => `%${hex(octet)}`).join("");
-const fromPercents = text => fromLatin1(text.replace(/%(..)/g, (_, digits) => String.fromCharCode(parseInt(digits, 16))));
+const fromPercents = text => fromLatin1(text.replace(/%([\da-f]{2})/gi, (_, digits) => String.fromCharCode(parseInt(digits, 16))));
 
 function fromBase64(reply) {
     if (Array.isArray(reply)) {

@@ -94,3 +94,12 @@ function newPanel(parent, content = "") {
     parent.replaceChildren(panel);
     return panel;
 }
+
+function ask(text, yes) {
+    const question = element("question");
+    element("question-text").replaceChildren(...withAddresses(text));
+    element("question-yes").textContent = yes;
+    question.returnValue = "";
+    question.showModal();
+    return new Promise(answer => question.addEventListener("close", () => answer(question.returnValue === "yes"), { once: true }));
+}

@@ -2,76 +2,116 @@
 
 const PAGE_KEYS = 20;
 
-const escapePattern = text => text.replace(/[\\*?[\]]/g, "\\$&");
+// The most keys that one call of SCAN looks at.
+const SCAN_COUNT_MAX = 5000;
 
-// The choice appears when a database other than 0 has keys. An option stays, because somebody may have chosen it.
-function showDatabases(info) {
-    const choice = element("database");
-    const known = Array.from(choice.options, option => option.value).slice(1);
-    const numbers = new Set([...known, ...Object.keys(info).filter(name => /^db\d+$/.test(name)).map(name => name.slice(2))]);
-    if (numbers.size > known.length) {
-        const chosen = choice.value;
-        choice.replaceChildren(choice.options[0], ...[...numbers].sort((first, second) => first - second).map(number => new Option(`Database ${number}`, number)));
-        choice.value = chosen;
-        choice.hidden = numbers.size === 1 && numbers.has("0");
+// A text without *, ? and [ is a prefix, and its backslashes are ordinary characters. A pattern whose wildcards are all escaped is a prefix too.
+function readSearch(text) {
+    if (!/[*?[]/.test(text)) {
+        return { pattern: `${text.replaceAll("\\", "\\\\")}*`, isPrefix: true };
     }
+    const isPrefix = !/[*?[]/.test(text.replace(/\\./gs, ""));
+    return { pattern: isPrefix ? `${text}*` : text, isPrefix };
 }
 
 function showKeys() {
     const panel = newPanel(element("keys"));
-    showPages(panel, "the keys", keyPages(panel, element("database").value, element("prefix").value), "More keys");
+    showPages(panel, "the keys", keyPages(panel, chosenDatabase(), element("pattern").value), "More keys");
 }
 
-async function* keyPages(panel, database, prefix) {
+// A call of SCAN may find nothing, or more than a page. So the search goes on until it has more than a page or ends, and keeps the rest for the next page.
+async function* keyPages(panel, database, text) {
     const list = panel.appendChild(make("ul"));
-    for await (const [keys, hasMore] of findKeys(database, `${escapePattern(prefix)}*`)) {
-        if (keys.length > 0) {
-            const facts = decode(await runIn(database, ...keys.flatMap(key => [["TYPE", key], ["PTTL", key]])));
-            list.append(...keys.map((key, i) => keyItem(database, key, facts[2 * i], facts[2 * i + 1])));
+    const progress = panel.appendChild(make("p", "Searching …", { className: "soft" }));
+    const { pattern, isPrefix } = readSearch(text);
+    const batches = isPrefix ? listKeys(database, pattern) : scanKeys(database, pattern);
+    const found = [];
+    let hasEnded = false;
+    try {
+        // A newer search removes the panel, and that ends this one.
+        for (let room = PAGE_KEYS; panel.isConnected;) {
+            const keys = found.splice(0, room);
+            list.append(...await keyItems(database, keys));
+            room -= keys.length;
+            if (found.length > 0) {
+                progress.hidden = true;
+                yield;
+                progress.hidden = false;
+                room = PAGE_KEYS;
+            } else if (hasEnded) {
+                break;
+            } else {
+                const batch = await batches.next();
+                found.push(...batch.value);
+                hasEnded = batch.done;
+            }
         }
-        if (!hasMore) {
-            break;
-        }
-        yield;
+    } finally {
+        progress.remove();
     }
-    panel.append(note(list.childElementCount === 0, prefix ? "No key begins so." : "There are no keys.", "soft"));
+    panel.append(note(list.childElementCount === 0, noKeysText(text, isPrefix), "soft"));
 }
 
-// KEYS is in the ACL category @dangerous, so many users have only SCAN.
-async function* findKeys(database, pattern) {
+function noKeysText(text, isPrefix) {
+    if (text === "") {
+        return "There are no keys.";
+    }
+    return isPrefix ? "No key begins so." : "No key matches this pattern.";
+}
+
+// Both generators yield batches of keys, and return the last one. KEYS is in the ACL category @dangerous, so many users have only SCAN.
+async function* listKeys(database, pattern) {
     for (let pivot = []; ;) {
         const [reply] = await runIn(database, ["KEYS", pattern, ...pivot, "LIMIT", `${PAGE_KEYS + 1}`]);
         if (reply instanceof Error && pivot.length === 0 && (isDenied(reply) || reply.message.startsWith("ERR unknown command"))) {
             return yield* scanKeys(database, pattern);
         }
-        const keys = orThrow(reply).slice(0, PAGE_KEYS);
-        yield [keys, reply.length > PAGE_KEYS];
-        pivot = ["PIVOT", keys.at(-1)];
+        if (orThrow(reply).length <= PAGE_KEYS) {
+            return reply;
+        }
+        yield reply;
+        pivot = ["PIVOT", reply.at(-1)];
     }
 }
 
+// SCAN walks only the keys with the pattern's literal prefix. Unlike KEYS it does so in short calls, however rare the matches are.
 async function* scanKeys(database, pattern) {
-    for (let cursor = "0"; ;) {
-        const [reply] = await runIn(database, ["SCAN", cursor, "MATCH", pattern, "COUNT", `${PAGE_KEYS}`]);
+    let cursor = "0";
+    for (let size = PAGE_KEYS + 1; ;) {
+        const [reply] = await runIn(database, ["SCAN", cursor, "MATCH", pattern, "COUNT", `${size}`]);
         const [next, keys] = orThrow(reply);
         cursor = decode(next);
-        yield [keys, cursor !== "0"];
+        if (cursor === "0") {
+            return keys;
+        }
+        yield keys;
+        if (keys.length < PAGE_KEYS) {
+            size = Math.min(4 * size, SCAN_COUNT_MAX);
+        }
     }
+}
+
+async function keyItems(database, keys) {
+    if (keys.length === 0) {
+        return [];
+    }
+    const facts = decode(await runIn(database, ...keys.flatMap(key => [["TYPE", key], ["PTTL", key]])));
+    return keys.map((key, i) => keyItem(database, key, facts[2 * i], facts[2 * i + 1]));
 }
 
 function keyItem(database, key, type, left) {
     const facts = phrases(isDenied(type) && "no access", typeof type === "string" && typeName(type), left > 0 && `${span(left)} left`);
-    return make("li", make("button", [make("span", nameOf(key), { className: "mono" }), soft(facts)], { onclick: event => {
-        element("keys").querySelector("[aria-current]")?.removeAttribute("aria-current");
-        event.currentTarget.setAttribute("aria-current", "true");
-        showValue(database, key);
-    } }));
+    const anchor = make("a", [make("span", nameOf(key), { className: "mono" }), soft(facts)], { href: linkTo(database, key), onclick: followLink });
+    markIfOpen(anchor);
+    return make("li", anchor);
 }
 
-element("database").addEventListener("change", () => {
-    element("value").replaceChildren();
-    showKeys();
-});
+// The list keeps its other keys, so that a person can go on where they were.
+function dropKeyItem(database, key) {
+    const link = linkTo(database, key);
+    Array.from(element("keys").querySelectorAll("a")).find(anchor => anchor.hash === link)?.parentElement.remove();
+}
+
 element("find").addEventListener("submit", event => {
     event.preventDefault();
     showKeys();

@@ -51,9 +51,14 @@ function diskOf(member) {
     if (!member.disk_size) {
         return make("td", "not known", { className: "soft" });
     }
-    const full = 1 - member.disk_free / member.disk_size;
-    return make("td", make("div", [bar([["", full]]), phrases(`uses ${bytes(member.disk_used)}`, `${bytes(member.disk_free)} free`)],
-        { className: `gauge ${full > .9 ? "bad" : "first"}`, title: `The disk has ${bytes(member.disk_size)}, and is ${Math.round(100 * full)} % full.` }));
+    const [used, free, size] = [member.disk_used, member.disk_free, member.disk_size].map(Number);
+    const full = 1 - free / size;
+    const fullText = `${Math.round(100 * full)} % full`;
+    const isNearlyFull = full > .9;
+
+    // Other files may fill most of the disk. So the bar has only the two numbers beside it: the node's files, and the room that is left for them.
+    const parts = [bar([["", used / (used + free)]]), phrases(`uses ${bytes(used)}`, `${bytes(free)} free`, isNearlyFull && `disk ${fullText}`)];
+    return make("td", make("div", parts, { className: `gauge ${isNearlyFull ? "bad" : "first"}`, title: `The disk has ${bytes(size)}. With all other files it is ${fullText}.` }));
 }
 
 function showMembers(info, members) {
@@ -77,15 +82,6 @@ function showMembers(info, members) {
             diskOf(member),
             make("td", actions)]);
     }));
-}
-
-function ask(text, yes) {
-    const question = element("question");
-    element("question-text").replaceChildren(...withAddresses(text));
-    element("question-yes").textContent = yes;
-    question.returnValue = "";
-    question.showModal();
-    return new Promise(answer => question.addEventListener("close", () => answer(question.returnValue === "yes"), { once: true }));
 }
 
 async function act(text, yes, done, command) {

@@ -5,11 +5,21 @@ const SLOW_SHOWN = 5;
 const nowOf = info => info.server_time_usec / 1000 || Date.now();
 const ago = (info, unixMs) => `${span(Math.max(1000, nowOf(info) - unixMs))} ago`;
 
-// The archive's full backup if the node has --backup-to, else the newest on its own disk.
-function backupFacts(info, snapshots) {
+// A backup lies on the disk of the member that was asked for it. A silent member, or one of an earlier release, may have one that nobody knows of.
+function diskBackupFact(info, members) {
+    const [newest] = members.filter(member => member.last_backup_time > 0).sort((first, second) => second.last_backup_time - first.last_backup_time);
+    if (newest) {
+        const place = newest.id === info.raft_node_id ? "this node's disk" : `the disk of ${newest.addr}`;
+        return ["Last backup", `${ago(info, newest.last_backup_time * 1000)}, on ${place}`];
+    }
+    const unknown = members.filter(member => member.last_backup_time === undefined).map(member => member.addr);
+    return ["Last backup", unknown.length === 0 ? "none on any member's disk" : `not known for ${unknown.join(" and ")}, and none elsewhere`, "warn"];
+}
+
+// The archive's full backup if the node has --backup-to, else the newest on a member's disk.
+function backupFacts(info, members) {
     if (info.archive_enabled !== "1") {
-        const times = snapshots instanceof Error ? null : snapshots.map(fields => fieldsOf(fields).unix_ms);
-        return [["Last backup", !times ? "not known" : times.length > 0 ? `${ago(info, Math.max(...times))}, on this node's disk` : "none", times?.length === 0 ? "warn" : ""]];
+        return [diskBackupFact(info, members)];
     }
     const isLate = info.archive_age_ms < 0 || info.archive_age_ms > 60_000;
     const state = info.archive_age_ms < 0 ? "has nothing yet" : `complete until ${ago(info, nowOf(info) - info.archive_age_ms)}`;
@@ -32,7 +42,7 @@ function certificateFacts({ tls_certificate_days_left: days }) {
         : [["Certificate", days < 0 ? "has expired" : `expires in ${span(days * 86_400_000)}`, days < 0 ? "bad" : days < 14 ? "warn" : ""]];
 }
 
-function showFacts(info, snapshots) {
+function showFacts(info, members) {
     const keys = Object.entries(info).filter(([name]) => /^db\d+$/.test(name)).map(([, text]) => Number(readFields(text).keys));
     const facts = [
         ["Version", `${info.kvnode_version}, speaks Redis ${info.redis_version}`],
@@ -41,7 +51,7 @@ function showFacts(info, snapshots) {
         ["Clients", Number(info.connected_clients).toLocaleString("en")],
         ["Memory", bytes(info.used_memory_rss)],
         ["On disk", `${bytes(info.store_file_bytes)} of data, ${bytes(info.raft_log_bytes)} of log`],
-        ...backupFacts(info, snapshots),
+        ...backupFacts(info, members),
         ...scrubFacts(info),
         ...certificateFacts(info),
         ["A sync takes", `${duration(info.raft_log_sync_usec_avg)} on average, ${duration(info.raft_log_sync_usec_max)} at most`],

@@ -30,9 +30,14 @@ async function showValue(database, key) {
 
 async function* valuePages(panel, database, key) {
     const [name, left] = decode(await runIn(database, ["TYPE", key], ["PTTL", key]));
-    const type = types[orThrow(name)];
+    if (orThrow(name) === "none") {
+        panel.append(make("p", "There is no such key."));
+        return;
+    }
+    panel.prepend(deleteButton(panel, database, key));
+    const type = types[name];
     if (!type) {
-        panel.append(make("p", name === "none" ? "The key has gone." : `This page does not show values of type ${name}.`));
+        panel.append(make("p", `This page does not show values of type ${name}.`));
         return;
     }
 

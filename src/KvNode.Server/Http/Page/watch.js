@@ -8,10 +8,9 @@ async function look() {
     const patience = setTimeout(showSilence, PATIENCE_MS, `no reply for ${span(PATIENCE_MS)}`);
     try {
         const now = Date.now();
-        const [text, slow, timeline, snapshots] = await run(
-            ["INFO"], ["SLOWLOG", "GET", "64"], ["LATENCY", "TIMELINE", `${secondsLacking()}`], ["RAFT", "SNAPSHOT", "LIST"]);
+        const [text, slow, timeline] = await run(["INFO", "default", "events"], ["SLOWLOG", "GET", "64"], ["LATENCY", "TIMELINE", `${secondsLacking()}`]);
         const info = isDenied(text) ? {} : readInfo(orThrow(text));
-        showInfo(info, problem("the members, the feeds and this node's figures", text), snapshots);
+        showInfo(info, problem("the members, the events, the feeds and this node's figures", text));
         lookAtShards(info.shard_id);
         lookAtIndexes(info);
         showSlow(info, slow);
@@ -27,10 +26,11 @@ async function look() {
     }
 }
 
-function showInfo(info, denial, snapshots) {
+function showInfo(info, denial) {
     element("no-info").replaceChildren(denial);
     element("members-section").hidden = Boolean(denial);
     element("node-section").hidden = Boolean(denial);
+    element("events-section").hidden = Boolean(denial);
     showShardNotes(info);
     showFeeds(info);
     showDatabases(info);
@@ -42,7 +42,8 @@ function showInfo(info, denial, snapshots) {
     const members = readMembers(info);
     showState(info, members);
     showMembers(info, members);
-    showFacts(info, snapshots);
+    showFacts(info, members);
+    showEvents(info);
 }
 
 function showSilence(reason) {
@@ -57,5 +58,7 @@ async function watch() {
     setTimeout(watch, LOOK_MS);
 }
 
+// The sections above the keys grow with the first look, and would push a linked key out of sight.
 showKeys();
-watch();
+const opening = openLink();
+Promise.all([opening, watch()]).then(() => readLink() && element("value").scrollIntoView({ block: "center" }));

@@ -1,0 +1,138 @@
+// The console. Each line is one request with the user's own rights. Only a typed line runs: no link can fill the console.
+
+const ENTRIES_MAX = 100;
+
+const SUBSCRIBING = new Set(["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR"]);
+
+// A blocked pop would take its element later, maybe when nobody looks at the page. Each has a twin that answers at once.
+const BLOCKING = new Set(["BLPOP", "BRPOP", "BRPOPLPUSH", "BLMOVE", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP"]);
+
+// The lines stay in memory only, because one may have a password. The last one is the line that is being typed.
+const typedLines = [""];
+let recalled = 0;
+
+// Commands run one after the other, in the order in which they were typed.
+let lastCommand = Promise.resolve();
+
+const promptOf = database => database === "" ? ">" : `[${database}]>`;
+
+// Returns why the console does not send a command, or "". The words are texts in upper case.
+function objectionTo([name, ...words]) {
+    // The name goes into the request's path as it is, where a number is a database and a slash begins an argument.
+    if (!/^[\w.:-]+$/.test(name) || /^\d+$/.test(name)) {
+        return `ERR unknown command '${shorten(name)}'`;
+    }
+    if (SUBSCRIBING.has(name)) {
+        return `${name} never ends, and the console shows one reply. Use redis-cli.`;
+    }
+    if (BLOCKING.has(name)) {
+        return `${name} blocks, and the console does not wait. Use ${name.slice(1)}, or redis-cli.`;
+    }
+    if ((name === "XREAD" || name === "XREADGROUP") && hasBlockOption(words)) {
+        return `${name} blocks with BLOCK, and the console does not wait. Leave it out, or use redis-cli.`;
+    }
+    return "";
+}
+
+// A group, a consumer or a stream may have the name BLOCK too.
+function hasBlockOption(words) {
+    for (let i = 0; i < words.length && words[i] !== "STREAMS"; i += words[i] === "GROUP" ? 3 : 1) {
+        if (words[i] === "BLOCK") {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A request names its database, so SELECT only changes the page's choice. PING shows whether the node admits the user there.
+async function select(words, signal) {
+    if (words.length !== 2 || !/^\d{1,9}$/.test(words[1])) {
+        return new Error("ERR SELECT takes the number of a database");
+    }
+    const database = `${Number(words[1])}`;
+    const reply = await postPath(database, ["PING"], signal);
+    if (reply?.message === refusedDatabaseError(database).message) {
+        return reply;
+    }
+    closeLink();
+    chooseDatabase(database);
+    return "OK";
+}
+
+async function replyTo(words, upper, signal) {
+    const objection = objectionTo(upper);
+    if (objection) {
+        return new Error(objection);
+    }
+    if (upper[0] === "SELECT") {
+        return select(upper, signal);
+    }
+    const reply = await postPath(chosenDatabase(), [decode(words[0]), ...words.slice(1)], signal);
+    if (reply instanceof Error && NOT_OVER_HTTP.test(reply.message)) {
+        return new Error(`${reply.message}: it needs a connection of its own, or the settings for HTTP forbid it. Use redis-cli.`);
+    }
+    return reply;
+}
+
+async function runLine(line, entry) {
+    entry.firstChild.prepend(`${promptOf(chosenDatabase())} `);
+    const words = splitWords(line);
+    if (words === null) {
+        return showPages(entry, "the reply", replyPages(entry, "", new Error("Invalid argument(s): a quote is not closed, or no space follows it")));
+    }
+    const upper = words.map(word => decode(word).toUpperCase());
+    const request = new AbortController();
+    const waiting = entry.appendChild(make("p", [soft("Waiting … "), make("button", "Stop waiting", { onclick: () => request.abort() })], { className: "waiting" }));
+    showLastEntry();
+    const reply = await replyTo(words, upper, request.signal).catch(failure => {
+        const reason = request.signal.aborted ? "you stopped waiting" : failure.message;
+        return new Error(`No reply: ${reason}. The command may have run.`);
+    });
+    waiting.remove();
+    return showPages(entry, "the reply", replyPages(entry, upper.slice(0, 2).join(" "), reply));
+}
+
+// A long reply is shown from its beginning.
+function showLastEntry() {
+    element("transcript").scrollTop = element("transcript").lastChild.offsetTop;
+}
+
+function enter(line) {
+    const transcript = element("transcript");
+    const entry = transcript.appendChild(make("div", make("div", shorten(line, 1000), { className: "typed" })));
+    if (transcript.childElementCount > ENTRIES_MAX) {
+        transcript.firstChild.remove();
+    }
+    lastCommand = lastCommand.then(() => runLine(line, entry)).then(showLastEntry, reportError);
+}
+
+function remember(line) {
+    if (line !== typedLines.at(-2)) {
+        typedLines.splice(-1, 1, line, "");
+        typedLines.splice(0, typedLines.length - 1 - ENTRIES_MAX);
+    }
+    recalled = typedLines.length - 1;
+}
+
+element("command").addEventListener("keydown", event => {
+    const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+    if (step === undefined || typedLines[recalled + step] === undefined) {
+        return;
+    }
+    event.preventDefault();
+    if (recalled === typedLines.length - 1) {
+        typedLines[recalled] = event.currentTarget.value;
+    }
+    recalled += step;
+    event.currentTarget.value = typedLines[recalled];
+});
+
+element("console").addEventListener("submit", event => {
+    event.preventDefault();
+    const line = element("command").value;
+    element("command").value = "";
+    if (line.trim() !== "") {
+        remember(line);
+        enter(line);
+    }
+});

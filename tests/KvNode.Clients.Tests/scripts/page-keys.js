@@ -1,0 +1,115 @@
+'use strict';
+
+// A person finds keys by patterns, opens them by links, and deletes them.
+//   HTTP_URL=http://127.0.0.1:PORT node page-keys.js
+
+const assert = require('node:assert');
+const { confirm, search, send, showValue, withBrowser } = require('./browser');
+
+const MARKUP = '<i>x</i>';
+
+const names = (page) => page.locator('#keys li .mono').allTextContents();
+const value = (page, text) => page.locator('#value').getByText(text).first().waitFor();
+const hasCommand = (request, name) => request.postData()?.includes(`"${btoa(name)}"`);
+
+async function find(page, text) {
+  await search(page, text);
+  await page.getByText('Searching').waitFor({ state: 'hidden' });
+  return names(page);
+}
+
+async function patterns(page) {
+  await send('EVAL', "for i = 1000, 3999 do redis.call('MSET', 'user:' .. i, i, 'a:' .. i, i) end", 0);
+  await send('MSET', 'user:last', 1, 'cart[1]:x', 1, 'App\\Model', 1);
+  const scans = [];
+  page.on('request', (request) => hasCommand(request, 'SCAN') && scans.push(request));
+
+  // The keys before the literal prefix cost nothing.
+  const users = (size) => Array.from({ length: size }, (_, i) => `user:${1000 + i}`);
+  assert.deepEqual([await find(page, 'user:*'), scans.length], [users(20), 1]);
+  await page.getByRole('button', { name: 'More keys' }).click();
+  await page.getByRole('link', { name: 'user:1039' }).waitFor();
+  assert.deepEqual(await names(page), users(40));
+
+  assert.deepEqual(await find(page, 'user:[12]00?'), [...users(10), ...users(1010).slice(1000)]);
+  assert.equal(await page.getByRole('button', { name: 'More keys' }).count(), 0);
+  assert.deepEqual(await find(page, 'cart\\[1]'), ['cart[1]:x']);
+  assert.deepEqual(await find(page, 'App\\Mo'), ['App\\Model']);
+  assert.deepEqual(await find(page, '*nothing'), []);
+  await page.getByText('No key matches this pattern.').waitFor();
+
+  // The only match is the last key, and the page says nothing else while the scan is under way.
+  let calls = 0;
+  const held = new Promise((hold) => page.route(/pipeline/, (route) => hasCommand(route.request(), 'SCAN') && ++calls === 3 ? hold(route) : route.continue()));
+  await search(page, '*:last');
+  const route = await held;
+  assert.equal(await page.locator('#keys').innerText(), 'Searching …');
+  await route.continue();
+  await page.getByRole('link', { name: 'user:last' }).waitFor();
+  await page.unrouteAll({ behavior: 'wait' });
+}
+
+async function links(page, open) {
+  await send('EVAL', "redis.call('SELECT', 3) redis.call('SET', 'b\\255\\0 #&%41+/\"', 'binary') redis.call('SET', '', 'nameless')", 0);
+  await showValue(page, 'user:2345', '2345');
+  assert.equal(new URL(page.url()).hash, '#key=user:2345');
+  await page.getByLabel('Database', { exact: true }).selectOption('3');
+  await showValue(page, '', 'nameless');
+  await showValue(page, 'b', 'binary');
+  const link = await page.locator('#keys a').evaluate((anchor) => anchor.href);
+  assert.equal(page.url(), link);
+  await page.goBack();
+  await value(page, 'nameless');
+
+  const other = await open({ at: link });
+  await value(other, 'binary');
+  assert.equal(await other.getByLabel('Database', { exact: true }).inputValue(), '3');
+  await other.getByText('One member').waitFor();
+  await other.waitForFunction(() => document.querySelector('#value pre').getBoundingClientRect().bottom < innerHeight);
+
+  // A database that is no number would be a command in the request's path.
+  await other.goto(`${process.env.HTTP_URL}/#db=DEL&key=user:1000`);
+  await other.locator('#value').getByText('binary').waitFor({ state: 'detached' });
+  await other.goto(`${process.env.HTTP_URL}/#key=${MARKUP}`);
+  await value(other, 'There is no such key.');
+  assert.deepEqual([await other.locator('h3').textContent(), await other.locator('i').count(), await send('EXISTS', 'user:1000')], [MARKUP, 0, 1]);
+  await other.close();
+}
+
+async function deletion(page, open) {
+  const button = (at) => at.locator('#value').getByRole('button', { name: 'Delete' });
+  await showValue(page, 'b', 'binary');
+  await button(page).click();
+  await page.getByText(/Delete the key b\\xff\\x00 .* in database 3\?/).waitFor();
+  await confirm(page);
+  await value(page, 'The key is deleted.');
+  assert.deepEqual([await names(page), await send('EVAL', "redis.call('SELECT', 3) return redis.call('KEYS', '*')", 0)], [[], ['']]);
+
+  // The question's first button is Cancel, so a second Enter deletes nothing.
+  await send('SET', MARKUP, 'marked');
+  await page.getByLabel('Database', { exact: true }).selectOption('');
+  await showValue(page, '<', 'marked');
+  await button(page).press('Enter');
+  await page.getByText(`Delete the key ${MARKUP}?`).waitFor();
+  await page.keyboard.press('Enter');
+  await showValue(page, '<', 'marked');
+
+  await send('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read');
+  const reader = await open({ at: page.url(), extraHTTPHeaders: { Authorization: `Basic ${btoa('reader:secret')}` } });
+  await button(reader).click();
+  await confirm(reader);
+  await value(reader, /You may not delete this key.*'del'/);
+  assert.equal(await send('EXISTS', MARKUP), 1);
+
+  await button(page).click();
+  await confirm(page);
+  await value(page, 'The key is deleted.');
+  assert.deepEqual([await send('EXISTS', MARKUP), await page.locator('i').count()], [0, 0]);
+}
+
+withBrowser(async (open) => {
+  const page = await open();
+  for (const part of [patterns, links, deletion]) {
+    await part(page, open);
+  }
+});
