@@ -413,7 +413,6 @@ internal sealed class Node : IAsyncDisposable
         await steps.RunAsync(_compaction.Rounds.StopAsync);
         await steps.RunAsync(_scrub.StopAsync);
         await steps.RunAsync(_repair.Rounds.StopAsync);
-        await steps.RunAsync(_eventExchange.Rounds.StopAsync);
         _memory.Dispose();
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();

@@ -23,6 +23,7 @@ internal sealed class EventExchange
 
     public static MemberQuestion Question { get; } = new("cluster-events ", ArgumentShape.AtLeast(0), firstRelease: "1.4.0");
 
+    /// <summary>A round changes only memory, so the node's stop does not wait for it. A frozen member would delay the handover by two seconds.</summary>
     public Rounds Rounds { get; }
 
     public byte[] Answer(ReadOnlySpan<byte> argument)
