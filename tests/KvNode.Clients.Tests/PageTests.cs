@@ -18,11 +18,7 @@ public sealed class PageTests
     public void APersonTypesCommandsIntoTheConsole() => Visit("page-console.js", "{}");
 
     [Fact]
-    public void NoOtherSiteCanSendCommandsOrFrameThePage()
-    {
-        var port = Ports.Free();
-        Visit("page-sites.js", $$"""{"origins": ["http://friend.test:{{port}}"]}""", $"{port}");
-    }
+    public void NoOtherSiteCanSendCommandsOrFrameThePage() => Visit("page-sites.js", "{}", $"{Ports.Free()}");
 
     [Fact]
     public void APersonAtAFollowerSeesTheBackupAndTheEventsOfTheOthers()

@@ -1,7 +1,7 @@
 'use strict';
 
 // Pages of other sites cannot send the requests of the console and of the deletion, and cannot frame the page.
-// The browser maps all names under .test to 127.0.0.1. The node's settings trust the origin of friend.test.
+// The browser maps all names under .test to 127.0.0.1.
 //   HTTP_URL=http://127.0.0.1:PORT node page-sites.js PORT-FOR-THE-OTHER-SITES
 
 const assert = require('node:assert');
@@ -47,11 +47,14 @@ async function rebinding(open) {
   assert.deepEqual(await sendAsThePageDoes(page, rebound), [403, 403]);
 }
 
-// A frame would let a site lead a click to the button Delete. Even a trusted origin, whose request passes, gets none.
+// A frame would let a site lead a click to the button Delete. The node rejects a stranger's request. A request from its own origin passes,
+// so there only the page's policy refuses the frame.
 async function framing(open) {
-  const page = await open({ at: `http://friend.test:${port}`, isOtherSite: true });
-  await page.evaluate((src) => new Promise((onload) => document.body.append(Object.assign(document.createElement('iframe'), { src, onload }))), `${node}/#key=kept`);
-  assert.equal(await page.frames()[1].locator('#console').count(), 0);
+  for (const at of [`http://stranger.test:${port}`, `${node}/livez`]) {
+    const page = await open({ at, isOtherSite: true });
+    await page.evaluate((src) => new Promise((onload) => document.body.append(Object.assign(document.createElement('iframe'), { src, onload }))), `${node}/#key=kept`);
+    assert.equal(await page.frames()[1].locator('#console').count(), 0, at);
+  }
 }
 
 withBrowser(async (open) => {
