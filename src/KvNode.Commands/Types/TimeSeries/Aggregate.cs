@@ -20,22 +20,25 @@ internal enum Aggregator : byte
     VarP,
     VarS,
     Twa,
+    CountNan,
+    CountAll,
 }
 
 /// <summary>Divides time into buckets, and names the function of each.</summary>
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal readonly record struct Bucketing(Aggregator Kind, long Duration, long Alignment)
 {
-    private static readonly string[] Names = ["", "min", "max", "sum", "avg", "count", "first", "last", "range", "std.p", "std.s", "var.p", "var.s", "twa"];
+    private static readonly string[] Names =
+        ["", "min", "max", "sum", "avg", "count", "first", "last", "range", "std.p", "std.s", "var.p", "var.s", "twa", "countnan", "countall"];
 
-    public bool IsSound => Kind is > Aggregator.None and <= Aggregator.Twa && Duration > 0 && Alignment >= 0;
+    public bool IsSound => Kind is > Aggregator.None and <= Aggregator.CountAll && Duration > 0 && Alignment >= 0;
 
     public static string NameOf(Aggregator kind) => Names[(int)kind];
 
     /// <returns>None for any other word.</returns>
     public static Aggregator Parse(ReadOnlySpan<byte> word)
     {
-        var kind = Aggregator.Twa;
+        var kind = Aggregator.CountAll;
         while (kind > Aggregator.None && !Ascii.EqualsIgnoreCase(word, NameOf(kind)))
         {
             kind--;
@@ -62,6 +65,7 @@ internal readonly record struct Bucketing(Aggregator Kind, long Duration, long A
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal struct Aggregate
 {
+    /// <summary>The samples that count: NaNs for countNaN, all for countAll, and numbers for any other aggregator.</summary>
     public long Count;
 
     /// <summary>The sum, the minimum, the first value, or the area under the samples.</summary>
@@ -80,56 +84,45 @@ internal struct Aggregate
     public static Sample Between(Sample one, Sample other, long time) =>
         new(time, time == other.Time ? other.Value : one.Value + ((time - one.Time) * (other.Value - one.Value) / (other.Time - one.Time)));
 
+    public static bool IsCount(Aggregator kind) => kind is Aggregator.Count or Aggregator.CountNan or Aggregator.CountAll;
+
     public void Add(Aggregator kind, params ReadOnlySpan<Sample> samples)
     {
-        if (samples.IsEmpty)
-        {
-            return;
-        }
-
-        var (a, b) = (A, B);
         switch (kind)
         {
-            case Aggregator.Min or Aggregator.Max or Aggregator.Range:
-                (a, b) = Count == 0 ? (samples[0].Value, samples[0].Value) : (a, b);
+            case Aggregator.CountAll:
+                Count += samples.Length;
+                break;
+            case Aggregator.CountNan:
                 foreach (var sample in samples)
                 {
-                    (a, b) = (Math.Min(a, sample.Value), Math.Max(b, sample.Value));
+                    Count += sample.IsNumber ? 0 : 1;
                 }
 
+                break;
+            case Aggregator.Min or Aggregator.Max or Aggregator.Range:
+                AddExtremes(samples);
                 break;
             case Aggregator.First or Aggregator.Last:
-                (a, b) = (Count == 0 ? samples[0].Value : a, samples[^1].Value);
+                AddEnds(samples);
                 break;
             case Aggregator.Twa:
-                (FirstTime, LastTime) = Count == 0 ? (samples[0].Time, samples[0].Time) : (FirstTime, LastTime);
-                foreach (var sample in samples)
-                {
-                    a += (b + sample.Value) * Math.Abs((double)(sample.Time - LastTime)) / 2;
-                    (LastTime, b) = (sample.Time, sample.Value);
-                }
-
+                AddArea(samples);
                 break;
             default:
-                foreach (var sample in samples)
-                {
-                    a += sample.Value;
-                    b += sample.Value * sample.Value;
-                }
-
+                AddSums(samples);
                 break;
         }
 
-        // Processors differ in the bits of the NaN that they make, and a rule stores these bits.
-        A = double.IsNaN(a) ? double.NaN : a;
-        B = double.IsNaN(b) ? double.NaN : b;
-        Count += samples.Length;
+        // An overflow can make a NaN. Processors differ in its bits, and a rule stores these bits.
+        A = double.IsNaN(A) ? Sample.NaN : A;
+        B = double.IsNaN(B) ? Sample.NaN : B;
     }
 
     /// <param name="isReverse">The samples came from the newest to the oldest.</param>
     public readonly double Result(Aggregator kind, bool isReverse = false) => kind switch
     {
-        Aggregator.Count => Count,
+        _ when IsCount(kind) => Count,
         Aggregator.Sum => A,
         _ when Count == 0 => double.NaN,
         Aggregator.Min => A,
@@ -144,6 +137,71 @@ internal struct Aggregate
         Aggregator.StdS => Math.Sqrt(SampleVariance()),
         _ => FirstTime == LastTime ? B : A / Math.Abs((double)(LastTime - FirstTime)),
     };
+
+    private void AddExtremes(ReadOnlySpan<Sample> samples)
+    {
+        foreach (var sample in samples)
+        {
+            if (sample.IsNumber)
+            {
+                A = Count == 0 ? sample.Value : Math.Min(A, sample.Value);
+                B = Count == 0 ? sample.Value : Math.Max(B, sample.Value);
+                Count++;
+            }
+        }
+    }
+
+    private void AddEnds(ReadOnlySpan<Sample> samples)
+    {
+        foreach (var sample in samples)
+        {
+            if (sample.IsNumber)
+            {
+                A = Count == 0 ? sample.Value : A;
+                B = sample.Value;
+                Count++;
+            }
+        }
+    }
+
+    private void AddArea(ReadOnlySpan<Sample> samples)
+    {
+        foreach (var sample in samples)
+        {
+            if (!sample.IsNumber)
+            {
+                continue;
+            }
+
+            if (Count == 0)
+            {
+                FirstTime = sample.Time;
+                LastTime = sample.Time;
+            }
+
+            A += (B + sample.Value) * Math.Abs((double)(sample.Time - LastTime)) / 2;
+            LastTime = sample.Time;
+            B = sample.Value;
+            Count++;
+        }
+    }
+
+    /// <summary>The sums are locals, so that the loop keeps them in registers.</summary>
+    private void AddSums(ReadOnlySpan<Sample> samples)
+    {
+        var (sum, squares, count) = (A, B, Count);
+        foreach (var sample in samples)
+        {
+            if (sample.IsNumber)
+            {
+                sum += sample.Value;
+                squares += sample.Value * sample.Value;
+                count++;
+            }
+        }
+
+        (A, B, Count) = (sum, squares, count);
+    }
 
     /// <summary>The terms have Redis's order, so the last digits agree. Rounding can make the difference negative.</summary>
     private readonly double Variance() => Math.Max(0, (B - (2 * A * A / Count) + (A / Count * (A / Count) * Count)) / Count);

@@ -7,6 +7,7 @@ namespace KvNode.Commands.Types.TimeSeries;
 
 /// <summary>Runs the rules of a series. The bucket of the newest sample is open, and its running result is a part of the rule. The destination has
 /// one sample for each earlier bucket. So a rule works also if the source's retention is shorter than a bucket.</summary>
+/// <remarks>A weighted average runs on to the next number. So a rule with twa does not see NaNs, and its open bucket is that of the newest number.</remarks>
 internal static class Compaction
 {
     /// <summary>The destination names the source, and this shard may write it.</summary>
@@ -43,7 +44,7 @@ internal static class Compaction
     }
 
     /// <summary>Gives each rule a sample that is newer than all others.</summary>
-    public static void Append(ref SeriesValue series, Sample sample, Sample? previous) => Run(ref series, (sample, previous), changed: null);
+    public static void Append(ref SeriesValue series, Sample sample) => Run(ref series, sample, changed: null);
 
     /// <summary>Computes the buckets anew whose samples have changed within a range. No sample is left between its first and its last bucket.</summary>
     public static void Refresh(ref SeriesValue series, long from, long to)
@@ -85,7 +86,7 @@ internal static class Compaction
     private static Sample? ResultOf(in RuleState rule) =>
         rule.Open.Count > 0 && rule.Open.Result(rule.Buckets.Kind) is var value && double.IsFinite(value) ? new Sample(Math.Max(0, rule.Start), value + 0.0) : null;
 
-    private static void Run(ref SeriesValue series, (Sample Sample, Sample? Previous) appended, (long From, long To)? changed)
+    private static void Run(ref SeriesValue series, Sample appended, (long From, long To)? changed)
     {
         var stored = series.Links;
         var room = ArrayPool<byte>.Shared.Rent(stored.Length);
@@ -100,7 +101,7 @@ internal static class Compaction
                 {
                     Refresh(ref series, ref rule, rules.Destination, from, to);
                 }
-                else if (Advance(ref rule, appended.Sample, appended.Previous) is { } closed)
+                else if (Advance(ref rule, appended) is { } closed)
                 {
                     Store(series.View, series.Key, rules.Destination, closed);
                 }
@@ -117,24 +118,30 @@ internal static class Compaction
     }
 
     /// <returns>The result of the bucket that the sample closes.</returns>
-    private static Sample? Advance(ref RuleState rule, Sample sample, Sample? previous)
+    private static Sample? Advance(ref RuleState rule, Sample sample)
     {
         var kind = rule.Buckets.Kind;
+        var isWeighted = kind == Aggregator.Twa;
+        if (isWeighted && !sample.IsNumber)
+        {
+            return null;
+        }
+
         var start = rule.Buckets.StartOf(sample.Time);
         Sample? closed = null;
         if (rule.Open.Count > 0 && start != rule.Start)
         {
-            var neighbor = kind == Aggregator.Twa ? previous : null;
-            if (neighbor is { } last)
+            var previous = new Sample(rule.Open.LastTime, rule.Open.B);
+            if (isWeighted)
             {
-                rule.Open.Add(kind, Aggregate.Between(last, sample, rule.Buckets.EndOf(rule.Start)));
+                rule.Open.Add(kind, Aggregate.Between(previous, sample, rule.Buckets.EndOf(rule.Start)));
             }
 
             closed = ResultOf(rule);
             rule.Open = default;
-            if (neighbor is { } before)
+            if (isWeighted)
             {
-                rule.Open.Add(kind, Aggregate.Between(before, sample, start));
+                rule.Open.Add(kind, Aggregate.Between(previous, sample, start));
             }
         }
 
@@ -152,9 +159,22 @@ internal static class Compaction
         var starts = new SortedSet<long> { first, last };
         if (buckets.Kind == Aggregator.Twa)
         {
+            if (!series.Head.Last.IsNumber && series.NearestNumber(long.MaxValue, isBefore: true) is { } newest)
+            {
+                open = buckets.StartOf(newest.Time);
+            }
+
             // The line to a neighbor is a part of that neighbor's bucket too.
-            _ = starts.Add(buckets.StartOf(series.Nearest(from - 1, isBefore: true)?.Time ?? from));
-            _ = starts.Add(buckets.StartOf(to == long.MaxValue ? to : series.Nearest(to + 1, isBefore: false)?.Time ?? to));
+            var before = series.NearestNumber(from - 1, isBefore: true);
+            var after = to == long.MaxValue ? null : series.NearestNumber(to + 1, isBefore: false);
+            _ = starts.Add(buckets.StartOf(before?.Time ?? from));
+            _ = starts.Add(buckets.StartOf(after?.Time ?? to));
+
+            // NaNs have pushed the numbers of the open bucket beyond the retention, so only the rule still has their result.
+            if (rule.Start < open && rule.Open.LastTime < series.Head.Cutoff && ResultOf(rule) is { } pending)
+            {
+                Store(series.View, series.Key, destination, pending);
+            }
         }
 
         if (last >= open)
@@ -187,23 +207,29 @@ internal static class Compaction
     {
         var result = default(Aggregate);
         var isWeighted = buckets.Kind == Aggregator.Twa;
-        var before = isWeighted && start > 0 ? series.Nearest(start - 1, isBefore: true) : null;
-        var last = default(Sample);
+        if (isWeighted)
+        {
+            if (series.NearestNumber(start, isBefore: false) is not { } first || first.Time > buckets.LastOf(start))
+            {
+                return result;
+            }
+
+            if (start > 0 && series.NearestNumber(start - 1, isBefore: true) is { } before)
+            {
+                result.Add(buckets.Kind, Aggregate.Between(before, first, start));
+            }
+        }
+
         using (var samples = series.Scan(start, buckets.LastOf(start)))
         {
             while (samples.Next() is { Count: > 0 } some)
             {
-                if (result.Count == 0 && before is { } neighbor)
-                {
-                    result.Add(buckets.Kind, Aggregate.Between(neighbor, some[0], start));
-                }
-
                 result.Add(buckets.Kind, some.AsSpan());
-                last = some[^1];
             }
         }
 
-        if (isWeighted && result.Count > 0 && last.Time < series.Head.Last.Time && series.Nearest(last.Time + 1, isBefore: false) is { } after)
+        var last = new Sample(result.LastTime, result.B);
+        if (isWeighted && last.Time < series.Head.Last.Time && series.NearestNumber(last.Time + 1, isBefore: false) is { } after)
         {
             result.Add(buckets.Kind, Aggregate.Between(last, after, buckets.EndOf(start)));
         }

@@ -4,9 +4,18 @@ using System.Runtime.InteropServices;
 
 namespace KvNode.Commands.Types.TimeSeries;
 
-/// <summary>A stored sample has a time from 0 on, and a finite value.</summary>
+/// <summary>A stored sample has a time from 0 on, and a value that is finite or <see cref="NaN"/>.</summary>
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct Sample(long Time, double Value);
+internal readonly record struct Sample(long Time, double Value)
+{
+    /// <summary>PERSISTED. The only NaN that a series stores, with the bits of C's NAN.</summary>
+    public static double NaN => BitConverter.UInt64BitsToDouble(0x7FF8_0000_0000_0000);
+
+    public bool IsNumber => !double.IsNaN(Value);
+
+    /// <summary>Gives all values with the same text the same bits: a minus zero becomes zero, and any NaN becomes <see cref="NaN"/>.</summary>
+    public static double Normalize(double value) => double.IsNaN(value) ? NaN : value + 0.0;
+}
 
 /// <summary>Compresses samples, each against the one before. A copy of this state is all that an append needs.</summary>
 /// <remarks>Most metrics are decimals with few digits, whose bits look random. So the coder counts them in units of their last digit, and a gauge that
@@ -83,7 +92,7 @@ internal struct SampleCoder
         var at = 1;
         var interval = sample.Time - _time;
         var width = PutSigned(interval - _interval, target, ref at);
-        var code = sample.Value == _value ? 0 : PutValue(sample.Value, target, ref at);
+        var code = IsLastValue(sample.Value) ? 0 : PutValue(sample.Value, target, ref at);
         target[0] = (byte)(width | (code << 3));
         (_time, _interval, _value) = (sample.Time, interval, sample.Value);
         return at;
@@ -119,6 +128,9 @@ internal struct SampleCoder
         units = Math.Abs(scaled) < UnitsMax ? (long)scaled : 0;
         return units / Tens[decimals] == value;
     }
+
+    /// <summary>Compares bits, because a NaN is not equal to itself.</summary>
+    private readonly bool IsLastValue(double value) => BitConverter.DoubleToUInt64Bits(value) == BitConverter.DoubleToUInt64Bits(_value);
 
     private int PutValue(double value, Span<byte> target, ref int at)
     {

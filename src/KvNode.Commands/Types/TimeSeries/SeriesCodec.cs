@@ -8,7 +8,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.TimeSeries;
 
-/// <summary>A series as RedisTimeSeries saves it. Version 8 is that of Redis 8.0; 6 and 7 are older, from RedisTimeSeries 1.8 on.</summary>
+/// <summary>A series as RedisTimeSeries saves it. Version 8 is that of Redis 8.0, and 9 that of Redis 8.6; 6 and 7 are older, from RedisTimeSeries 1.8 on.</summary>
 /// <remarks>PERSISTED by Redis, in <see cref="ModuleParts"/>. A file has the links of a series, and a DUMP has none.
 /// <code>
 /// key | retention | chunk size | 1: plain chunks, 2: compressed | last time | last value | count | policy | has a source | [source]
@@ -20,7 +20,7 @@ internal sealed class SeriesCodec : IRdbCodec
     private const string Damaged = "its parts do not fit each other";
 
     public IReadOnlyList<RdbEncoding> Encodings { get; } =
-        [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [.. ((int[])[Version, 7, 6]).Select(static version => ModuleParts.IdOf("TSDB-TYPE", version))] }];
+        [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [IdOf(Version), IdOf(RedisRule.VersionWithNan), IdOf(7), IdOf(6)] }];
 
     public int Level => ClusterLevel.Fifth;
 
@@ -79,12 +79,14 @@ internal sealed class SeriesCodec : IRdbCodec
         return digest.GetCurrentHashAsUInt128();
     }
 
+    private static ulong IdOf(int version) => ModuleParts.IdOf("TSDB-TYPE", version);
+
     private static void Append(WriteView db, byte[] key, Sample[] samples)
     {
         using var series = db.Series(key);
         foreach (var sample in samples)
         {
-            series.Append(sample with { Value = sample.Value + 0.0 });
+            series.Append(sample);
         }
     }
 
@@ -108,13 +110,14 @@ internal sealed class SeriesCodec : IRdbCodec
             foreach (var some in samples.Chunk(4096))
             {
                 meter.Compute(8L * some.Length);
-                foreach (var sample in some)
+                foreach (ref var sample in some.AsSpan())
                 {
-                    if (sample.Time <= last || !double.IsFinite(sample.Value))
+                    if (sample.Time <= last || double.IsInfinity(sample.Value))
                     {
-                        return sample.Time <= last ? "its samples are not in the order of their times" : "it has a sample that is no finite number";
+                        return sample.Time <= last ? "its samples are not in the order of their times" : "it has a sample that is infinite";
                     }
 
+                    sample = sample with { Value = Sample.Normalize(sample.Value) };
                     last = sample.Time;
                 }
 
@@ -173,11 +176,15 @@ internal sealed class SeriesCodec : IRdbCodec
         return isSound && !reader.IsWrong ? null : Damaged;
     }
 
-    private void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, SeriesLinks links, Action? step)
+    private static void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, SeriesLinks links, Action? step)
     {
         var series = db.Series(key);
         var (head, options) = (series.Head, series.Options);
-        RdbWriter.WriteNumber(to, Encodings[0].ModuleIds[0]);
+
+        // Redis 8.0 refuses a later version, so only a series with a rule that it lacks gets one.
+        var hasLaterRule = links.Rules.Exists(static rule => rule.State.Buckets.Kind is Aggregator.CountNan or Aggregator.CountAll);
+        var version = hasLaterRule ? RedisRule.VersionWithNan : Version;
+        RdbWriter.WriteNumber(to, IdOf(version));
         ModuleParts.WriteText(to, key);
         ModuleParts.WriteNumber(to, head.Retention);
         ModuleParts.WriteNumber(to, options.ChunkBytes);
@@ -205,7 +212,7 @@ internal sealed class SeriesCodec : IRdbCodec
         foreach (var (destination, rule) in links.Rules)
         {
             ModuleParts.WriteText(to, destination);
-            RedisRule.Write(to, rule);
+            RedisRule.Write(to, rule, version);
         }
 
         // Each block becomes a chunk. An empty series has one chunk in Redis too.

@@ -32,12 +32,24 @@ internal static class SeriesRows
 
     public static bool TryParseTime(ReadOnlySpan<byte> word, out long time) => CommandNumbers.TryParse(word, out time) && time >= 0;
 
-    /// <summary>A minus zero becomes zero, because its text is the same.</summary>
+    /// <summary>Reads a finite number. A minus zero becomes zero, because its text is the same.</summary>
     public static bool TryParseValue(ReadOnlySpan<byte> word, out double value)
     {
         var isNumber = RespDouble.TryParse(word, out value);
         value += 0.0;
         return isNumber && double.IsFinite(value);
+    }
+
+    /// <summary>Reads a finite number, or <c>nan</c> in any case and with any sign.</summary>
+    public static bool TryParseSampleValue(ReadOnlySpan<byte> word, out double value)
+    {
+        if (TryParseValue(word, out value))
+        {
+            return true;
+        }
+
+        value = Sample.NaN;
+        return Ascii.EqualsIgnoreCase(word is [(byte)'+' or (byte)'-', .. var rest] ? rest : word, "nan"u8);
     }
 
     /// <summary>Reads the two ends of a range, of which the first may be <c>-</c> and the second <c>+</c>.</summary>

@@ -51,8 +51,23 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
     public readonly SeriesOptions Options => MemoryMarshal.TryRead<SeriesOptions>(Setting(OptionsName), out var options) ? options : SeriesOptions.Default;
 
     /// <summary>The number of blocks, with the open one.</summary>
-    public long Blocks => _items.Items - (Labels.IsEmpty ? 0 : 1) - (Links.IsEmpty ? 0 : 1) - (Setting(OptionsName).IsEmpty ? 0 : 1)
-        + (Head.Count > 0 && Head.OpenBytes == 0 ? 1 : 0);
+    public long Blocks
+    {
+        get
+        {
+            var blocks = _items.Items;
+            foreach (var name in (ReadOnlySpan<byte>)[LabelsName, LinksName, OptionsName])
+            {
+                if (!Setting(name).IsEmpty)
+                {
+                    blocks--;
+                }
+            }
+
+            var isOnlyInHead = Head.Count > 0 && Head.OpenBytes == 0;
+            return isOnlyInHead ? blocks + 1 : blocks;
+        }
+    }
 
     public static long TimeOf(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name);
 
@@ -102,6 +117,24 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
     {
         using var samples = isBefore ? Scan(0, time, isReverse: true) : Scan(time, long.MaxValue);
         return samples.Next() is [var first, ..] ? first : null;
+    }
+
+    /// <summary>As <see cref="Nearest"/>, but it passes over NaNs.</summary>
+    public Sample? NearestNumber(long time, bool isBefore)
+    {
+        using var samples = isBefore ? Scan(0, time, isReverse: true) : Scan(time, long.MaxValue);
+        while (samples.Next() is { Count: > 0 } run)
+        {
+            foreach (var sample in run)
+            {
+                if (sample.IsNumber)
+                {
+                    return sample;
+                }
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Adds a sample that is newer than all others.</summary>

@@ -98,6 +98,6 @@ internal static class SeriesWords
     {
         Span<byte> text = stackalloc byte[ShortDouble.BytesMax];
         command.Bulk(sample.Time);
-        command.Bulk(text[..ShortDouble.Write(sample.Value, text)]);
+        command.Bulk(sample.IsNumber ? text[..ShortDouble.Write(sample.Value, text)] : "nan"u8);
     }
 }

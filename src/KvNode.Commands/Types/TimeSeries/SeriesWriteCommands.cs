@@ -37,32 +37,54 @@ internal static class SeriesWriteCommands
     {
         var settings = default(SeriesSettings);
         var series = cx.Db.Series(cx.Args[1]);
-        if (settings.TryParse(cx.Args, from: 2, cx.Reply) && ((!series.Exists && !series.IsWrongType) || cx.Reply.Refuse("ERR TSDB: key already exists"u8)))
+        if (!settings.TryParse(cx.Args, from: 2, cx.Reply))
+        {
+            return;
+        }
+
+        if (series.Exists || series.IsWrongType)
+        {
+            cx.Reply.Error("ERR TSDB: key already exists"u8);
+            return;
+        }
+
+        settings.Apply(ref series);
+        cx.Reply.Ok();
+    }
+
+    private static void Alter(ref WriteContext cx)
+    {
+        if (cx.Args.Count == 4 && Ascii.EqualsIgnoreCase(cx.Args[2], "LINKS"u8))
+        {
+            AlterLinks(ref cx);
+            return;
+        }
+
+        var settings = default(SeriesSettings);
+        var series = cx.Db.Series(cx.Args[1]);
+        if (settings.TryParse(cx.Args, from: 2, cx.Reply) && SeriesRows.IsThere(series, cx.Reply))
         {
             settings.Apply(ref series);
             cx.Reply.Ok();
         }
     }
 
-    private static void Alter(ref WriteContext cx)
+    private static void AlterLinks(ref WriteContext cx)
     {
-        var settings = default(SeriesSettings);
-        var series = cx.Db.Series(cx.Args[1]);
-        if (cx.Args.Count == 4 && Ascii.EqualsIgnoreCase(cx.Args[2], "LINKS"u8))
+        if (!SeriesRows.IsThere(cx.Db.Series(cx.Args[1]), cx.Reply))
         {
-            var links = SeriesLinks.Parse(cx.Args[3]);
-            var isSound = links.IsSound() && cx.Args[3].SequenceEqual(links.Encode());
-            if (SeriesRows.IsThere(series, cx.Reply) && (isSound || cx.Reply.Refuse("ERR TSDB: Couldn't parse LINKS"u8)))
-            {
-                Link(cx.Db, cx.Args[1], links);
-                cx.Reply.Ok();
-            }
+            return;
         }
-        else if (settings.TryParse(cx.Args, from: 2, cx.Reply) && SeriesRows.IsThere(series, cx.Reply))
+
+        var links = SeriesLinks.Parse(cx.Args[3]);
+        if (!links.IsSound() || !cx.Args[3].SequenceEqual(links.Encode()))
         {
-            settings.Apply(ref series);
-            cx.Reply.Ok();
+            cx.Reply.Error("ERR TSDB: Couldn't parse LINKS"u8);
+            return;
         }
+
+        Link(cx.Db, cx.Args[1], links);
+        cx.Reply.Ok();
     }
 
     /// <summary>Gives a series that exists other links, and tells replicas.</summary>
@@ -89,7 +111,7 @@ internal static class SeriesWriteCommands
     private static ReadOnlySpan<byte> ParseSample(CommandArgs args, int at, long nowMs, out Sample sample)
     {
         var error = ParseTime(args[at], nowMs, out var time);
-        var isValue = SeriesRows.TryParseValue(args[at + 1], out var value);
+        var isValue = SeriesRows.TryParseSampleValue(args[at + 1], out var value);
         sample = new Sample(time, value);
         return isValue ? error : SeriesRows.InvalidValue;
     }
@@ -103,8 +125,13 @@ internal static class SeriesWriteCommands
             return true;
         }
 
+        if (series.IsWrongType)
+        {
+            return reply.Refuse(NoSeries);
+        }
+
         var settings = default(SeriesSettings);
-        if (series.IsWrongType ? !reply.Refuse(NoSeries) : !settings.TryParse(args, from, reply))
+        if (!settings.TryParse(args, from, reply))
         {
             return false;
         }
@@ -173,13 +200,17 @@ internal static class SeriesWriteCommands
         var error = ParseTime(at == 0 ? "*"u8 : SeriesSettings.Word(cx.Args, at), cx.WallMs, out var time);
         var series = cx.Db.Series(cx.Args[1]);
         var last = series.Head.Last;
-        if (!SeriesRows.TryParseValue(cx.Args[2], out var amount) || !double.IsFinite(last.Value + (sign * amount)))
+        if (!SeriesRows.TryParseValue(cx.Args[2], out var amount) || double.IsInfinity(last.Value + (sign * amount)))
         {
             cx.Reply.Error("ERR TSDB: invalid increase/decrease value"u8);
         }
         else if (!error.IsEmpty || time < last.Time)
         {
             cx.Reply.Error(error.IsEmpty ? "TSDB: timestamp must be equal to or higher than the maximum existing timestamp"u8 : error);
+        }
+        else if (!last.IsNumber)
+        {
+            cx.Reply.Error("ERR TSDB: cannot increment/decrement NaN value"u8);
         }
         else if (TryProvide(cx.Args, OptionsAt, cx.Reply, ref series))
         {
@@ -215,42 +246,72 @@ internal static class SeriesWriteCommands
 
     private static void CreateRule(ref WriteContext cx)
     {
+        var (db, reply) = (cx.Db, cx.Reply);
         var args = cx.Args;
-        var reply = cx.Reply;
+        if (!TryParseRule(args, reply, out var buckets))
+        {
+            return;
+        }
+
+        if (!SeriesRows.IsThere(db.Series(args[1]), reply) || !SeriesRows.IsThere(db.Series(args[2]), reply))
+        {
+            return;
+        }
+
+        var source = Compaction.LiveLinks(db, args[1]);
+        var destination = Compaction.LiveLinks(db, args[2]);
+        if (ConflictOf(source, destination) is { IsEmpty: false } error)
+        {
+            reply.Error(error);
+            return;
+        }
+
+        source.Rules.Add((args[2].ToArray(), new RuleState { Buckets = buckets }));
+        destination.Source = args[1].ToArray();
+        SeriesWords.WriteRule(db.Series(args[1]).Changes, args[1], args[2], buckets);
+        Link(db, args[1], source);
+        Link(db, args[2], destination);
+        reply.Ok();
+    }
+
+    /// <returns>False after the error has been written.</returns>
+    private static bool TryParseRule(CommandArgs args, RespWriter reply, out Bucketing buckets)
+    {
+        buckets = default;
         if (args.Count > 7 || !Ascii.EqualsIgnoreCase(args[3], "AGGREGATION"u8))
         {
-            _ = RespError.WrongArity(reply, args[0]);
-            return;
+            return RespError.WrongArity(reply, args[0]);
+        }
+
+        if (!SeriesRows.TryParseBuckets(args, 4, reply, out buckets))
+        {
+            return false;
         }
 
         var alignment = 0L;
-        var isRight = SeriesRows.TryParseBuckets(args, 4, reply, out var buckets)
-            && (args.Count == 6 || SeriesRows.TryParseTime(args[6], out alignment) || reply.Refuse("ERR TSDB: Couldn't parse alignTimestamp"u8))
-            && (!args[1].SequenceEqual(args[2]) || reply.Refuse("ERR TSDB: the source key and destination key should be different"u8))
-            && SeriesRows.IsThere(cx.Db.Series(args[1]), reply) && SeriesRows.IsThere(cx.Db.Series(args[2]), reply);
-        if (!isRight)
+        if (args.Count == 7 && !SeriesRows.TryParseTime(args[6], out alignment))
         {
-            return;
+            return reply.Refuse("ERR TSDB: Couldn't parse alignTimestamp"u8);
         }
 
-        var source = Compaction.LiveLinks(cx.Db, args[1]);
-        var destination = Compaction.LiveLinks(cx.Db, args[2]);
-        isRight = (source.Source is null || reply.Refuse("ERR TSDB: the source key already has a source rule"u8))
-            && (destination.Rules.Count == 0 || reply.Refuse("ERR TSDB: the destination key already has a dst rule"u8))
-            && (destination.Source is null || reply.Refuse("ERR TSDB: the destination key already has a src rule"u8))
-            && (source.Rules.Count < CommandLimits.SeriesRulesMax
-                || reply.Refuse(RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8)));
-        if (isRight)
+        if (args[1].SequenceEqual(args[2]))
         {
-            buckets = buckets with { Alignment = alignment };
-            source.Rules.Add((args[2].ToArray(), new RuleState { Buckets = buckets }));
-            destination.Source = args[1].ToArray();
-            SeriesWords.WriteRule(cx.Db.Series(args[1]).Changes, args[1], args[2], buckets);
-            Link(cx.Db, args[1], source);
-            Link(cx.Db, args[2], destination);
-            reply.Ok();
+            return reply.Refuse("ERR TSDB: the source key and destination key should be different"u8);
         }
+
+        buckets = buckets with { Alignment = alignment };
+        return true;
     }
+
+    /// <returns>The error; empty when a new rule may link the two series.</returns>
+    private static ReadOnlySpan<byte> ConflictOf(SeriesLinks source, SeriesLinks destination) => (source, destination) switch
+    {
+        ({ Source: not null }, _) => "ERR TSDB: the source key already has a source rule"u8,
+        (_, { Rules.Count: > 0 }) => "ERR TSDB: the destination key already has a dst rule"u8,
+        (_, { Source: not null }) => "ERR TSDB: the destination key already has a src rule"u8,
+        ({ Rules.Count: >= CommandLimits.SeriesRulesMax }, _) => RespError.Compose("ERR TSDB: a series has at most "u8, CommandLimits.SeriesRulesMax, " rules"u8),
+        _ => default,
+    };
 
     private static void DeleteRule(ref WriteContext cx)
     {

@@ -34,7 +34,7 @@ internal static class SeriesWrites
         SeriesWords.WriteAdd(series.Changes, series.Key, sample, policy);
         if (head.Has(SeriesFlags.HasRules))
         {
-            Compaction.Append(ref series, sample, head.Count > 0 ? head.Last : null);
+            Compaction.Append(ref series, sample);
         }
 
         return default;
@@ -88,6 +88,7 @@ internal static class SeriesWrites
         _ = series.Remove(0, series.Head.Cutoff - 1, CommandLimits.SeriesTrimBlocksMax);
     }
 
+    /// <summary>A NaN is close to no value, so IGNORE drops neither a NaN nor the sample behind one.</summary>
     private static bool IsClose(in SeriesHead head, SeriesOptions options, Sample sample) => head.Count > 0 && sample.Time >= head.Last.Time
         && sample.Time - head.Last.Time <= options.IgnoredTime && Math.Abs(sample.Value - head.Last.Value) <= options.IgnoredValue;
 
@@ -108,22 +109,17 @@ internal static class SeriesWrites
         var known = sample.Time == series.Head.Last.Time ? series.Head.Last : series.Nearest(sample.Time, isBefore: false);
         if (known is var (time, old) && time == sample.Time)
         {
-            if (policy <= DuplicatePolicy.Block)
+            var isMixed = double.IsNaN(old) != double.IsNaN(value);
+            if (policy <= DuplicatePolicy.Block || (isMixed && policy is DuplicatePolicy.Min or DuplicatePolicy.Max or DuplicatePolicy.Sum))
             {
-                return "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode"u8;
+                return "ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, "u8
+                    + "or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM"u8;
             }
 
-            value = policy switch
-            {
-                DuplicatePolicy.First => old,
-                DuplicatePolicy.Min => Math.Min(old, value),
-                DuplicatePolicy.Max => Math.Max(old, value),
-                DuplicatePolicy.Sum => old + value,
-                _ => value,
-            };
+            value = Merge(old, value, policy);
         }
 
-        if (!double.IsFinite(value))
+        if (double.IsInfinity(value))
         {
             return SeriesRows.InvalidValue;
         }
@@ -133,4 +129,16 @@ internal static class SeriesWrites
         Compaction.Refresh(ref series, sample.Time, sample.Time);
         return default;
     }
+
+    /// <summary>A number wins over a NaN, whichever came first.</summary>
+    private static double Merge(double old, double value, DuplicatePolicy policy) => policy switch
+    {
+        _ when double.IsNaN(old) => value,
+        _ when double.IsNaN(value) => old,
+        DuplicatePolicy.First => old,
+        DuplicatePolicy.Min => Math.Min(old, value),
+        DuplicatePolicy.Max => Math.Max(old, value),
+        DuplicatePolicy.Sum => old + value,
+        _ => value,
+    };
 }
