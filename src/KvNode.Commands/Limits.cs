@@ -352,6 +352,9 @@ internal static class CommandLimits
     /// <summary>The buckets of one series in a range with EMPTY.</summary>
     public const int SeriesEmptyBucketsMax = 10_000_000;
 
+    /// <summary>The aggregators of one series in a query, as in Redis.</summary>
+    public const int SeriesAggregatorsMax = 16;
+
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 

@@ -13,7 +13,7 @@ internal static class ManySeriesCommands
 {
     private const string Labels = "[WITHLABELS] [SELECTED_LABELS label [label ...]]";
     private const string Filter = "<FILTER filter [filter ...]>";
-    private const string Ranges = $"from to {SeriesReadCommands.RangeOptions} {Labels} {Filter} [GROUPBY label reduce reducer]";
+    private const string Ranges = $"from to {SeriesReadCommands.RangeOptions} [EXCLUDEEMPTY] {Labels} {Filter} [GROUPBY label reduce reducer]";
 
     // The memory of one time in a group: its aggregate in a table that doubles, and its result.
     private const int GroupedTimeBytes = 192;
@@ -61,8 +61,18 @@ internal static class ManySeriesCommands
     {
         var query = new SeriesQuery();
         var (db, reply) = (cx.Db, cx.Reply);
-        if (!query.TryParseOptions(cx.Args, 1, reply) || !(query.Filters is not null || RespError.WrongArity(reply, cx.Args[0]))
-            || LabelFilter.Find(db, query.Filters!, reply) is not { } keys)
+        if (!query.TryParseOptions(cx.Args, 1, reply))
+        {
+            return null;
+        }
+
+        if (query.Filters is null)
+        {
+            _ = RespError.WrongArity(reply, cx.Args[0]);
+            return null;
+        }
+
+        if (LabelFilter.Find(db, query.Filters, reply) is not { } keys)
         {
             return null;
         }
@@ -80,8 +90,18 @@ internal static class ManySeriesCommands
     {
         var query = new SeriesQuery { IsReverse = isReverse };
         var (db, reply) = (cx.Db, cx.Reply);
-        if (!query.TryParseRange(cx.Args, 1, reply) || !(query.Filters is not null || reply.Refuse("ERR TSDB: missing FILTER argument"u8))
-            || LabelFilter.Find(db, query.Filters!, reply) is not { } keys)
+        if (!query.TryParseRange(cx.Args, 1, reply))
+        {
+            return null;
+        }
+
+        if (query.Filters is null)
+        {
+            reply.Error("ERR TSDB: missing FILTER argument"u8);
+            return null;
+        }
+
+        if (LabelFilter.Find(db, query.Filters, reply) is not { } keys)
         {
             return null;
         }
@@ -90,6 +110,11 @@ internal static class ManySeriesCommands
         {
             reply.Error(SeriesReadCommands.TooManyBuckets);
             return null;
+        }
+
+        if (query.ExcludesEmpty)
+        {
+            _ = keys.RemoveAll(key => !new RangeWalk(db, key, query).Results().Any());
         }
 
         if (query.GroupLabel is null)
@@ -116,8 +141,8 @@ internal static class ManySeriesCommands
         {
             SeriesRows.BeginEntry(reply, key, parts: reply.Protocol == 3 ? 3 : 2);
             WriteLabels(reply, query, db.Series(key).Labels);
-            WriteFact(reply, "aggregators"u8, query.Buckets.IsSound ? [NameOf(query.Buckets.Kind)] : []);
-            using var samples = SeriesReadCommands.BeginSamples(reply, new RangeWalk(db, key, query).Results());
+            WriteFact(reply, "aggregators"u8, Array.ConvertAll(query.AggregatorsOf(0), NameOf));
+            using var samples = RangeReply.Begin(reply, new RangeWalk(db, key, query).Results());
             do
             {
                 yield return default;
@@ -139,19 +164,25 @@ internal static class ManySeriesCommands
                 continue;
             }
 
-            var group = groups.TryGetValue(value, out var known) ? known : groups[value] = new Group([], []);
-            db.Meter.Hold(known is null ? GroupedTimeBytes + value.Length : 0);
-            group.Sources.Add(key);
-            foreach (var sample in new RangeWalk(db, key, query).Results())
+            if (!groups.TryGetValue(value, out var group))
             {
-                ref var aggregate = ref CollectionsMarshal.GetValueRefOrAddDefault(group.Times, sample.Time, out var exists);
-                if (!double.IsNaN(sample.Value))
+                group = new Group([], []);
+                groups[value] = group;
+                db.Meter.Hold(GroupedTimeBytes + value.Length);
+            }
+
+            group.Sources.Add(key);
+            foreach (var (time, values) in new RangeWalk(db, key, query).Results())
+            {
+                ref var aggregate = ref CollectionsMarshal.GetValueRefOrAddDefault(group.Times, time, out var exists);
+                aggregate.Add(query.Reducer, new Sample(time, values[0]));
+                if (!exists)
                 {
-                    aggregate.Add(query.Reducer, sample);
+                    db.Meter.Hold(GroupedTimeBytes);
+                    bytesMax -= GroupedTimeBytes;
                 }
 
-                db.Meter.Hold(exists ? 0 : GroupedTimeBytes);
-                if ((bytesMax -= exists ? 0 : GroupedTimeBytes) < 0)
+                if (bytesMax < 0)
                 {
                     return null;
                 }
@@ -174,7 +205,8 @@ internal static class ManySeriesCommands
             foreach (var time in (query.IsReverse ? group.Times.Keys.OrderDescending() : group.Times.Keys.Order()).Take(count))
             {
                 var aggregate = group.Times[time];
-                SeriesRows.WriteSample(reply, new Sample(time, aggregate.Count == 0 && query.Reducer != Aggregator.Count ? double.NaN : aggregate.Result(query.Reducer)));
+                var hasValue = aggregate.Count > 0 || Aggregate.IsCount(query.Reducer);
+                SeriesRows.WriteSample(reply, new Sample(time, hasValue ? aggregate.Result(query.Reducer) : Sample.NaN));
                 yield return default;
             }
         }

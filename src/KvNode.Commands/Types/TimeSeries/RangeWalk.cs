@@ -2,16 +2,36 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.TimeSeries;
 
+/// <summary>A sample, or a bucket with one value for each aggregator.</summary>
+/// <param name="Values">Valid until the walk gives its next result.</param>
+internal readonly record struct RangeResult(long Time, double[] Values);
+
 /// <summary>Gives the results of a query for one series, in the query's direction: the samples that pass its filters, or one for each bucket.</summary>
-/// <remarks>It holds one block at a time. "Before" and "after" mean the direction of the walk.</remarks>
-internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
+/// <remarks>It holds one block at a time, and gives each run of samples to all aggregators. "Before" and "after" mean the direction of the walk.
+/// A bucket in which no aggregator counts a sample is empty, as one with only NaNs is for avg. The neighbors of a bucket are numbers, never NaNs.</remarks>
+/// <param name="keyNumber">The position of the key among those of the command.</param>
+internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, int keyNumber = 0)
 {
-    // The work of one result, which an empty bucket has too.
+    // The work of one value of a result, which an empty bucket has too.
     private const int ResultSteps = 8;
 
-    private Aggregate _bucket;
+    private readonly Aggregator[] _kinds = query.AggregatorsOf(keyNumber);
 
-    private Aggregator Kind => query.Buckets.Kind;
+    // The bucket in hand, for each aggregator. It may have samples of which none counts.
+    private Aggregate[] _bucket = [];
+    private bool _hasSamples;
+    private bool _hasCounted;
+    private double[] _values = [];
+
+    // The first number behind the last run of NaNs that the walk has met, or none. So the walk looks ahead once for each such run.
+    private Sample? _ahead;
+    private bool _hasLookedAhead;
+
+    /// <summary>The number of values in each result.</summary>
+    public int Width => Math.Max(1, _kinds.Length);
+
+    /// <summary>A result may depend on the numbers around its bucket. Among several aggregators, last may have to answer for a bucket of NaNs.</summary>
+    private bool NeedsNeighbors => query.WantsEmpty || Has(Aggregator.Twa) || (Has(Aggregator.Last) && _kinds.Length > 1);
 
     /// <summary>EMPTY would make more buckets than a reply may have.</summary>
     public bool HasTooManyBuckets()
@@ -26,13 +46,15 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
         return (Math.Min(query.To, last.Time) - Math.Max(query.From, first.Time)) / query.Buckets.Duration >= CommandLimits.SeriesEmptyBucketsMax;
     }
 
-    public IEnumerable<Sample> Results()
+    /// <summary>One enumeration at a time.</summary>
+    public IEnumerable<RangeResult> Results()
     {
+        _values = new double[Width];
         var left = query.Count;
-        foreach (var result in Kind == Aggregator.None ? Runs().SelectMany(static run => run) : Buckets())
+        foreach (var time in _kinds.Length == 0 ? Samples() : Buckets())
         {
-            db.Meter.Compute(ResultSteps);
-            yield return result;
+            db.Meter.Compute(ResultSteps * _values.Length);
+            yield return new RangeResult(time, _values);
             if (--left == 0)
             {
                 break;
@@ -40,16 +62,31 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
         }
     }
 
-    private IEnumerable<ArraySegment<Sample>> Runs()
+    private bool Has(Aggregator kind) => Array.IndexOf(_kinds, kind) >= 0;
+
+    /// <returns>The time of each sample, whose value is then in hand.</returns>
+    private IEnumerable<long> Samples()
     {
-        var latest = Latest() is { } open && open.Time >= query.From && open.Time <= query.To ? Filter(new[] { open }) : ArraySegment<Sample>.Empty;
+        foreach (var run in Runs(query.From, query.To))
+        {
+            foreach (var sample in run)
+            {
+                _values[0] = sample.Value;
+                yield return sample.Time;
+            }
+        }
+    }
+
+    private IEnumerable<ArraySegment<Sample>> Runs(long first, long last)
+    {
+        var latest = Latest() is { } open && open.Time >= first && open.Time <= last ? Filter(new[] { open }) : ArraySegment<Sample>.Empty;
         if (query.IsReverse)
         {
             yield return latest;
         }
 
         // Each listed time is a range of its own, so the samples between two of them cost nothing.
-        var ranges = query.Times?.Distinct().Where(time => time >= query.From && time <= query.To).Select(static time => (time, time)) ?? [(query.From, query.To)];
+        var ranges = query.Times?.Distinct().Where(time => time >= first && time <= last).Select(static time => (time, time)) ?? [(first, last)];
         foreach (var (from, to) in query.IsReverse ? ranges.Reverse() : ranges)
         {
             using var samples = Scan(from, to);
@@ -80,11 +117,12 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
             return run;
         }
 
-        var (min, max) = query.Values ?? (double.MinValue, double.MaxValue);
         var count = 0;
         foreach (var sample in run)
         {
-            if (sample.Value >= min && sample.Value <= max && (query.Times is null || Array.BinarySearch(query.Times, sample.Time) >= 0))
+            // A NaN is within no bounds.
+            var isWithin = query.Values is not var (min, max) || (sample.Value >= min && sample.Value <= max);
+            if (isWithin && (query.Times is null || Array.BinarySearch(query.Times, sample.Time) >= 0))
             {
                 run[count++] = sample;
             }
@@ -93,52 +131,102 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
         return run[..count];
     }
 
-    /// <summary>The nearest sample outside the range, if the query depends on it.</summary>
+    /// <summary>The nearest number outside the range, if the query depends on it.</summary>
     private Sample? Outside(bool isEarlier)
     {
-        if ((Kind != Aggregator.Twa && !query.WantsEmpty) || query.From > query.To || (!isEarlier && query.To == long.MaxValue))
+        if (!NeedsNeighbors || query.From > query.To || (!isEarlier && query.To == long.MaxValue))
         {
             return null;
         }
 
-        return db.Series(key).Nearest(isEarlier ? query.From - 1 : query.To + 1, isEarlier);
+        return db.Series(key).NearestNumber(isEarlier ? query.From - 1 : query.To + 1, isEarlier);
     }
 
-    private IEnumerable<Sample> Buckets()
+    /// <summary>The first number from a sample of the walk on, if the query depends on it.</summary>
+    private Sample? NumberFrom(Sample sample)
+    {
+        if (sample.IsNumber)
+        {
+            return sample;
+        }
+
+        var isPassed = _ahead is { } known && (query.IsReverse ? known.Time > sample.Time : known.Time < sample.Time);
+        if (NeedsNeighbors && (!_hasLookedAhead || isPassed))
+        {
+            _hasLookedAhead = true;
+            var rest = query.IsReverse ? Runs(query.From, sample.Time) : Runs(sample.Time, query.To);
+            _ahead = FirstNumberOf(rest) ?? Outside(isEarlier: query.IsReverse);
+        }
+
+        return _ahead;
+    }
+
+    private static Sample? FirstNumberOf(IEnumerable<ArraySegment<Sample>> runs)
+    {
+        foreach (var sample in runs.SelectMany(static run => run))
+        {
+            if (sample.IsNumber)
+            {
+                return sample;
+            }
+        }
+
+        return null;
+    }
+
+    private static Sample? LastNumberOf(ReadOnlySpan<Sample> samples)
+    {
+        for (var at = samples.Length - 1; at >= 0; at--)
+        {
+            if (samples[at].IsNumber)
+            {
+                return samples[at];
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>The time of each bucket, whose values are then in hand.</returns>
+    private IEnumerable<long> Buckets()
     {
         var buckets = query.Buckets;
-        var previous = Outside(isEarlier: !query.IsReverse);
+        var before = Outside(isEarlier: !query.IsReverse);
 
         // The bucket that has samples in hand. Before the first sample it is the one before the range, which may not be a time.
         Int128 start = buckets.StartOf(query.IsReverse ? query.To : query.From);
         Int128 step = query.IsReverse ? -buckets.Duration : buckets.Duration;
         start -= step;
-        _bucket = default;
-        foreach (var run in Runs())
+        _bucket = new Aggregate[_kinds.Length];
+        _hasLookedAhead = false;
+        ClearBucket();
+        foreach (var run in Runs(query.From, query.To))
         {
             for (var at = 0; at < run.Count;)
             {
                 var next = buckets.StartOf(run[at].Time);
                 if (next != start)
                 {
-                    foreach (var result in Close(start, step, next, previous, run[at]))
+                    var after = NumberFrom(run[at]);
+                    foreach (var time in Close(start, step, next, before, after))
                     {
-                        yield return result;
+                        yield return time;
                     }
 
                     start = next;
-                    AddEdge(next, previous, run[at], isEntry: true);
+                    AddEdge(next, before, after, isEntry: true);
                 }
 
-                at += AddRun(run.AsSpan(at), next);
-                previous = run[at - 1];
+                var count = AddRun(run.AsSpan(at), next);
+                before = LastNumberOf(run.AsSpan(at, count)) ?? before;
+                at += count;
             }
         }
 
         var end = buckets.StartOf(query.IsReverse ? query.From : query.To) + step;
-        foreach (var result in Close(start, step, end, previous, Outside(isEarlier: query.IsReverse)))
+        foreach (var time in Close(start, step, end, before, Outside(isEarlier: query.IsReverse)))
         {
-            yield return result;
+            yield return time;
         }
     }
 
@@ -152,20 +240,29 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
             count++;
         }
 
-        _bucket.Add(Kind, run[..count]);
+        // The price of a block includes one aggregator.
+        db.Meter.Compute((long)count * (_kinds.Length - 1));
+        _hasSamples = true;
+        for (var i = 0; i < _kinds.Length; i++)
+        {
+            var counted = _bucket[i].Count;
+            _bucket[i].Add(_kinds[i], run[..count]);
+            _hasCounted |= _bucket[i].Count > counted;
+        }
+
         return count;
     }
 
-    /// <summary>Ends the bucket in hand, and gives the empty ones between it and the next. These need a sample on both sides.</summary>
-    private IEnumerable<Sample> Close(Int128 start, Int128 step, Int128 next, Sample? before, Sample? after)
+    /// <summary>Ends the bucket in hand, and gives those without samples between it and the next. These need a number on both sides.</summary>
+    private IEnumerable<long> Close(Int128 start, Int128 step, Int128 next, Sample? before, Sample? after)
     {
-        if (_bucket.Count > 0)
+        if (_hasCounted || (_hasSamples && query.WantsEmpty))
         {
-            AddEdge((long)start, before, after, isEntry: false);
-            yield return TakeResult((long)start);
+            yield return Finish((long)start, before, after);
         }
 
-        if (!query.WantsEmpty || before is not { } one || after is not { } other)
+        ClearBucket();
+        if (!query.WantsEmpty || before is null || after is null)
         {
             yield break;
         }
@@ -173,31 +270,47 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query)
         for (start += step; start != next; start += step)
         {
             AddEdge((long)start, before, after, isEntry: true);
-            AddEdge((long)start, before, after, isEntry: false);
-            if (Kind == Aggregator.Last)
-            {
-                _bucket.Add(Kind, query.IsReverse ? other : one);
-            }
-
-            yield return TakeResult((long)start);
+            yield return Finish((long)start, before, after);
+            ClearBucket();
         }
     }
 
-    /// <summary>A weighted average runs to the edge of its bucket, or of the range, on the line between the samples around that edge.</summary>
+    /// <summary>A weighted average runs to the edge of its bucket, or of the range, on the line between the numbers around that edge.</summary>
     private void AddEdge(long start, Sample? before, Sample? after, bool isEntry)
     {
-        if (Kind == Aggregator.Twa && before is { } one && after is { } other)
+        for (var i = 0; i < _kinds.Length; i++)
         {
-            var time = isEntry == query.IsReverse ? Math.Min(query.Buckets.EndOf(start), query.To) : Math.Max(start, query.From);
-            _bucket.Add(Kind, query.IsReverse ? Aggregate.Between(other, one, time) : Aggregate.Between(one, other, time));
+            if (_kinds[i] == Aggregator.Twa && before is { } one && after is { } other)
+            {
+                var time = isEntry == query.IsReverse ? Math.Min(query.Buckets.EndOf(start), query.To) : Math.Max(start, query.From);
+                _bucket[i].Add(Aggregator.Twa, query.IsReverse ? Aggregate.Between(other, one, time) : Aggregate.Between(one, other, time));
+            }
         }
     }
 
-    private Sample TakeResult(long start)
+    /// <summary>Computes the values of the bucket in hand. Without a number of its own, last repeats the one from before the bucket's time.</summary>
+    /// <returns>The time that the reply has for it.</returns>
+    private long Finish(long start, Sample? before, Sample? after)
     {
-        var time = (long)Int128.Min((Int128)Math.Max(0, start) + query.BucketOffset, long.MaxValue);
-        var result = new Sample(time, _bucket.Result(Kind, query.IsReverse));
-        _bucket = default;
-        return result;
+        AddEdge(start, before, after, isEntry: false);
+        var earlier = query.IsReverse ? after : before;
+        for (var i = 0; i < _kinds.Length; i++)
+        {
+            if (_kinds[i] == Aggregator.Last && _bucket[i].Count == 0 && earlier is { } repeated)
+            {
+                _bucket[i].Add(Aggregator.Last, repeated);
+            }
+
+            _values[i] = _bucket[i].Result(_kinds[i], query.IsReverse);
+        }
+
+        return (long)Int128.Min((Int128)Math.Max(0, start) + query.BucketOffset, long.MaxValue);
+    }
+
+    private void ClearBucket()
+    {
+        Array.Clear(_bucket);
+        _hasSamples = false;
+        _hasCounted = false;
     }
 }

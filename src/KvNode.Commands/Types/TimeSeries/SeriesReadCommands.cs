@@ -10,10 +10,7 @@ namespace KvNode.Commands.Types.TimeSeries;
 internal static class SeriesReadCommands
 {
     public const string RangeOptions = "[LATEST] [FILTER_BY_TS timestamp [timestamp ...]] [FILTER_BY_VALUE min max] [COUNT count] [ALIGN align] "
-        + "[AGGREGATION aggregator duration] [BUCKETTIMESTAMP place] [EMPTY]";
-
-    // A reply begins with its length. A longer one than this is counted first, and computed again while it leaves.
-    private const int KeptResultsMax = 16 * 1024;
+        + "[AGGREGATION aggregators duration] [BUCKETTIMESTAMP place] [EMPTY]";
 
     // The estimates of a sample with its part of the reply, and of a block.
     private const int SampleCost = 32;
@@ -42,33 +39,12 @@ internal static class SeriesReadCommands
     public static Sample? Newest(KeyspaceView db, ReadOnlySpan<byte> key, bool wantsLatest)
     {
         var series = db.Series(key);
-        return (wantsLatest ? Compaction.Latest(ref series) : null) ?? (series.Head.Count > 0 ? series.Head.Last : null);
-    }
-
-    /// <summary>Writes the number of results, and returns the steps that write these.</summary>
-    public static IEnumerator<Pause> BeginSamples(RespWriter reply, IEnumerable<Sample> results)
-    {
-        var kept = new List<Sample>();
-        var count = 0L;
-        foreach (var result in results)
+        if (wantsLatest && Compaction.Latest(ref series) is { } latest)
         {
-            if (count++ < KeptResultsMax)
-            {
-                kept.Add(result);
-            }
+            return latest;
         }
 
-        reply.ArrayHeader(count);
-        return WriteSamples(reply, count > KeptResultsMax ? results : kept);
-    }
-
-    private static IEnumerator<Pause> WriteSamples(RespWriter reply, IEnumerable<Sample> samples)
-    {
-        foreach (var sample in samples)
-        {
-            SeriesRows.WriteSample(reply, sample);
-            yield return default;
-        }
+        return series.Head.Count > 0 ? series.Head.Last : null;
     }
 
     private static ReadCommand RangeRow(string name, string summary, bool isReverse) =>
@@ -129,24 +105,48 @@ internal static class SeriesReadCommands
         }
 
         var walk = new RangeWalk(cx.Db, cx.Args[1].ToArray(), query);
-        return !walk.HasTooManyBuckets() || cx.Reply.Refuse(TooManyBuckets) ? BeginSamples(cx.Reply, walk.Results()) : null;
+        if (walk.HasTooManyBuckets())
+        {
+            cx.Reply.Error(TooManyBuckets);
+            return null;
+        }
+
+        return RangeReply.Begin(cx.Reply, walk.Results());
     }
 
     private static void Get(ref ReadContext cx)
     {
-        var wantsLatest = cx.Args.Count == 3;
-        var isRight = (cx.Args.Count <= 3 || RespError.WrongArity(cx.Reply, cx.Args[0])) && IsThere(ref cx)
-            && (!wantsLatest || Ascii.EqualsIgnoreCase(cx.Args[2], "LATEST"u8) || cx.Reply.Refuse("ERR TSDB: wrong 3rd argument"u8));
-        if (isRight)
+        if (cx.Args.Count > 3)
         {
-            SeriesRows.WriteSample(cx.Reply, Newest(cx.Db, cx.Args[1], wantsLatest));
+            _ = RespError.WrongArity(cx.Reply, cx.Args[0]);
+            return;
         }
+
+        if (!IsThere(ref cx))
+        {
+            return;
+        }
+
+        var wantsLatest = cx.Args.Count == 3;
+        if (wantsLatest && !Ascii.EqualsIgnoreCase(cx.Args[2], "LATEST"u8))
+        {
+            cx.Reply.Error("ERR TSDB: wrong 3rd argument"u8);
+            return;
+        }
+
+        SeriesRows.WriteSample(cx.Reply, Newest(cx.Db, cx.Args[1], wantsLatest));
     }
 
     private static void Describe(ref ReadContext cx)
     {
         var reply = cx.Reply;
-        if (!(cx.Args.Count <= 3 || RespError.WrongArity(reply, cx.Args[0])) || !IsThere(ref cx))
+        if (cx.Args.Count > 3)
+        {
+            _ = RespError.WrongArity(reply, cx.Args[0]);
+            return;
+        }
+
+        if (!IsThere(ref cx))
         {
             return;
         }

@@ -56,34 +56,66 @@ internal static class SeriesRows
     public static bool TryParseRange(CommandArgs args, int at, RespWriter reply, out long from, out long to)
     {
         (from, to) = (0, long.MaxValue);
-        return (args[at] is [(byte)'-'] || TryParseTime(args[at], out from) || reply.Refuse("ERR TSDB: wrong fromTimestamp"u8))
-            && (args[at + 1] is [(byte)'+'] || TryParseTime(args[at + 1], out to) || reply.Refuse("ERR TSDB: wrong toTimestamp"u8));
+        if (args[at] is not [(byte)'-'] && !TryParseTime(args[at], out from))
+        {
+            return reply.Refuse("ERR TSDB: wrong fromTimestamp"u8);
+        }
+
+        if (args[at + 1] is not [(byte)'+'] && !TryParseTime(args[at + 1], out to))
+        {
+            return reply.Refuse("ERR TSDB: wrong toTimestamp"u8);
+        }
+
+        return true;
     }
 
-    /// <summary>Reads an aggregator and the duration of its buckets.</summary>
-    public static bool TryParseBuckets(CommandArgs args, int at, RespWriter reply, out Bucketing buckets)
+    /// <summary>Reads the duration of buckets.</summary>
+    public static bool TryParseDuration(CommandArgs args, int at, RespWriter reply, out long duration)
     {
-        buckets = default;
-        if (at + 1 >= args.Count || !CommandNumbers.TryParse(args[at + 1], out var duration))
+        if (!CommandNumbers.TryParse(SeriesSettings.Word(args, at), out duration))
         {
             return reply.Refuse("ERR TSDB: Couldn't parse AGGREGATION"u8);
         }
 
-        buckets = new Bucketing(Bucketing.Parse(args[at]), duration, Alignment: 0);
-        return buckets.IsSound
-            || reply.Refuse(buckets.Kind == Aggregator.None ? "ERR TSDB: Unknown aggregation type"u8 : "ERR TSDB: bucketDuration must be greater than zero"u8);
+        return duration > 0 || reply.Refuse("ERR TSDB: bucketDuration must be greater than zero"u8);
+    }
+
+    /// <summary>Reads a list such as <c>min,max</c>.</summary>
+    public static bool TryParseAggregators(ReadOnlySpan<byte> word, RespWriter reply, out Aggregator[] kinds)
+    {
+        kinds = [];
+        foreach (var range in word.Split((byte)','))
+        {
+            var kind = Bucketing.Parse(word[range]);
+            if (kind == Aggregator.None)
+            {
+                return reply.Refuse(word[range].IsEmpty ? "ERR TSDB: Empty aggregation type in list"u8 : "ERR TSDB: Unknown aggregation type"u8);
+            }
+
+            if (kinds.Length == CommandLimits.SeriesAggregatorsMax)
+            {
+                return reply.Refuse("ERR TSDB: Too many aggregation types"u8);
+            }
+
+            kinds = [.. kinds, kind];
+        }
+
+        return true;
     }
 
     /// <summary>Writes a sample, or an empty array for none.</summary>
     public static void WriteSample(RespWriter reply, Sample? sample)
     {
         reply.ArrayHeader(sample is null ? 0 : 2);
-        if (sample is not var (time, value))
+        if (sample is var (time, value))
         {
-            return;
+            reply.Integer(time);
+            WriteValue(reply, value);
         }
+    }
 
-        reply.Integer(time);
+    public static void WriteValue(RespWriter reply, double value)
+    {
         Span<byte> room = stackalloc byte[ShortDouble.BytesMax];
         var text = room[..ShortDouble.Write(value, room)];
         if (reply.Protocol == 3)

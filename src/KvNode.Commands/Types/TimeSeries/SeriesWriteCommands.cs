@@ -283,9 +283,14 @@ internal static class SeriesWriteCommands
             return RespError.WrongArity(reply, args[0]);
         }
 
-        if (!SeriesRows.TryParseBuckets(args, 4, reply, out buckets))
+        if (!SeriesRows.TryParseDuration(args, 5, reply, out var duration) || !SeriesRows.TryParseAggregators(args[4], reply, out var kinds))
         {
             return false;
+        }
+
+        if (kinds.Length > 1)
+        {
+            return reply.Refuse("ERR TSDB: CREATERULE requires exactly one aggregation type"u8);
         }
 
         var alignment = 0L;
@@ -299,7 +304,7 @@ internal static class SeriesWriteCommands
             return reply.Refuse("ERR TSDB: the source key and destination key should be different"u8);
         }
 
-        buckets = buckets with { Alignment = alignment };
+        buckets = new Bucketing(kinds[0], duration, alignment);
         return true;
     }
 
