@@ -355,6 +355,12 @@ internal static class CommandLimits
     /// <summary>The aggregators of one series in a query, as in Redis.</summary>
     public const int SeriesAggregatorsMax = 16;
 
+    /// <summary>The keys of TS.NRANGE, which holds a decoded block of each.</summary>
+    public const int SeriesJoinedKeysMax = 256;
+
+    /// <summary>The samples for which TS.READ may wait. Each write of the series lets the node count them again.</summary>
+    public const int SeriesAwaitedSamplesMax = 10_000;
+
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 

@@ -48,6 +48,13 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// <summary>Replaces words of a read that mean the present moment, before it waits. Null: there are none.</summary>
     public Func<byte[][], KeyspaceView, byte[][]>? Fix { get; init; }
 
+    /// <summary>For a read that answers with what there is: the short read that runs in its place when the time is over, or when its key goes.
+    /// Null: the client gets the null, and waits on without the key.</summary>
+    public Func<byte[][], byte[][]>? LastRead { get; init; }
+
+    /// <summary>Its clients must hear when a key goes.</summary>
+    public bool WatchesLoss => EndsWithKey || LastRead is not null;
+
     /// <summary>The last argument is a time in seconds.</summary>
     public static WaitTime SecondsAtEnd { get; } = static (args, out time) => TryReadSeconds(args[^1], reply: null, out time);
 

@@ -68,6 +68,11 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         {
             var began = Stopwatch.GetTimestamp();
             reply ??= await WaitAsync(command, waiter, milliseconds);
+            if (rule.LastRead is { } lastRead && WaitingClients.IsNothing(reply) && !connection.IsEnding && !client.Info.Ended.IsCancellationRequested)
+            {
+                reply = waiter.Refusal!() ?? await ReadLastAsync((ReadCommand)command.Spec, CommandArgs.Encode(lastRead(waiter.Args)));
+            }
+
             Count(command.Spec, reply, hasRun);
             connection.Timer.LeaveOut(Stopwatch.GetElapsedTime(began));
         }
@@ -171,6 +176,14 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         return waiter.IsBlocked ? null : reply.Written.ToArray();
 
         void Fix(StoreReadView view) => waiter.Args = waiter.Rule.Fix?.Invoke(waiter.Args, view) ?? waiter.Args;
+    }
+
+    /// <summary>Runs the <see cref="WaitRule.LastRead"/> of a wait that has ended without an answer.</summary>
+    private async ValueTask<byte[]> ReadLastAsync(ReadCommand command, byte[] raw)
+    {
+        using var reply = connection.NewReply();
+        _ = await reader.ReadAsync(view => services.Executor.Read(command, CommandReader.Parse(raw), view, reply), accept: null, reply, isSlow: false);
+        return reply.Written.ToArray();
     }
 
     /// <summary>The read has passed its barrier before it waited, so each later state is new enough.</summary>

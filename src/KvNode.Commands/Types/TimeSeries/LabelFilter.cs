@@ -8,7 +8,7 @@ namespace KvNode.Commands.Types.TimeSeries;
 internal sealed record LabelFilter(byte[] Name, HashSet<byte[]> Values, bool IsNegated)
 {
     // The memory of a key in a result, beside its bytes.
-    private const int KeyBytes = 80;
+    public const int KeyBytes = 80;
 
     /// <summary>The index has all series that pass.</summary>
     private bool IsMatcher => !IsNegated && !Values.Contains([]);

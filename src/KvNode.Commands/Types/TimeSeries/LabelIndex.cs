@@ -52,6 +52,32 @@ internal static class LabelIndex
         return db.Hash(Entries).Scan(new KeyRange { Start = start, End = end, HasEnd = end is not null });
     }
 
+    /// <summary>The keys of all series with labels in the selected database. Each comes once, for the entry of its first label.</summary>
+    public static IEnumerable<byte[]> AllKeys(KeyspaceView db)
+    {
+        using var entries = ScanAll(db);
+        while (entries.MoveNext())
+        {
+            var key = entries.Name[sizeof(ulong)..].ToArray();
+            if (FirstHashOf(db, key) == BinaryPrimitives.ReadUInt64BigEndian(entries.Name))
+            {
+                yield return key;
+            }
+        }
+    }
+
+    private static ItemCursor ScanAll(KeyspaceView db)
+    {
+        using var system = new SystemDatabase(db);
+        return db.Hash(Entries).Scan(default(KeyRange));
+    }
+
+    private static ulong? FirstHashOf(KeyspaceView db, byte[] key)
+    {
+        var labels = new SeriesLabels(db.Series(key).Labels);
+        return labels.MoveNext() ? HashOf(labels.Name, labels.Value) : null;
+    }
+
     private static byte[] EntryOf(ulong hash, ReadOnlySpan<byte> key)
     {
         var entry = new byte[sizeof(ulong) + key.Length];

@@ -21,6 +21,8 @@ internal static class ManySeriesCommands
     public static CommandSpec[] Table { get; } =
     [
         Row("TS.QUERYINDEX", -2, "filter [filter ...]", "Returns the keys of the series whose labels pass all filters.", ListKeys),
+        Row("TS.QUERYLABELS", -2, "<LABELS | VALUES label> [FILTER filter [filter ...]]", "Returns the names of labels, or the values of one, of all series or of those that pass.",
+            ListLabels),
         Row("TS.MGET", -3, $"[LATEST] {Labels} {Filter}", "Returns the newest sample of each series whose labels pass all filters.", GetMany),
         Row("TS.MRANGE", -5, Ranges, "Returns a range of each series whose labels pass all filters, or of each group of them.", static (ref cx) => Range(ref cx, isReverse: false)),
         Row("TS.MREVRANGE", -5, Ranges, "Returns the same as TS.MRANGE, from the newest to the oldest.", static (ref cx) => Range(ref cx, isReverse: true)),
@@ -46,6 +48,76 @@ internal static class ManySeriesCommands
         var reply = cx.Reply;
         reply.SetHeader(keys.Count);
         return Each(keys, key => reply.Bulk(key));
+    }
+
+    private static IEnumerator<Pause>? ListLabels(ref ReadContext cx)
+    {
+        var (db, reply) = (cx.Db, cx.Reply);
+        if (!TryParseLabelQuery(cx.Args, reply, out var name, out var filters))
+        {
+            return null;
+        }
+
+        var keys = filters is null ? LabelIndex.AllKeys(db) : LabelFilter.Find(db, filters, reply);
+        if (keys is null)
+        {
+            return null;
+        }
+
+        var words = new HashSet<byte[]>(KeyComparer.Instance);
+        var lookup = words.GetAlternateLookup<ReadOnlySpan<byte>>();
+        foreach (var key in keys)
+        {
+            for (var labels = new SeriesLabels(db.Series(key).Labels); labels.MoveNext();)
+            {
+                db.Meter.Compute(1);
+                var word = name is null ? labels.Name : labels.Value;
+                var isAsked = name is null || labels.Name.SequenceEqual(name);
+                if (isAsked && lookup.Add(word))
+                {
+                    db.Meter.Hold(LabelFilter.KeyBytes + word.Length);
+                }
+            }
+        }
+
+        reply.SetHeader(words.Count);
+        return Each([.. words.Order(KeyComparer.Instance)], word => reply.Bulk(word));
+    }
+
+    /// <param name="name">The label whose values the command asks for; null: it asks for names.</param>
+    /// <param name="filters">Null: it asks about all series.</param>
+    /// <returns>False after the error has been written.</returns>
+    private static bool TryParseLabelQuery(CommandArgs args, RespWriter reply, out byte[]? name, out byte[][]? filters)
+    {
+        name = null;
+        filters = null;
+        var at = 2;
+        if (Ascii.EqualsIgnoreCase(args[1], "VALUES"u8))
+        {
+            if (at == args.Count)
+            {
+                return RespError.WrongArity(reply, args[0]);
+            }
+
+            name = args[at++].ToArray();
+        }
+        else if (!Ascii.EqualsIgnoreCase(args[1], "LABELS"u8))
+        {
+            return reply.Refuse("ERR TSDB: unknown subtype, must be one of LABELS|VALUES"u8);
+        }
+
+        if (at == args.Count)
+        {
+            return true;
+        }
+
+        if (!Ascii.EqualsIgnoreCase(args[at], "FILTER"u8))
+        {
+            return reply.Refuse("ERR TSDB: unknown argument, expected FILTER"u8);
+        }
+
+        filters = args.CopyFrom(at + 1);
+        return filters.Length > 0 || reply.Refuse("ERR TSDB: FILTER given with no filter expressions"u8);
     }
 
     private static IEnumerator<Pause> Each(List<byte[]> keys, Action<byte[]> write)

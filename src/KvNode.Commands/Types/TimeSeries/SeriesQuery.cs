@@ -58,6 +58,9 @@ internal sealed class SeriesQuery
 
     public Aggregator Reducer { get; private set; }
 
+    /// <summary>The query for the first samples from a time on.</summary>
+    public static SeriesQuery Since(long from, long count) => new() { From = from, To = long.MaxValue, Count = count };
+
     /// <returns>Empty without AGGREGATION.</returns>
     public Aggregator[] AggregatorsOf(int keyNumber) => _aggregators.Count == 0 ? [] : _aggregators[keyNumber];
 

@@ -9,12 +9,13 @@ namespace KvNode.Commands.Types.TimeSeries;
 /// <summary>The reads of one series.</summary>
 internal static class SeriesReadCommands
 {
-    public const string RangeOptions = "[LATEST] [FILTER_BY_TS timestamp [timestamp ...]] [FILTER_BY_VALUE min max] [COUNT count] [ALIGN align] "
-        + "[AGGREGATION aggregators duration] [BUCKETTIMESTAMP place] [EMPTY]";
+    public const string SampleOptions = "[LATEST] [FILTER_BY_TS timestamp [timestamp ...]] [FILTER_BY_VALUE min max] [COUNT count] [ALIGN align]";
+    public const string BucketOptions = "[BUCKETTIMESTAMP place] [EMPTY]";
+    public const string RangeOptions = $"{SampleOptions} [AGGREGATION aggregators duration] {BucketOptions}";
 
     // The estimates of a sample with its part of the reply, and of a block.
-    private const int SampleCost = 32;
-    private const int BlockCost = 256 * SampleCost;
+    public const int SampleCost = 32;
+    public const int BlockCost = 256 * SampleCost;
 
     public static CommandSpec[] Table { get; } =
     [
@@ -53,25 +54,34 @@ internal static class SeriesReadCommands
             Syntax = $"key from to {RangeOptions}",
             Complexity = "O(log(N)+M) where N is the number of samples of the series, and M that of the range.",
             Level = ClusterLevel.Fifth,
-            Cost = new() { LeavesItems = true, Work = EstimateRange },
+            Cost = new() { LeavesItems = true, Work = static (args, view) => EstimateRange(args, view, keyAt: 1, rangeAt: 2) },
         };
 
     /// <summary>Without DEBUG it walks only the samples beyond the retention.</summary>
     private static long EstimateInfo(CommandArgs args, KeyspaceView view) => Estimate(view, args[1], 0, args.Count > 2 ? long.MaxValue : view.Series(args[1]).Head.Cutoff);
 
-    private static long EstimateRange(CommandArgs args, KeyspaceView view)
+    public static long EstimateRange(CommandArgs args, KeyspaceView view, int keyAt, int rangeAt)
     {
-        if (args.HasWord(from: 4, "EMPTY"u8))
+        var optionsAt = rangeAt + 2;
+        if (args.HasWord(optionsAt, "EMPTY"u8))
         {
             return CommandLimits.PromptCostMax + 1;
         }
 
-        var from = SeriesRows.TryParseTime(args[2], out var first) ? first : 0;
-        var to = SeriesRows.TryParseTime(args[3], out var last) ? last : long.MaxValue;
-        return Estimate(view, args[1], from, to);
+        var from = SeriesRows.TryParseTime(args[rangeAt], out var first) ? first : 0;
+        var to = SeriesRows.TryParseTime(args[rangeAt + 1], out var last) ? last : long.MaxValue;
+
+        // Each further aggregator of a list may add a value for each sample.
+        var width = 1;
+        for (var at = optionsAt; at < args.Count; at++)
+        {
+            width = Math.Max(width, 1 + args[at].Count((byte)','));
+        }
+
+        return Estimate(view, args[keyAt], from, to) * width;
     }
 
-    private static long Estimate(KeyspaceView view, ReadOnlySpan<byte> key, long from, long to)
+    public static long Estimate(KeyspaceView view, ReadOnlySpan<byte> key, long from, long to)
     {
         var series = view.Series(key);
         if (series.Head.Count * SampleCost <= CommandLimits.PromptCostMax / 8 || from >= series.Head.OpenTime)
@@ -89,9 +99,10 @@ internal static class SeriesReadCommands
         return cost;
     }
 
-    private static bool IsThere(ref ReadContext cx)
+    /// <returns>False after the error has been written.</returns>
+    public static bool IsThere(ref ReadContext cx, int keyAt = 1)
     {
-        var series = cx.Db.Series(cx.Args[1]);
+        var series = cx.Db.Series(cx.Args[keyAt]);
         cx.CountLookup(series.Exists);
         return SeriesRows.IsThere(series, cx.Reply);
     }

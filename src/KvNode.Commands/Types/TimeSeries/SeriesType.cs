@@ -19,7 +19,8 @@ internal sealed class SeriesType : DataType
 
     public override ReadOnlySpan<byte> Name => "TSDB-TYPE"u8;
 
-    public override CommandSpec[] Commands => [.. SeriesWriteCommands.Table, .. SeriesReadCommands.Table, .. ManySeriesCommands.Table];
+    public override CommandSpec[] Commands =>
+        [.. SeriesWriteCommands.Table, .. SeriesReadCommands.Table, .. SeriesTailCommand.Table, .. JoinedRangeCommands.Table, .. ManySeriesCommands.Table];
 
     public override IRdbCodec? Rdb { get; } = new SeriesCodec();
 

@@ -72,6 +72,9 @@ internal sealed class WaitQueue
     /// <summary>The <see cref="Waiter.Number"/> of its oldest client.</summary>
     public long FirstNumber => Waiters.First?.Value.Number ?? long.MaxValue;
 
+    /// <summary>A look has found its key. Only kept for a rule with a <see cref="WaitRule.LastRead"/>.</summary>
+    public bool HasSeenKey { get; set; }
+
     /// <summary>Clients whose commands run for this queue.</summary>
     public int Running { get; set; }
 

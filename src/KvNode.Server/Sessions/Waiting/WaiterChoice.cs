@@ -151,6 +151,17 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
             SetAlarm(queue, found.ExpireAtMs > 0 ? found.ExpireAtMs : long.MaxValue, view);
         }
 
+        if (queue.Rule.LastRead is not null)
+        {
+            queue.HasSeenKey |= info is not null;
+            if (queue.HasSeenKey && info is null && FirstIdle(queue) is { } reader)
+            {
+                // The null ends the wait as a timeout does, so the last read follows.
+                finish(reader, "*-1\r\n"u8.ToArray());
+                return;
+            }
+        }
+
         // A command that runs will take its part. If it does not, its reply has the queue looked at again.
         var left = CountAnswers(queue, info, view) - (queue.IsOfPops ? queue.Running : 0);
         for (var place = queue.Waiters.First; left > 0 && place is { Value: var waiter }; place = place.Next)

@@ -419,17 +419,23 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     {
         if (waiter.Rule.ReadOfKey is { } readOfKey)
         {
-            return new WaitQueue(name, waiter.Rule, readOfKey(waiter.Args, keyNumber));
+            return NewQueue(name, waiter.Rule, readOfKey(waiter.Args, keyNumber));
         }
 
-        ref var queue = ref CollectionsMarshal.GetValueRefOrAddDefault(_queues, name, out var exists);
-        if (!exists && waiter.Rule.EndsWithKey)
+        ref var queue = ref CollectionsMarshal.GetValueRefOrAddDefault(_queues, name, out _);
+        return queue ??= NewQueue(name, waiter.Rule, waiter.Args);
+    }
+
+    // Under the lock.
+    private WaitQueue NewQueue(WaitQueueName name, WaitRule rule, byte[][] args)
+    {
+        if (rule.WatchesLoss)
         {
             name.Key.Dependents++;
             Volatile.Write(ref _dependedLengths, _dependedLengths | (1UL << name.Key.Key.Length));
         }
 
-        return queue ??= new WaitQueue(name, waiter.Rule, waiter.Args);
+        return new WaitQueue(name, rule, args);
     }
 
     // Under the lock.
@@ -451,7 +457,7 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
             _ = _late.Remove(queue);
             queue.Alarm?.Dispose();
             queue.Key.Queues.Remove(queue.Place);
-            queue.Key.Dependents -= queue.Rule.EndsWithKey ? 1 : 0;
+            queue.Key.Dependents -= queue.Rule.WatchesLoss ? 1 : 0;
             CloseIfUnused(queue.Key);
         }
     }
