@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Commands.Types.TimeSeries;
@@ -64,8 +65,7 @@ internal struct SampleCoder
             var code = tag >> 3;
             if (code >= LowBits)
             {
-                var changed = code < HighBits ? Take(block, ref at, code - LowBits + 1) : Take(block, ref at, code - HighBits + 1) << (8 * (7 + HighBits - code));
-                value = BitConverter.UInt64BitsToDouble(BitConverter.DoubleToUInt64Bits(value) ^ changed);
+                value = Flip(value, code, block, ref at);
             }
             else if (code > 0)
             {
@@ -96,6 +96,72 @@ internal struct SampleCoder
         target[0] = (byte)(width | (code << 3));
         (_time, _interval, _value) = (sample.Time, interval, sample.Value);
         return at;
+    }
+
+    /// <summary>Gives the last sample another value, without decoding its block.</summary>
+    /// <remarks>The bytes of a sample say how it differs from the one before, so they lead back to the state before it. A sample with a new scale
+    /// does not tell the value before it. Only another one with a new scale can replace it, which needs a decimal number.</remarks>
+    /// <param name="end">The last bytes of the block, from the start of any sample on.</param>
+    /// <param name="target">It has <see cref="SampleBytesMax"/> bytes, and gets the new bytes of the last sample.</param>
+    /// <param name="kept">The bytes of <paramref name="end"/> before the last sample.</param>
+    /// <returns>The bytes that the sample takes; 0: nothing has changed, and the caller must code the block anew.</returns>
+    public int ReplaceLast(double value, ReadOnlySpan<byte> end, Span<byte> target, out int kept)
+    {
+        kept = 0;
+        while (kept + LengthOf(end[kept]) < end.Length)
+        {
+            kept += LengthOf(end[kept]);
+        }
+
+        var last = end[kept..];
+        var (width, code) = (last[0] & 7, last[0] >> 3);
+        var valueAt = 1 + Widths[width];
+        var at = valueAt;
+        var before = this;
+        if (code >= LowBits)
+        {
+            before._value = Flip(_value, code, last, ref at);
+        }
+        else if (code >= NewScale)
+        {
+            before._decimals = NoDecimal;
+        }
+        else if (code > 0)
+        {
+            _ = TryCount(_value, _decimals, out var units);
+            before._value = (units - Signed(Take(last, ref at, Widths[code]))) / Tens[_decimals];
+        }
+
+        var knowsValue = code is < NewScale or >= LowBits;
+        at = valueAt;
+        last[..valueAt].CopyTo(target);
+        code = knowsValue && before.IsLastValue(value) ? 0 : before.PutValue(value, target, ref at);
+        if (!knowsValue && before._decimals == NoDecimal)
+        {
+            return 0;
+        }
+
+        target[0] = (byte)(width | (code << 3));
+        _value = value;
+        _decimals = before._decimals;
+        return at;
+    }
+
+    /// <summary>The bytes of the sample that begins with a tag.</summary>
+    private static int LengthOf(byte tag) => 1 + Widths[tag & 7] + (tag >> 3) switch
+    {
+        >= HighBits and var code => code - HighBits + 1,
+        >= LowBits and var code => code - LowBits + 1,
+        >= NewScale and var code => 1 + Widths[code & 7],
+        var code => Widths[code],
+    };
+
+    /// <summary>Applies the XOR that a sample holds. It leads from the value before to the sample's own, and back.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static double Flip(double value, int code, ReadOnlySpan<byte> block, ref int at)
+    {
+        var changed = code < HighBits ? Take(block, ref at, code - LowBits + 1) : Take(block, ref at, code - HighBits + 1) << (8 * (7 + HighBits - code));
+        return BitConverter.UInt64BitsToDouble(BitConverter.DoubleToUInt64Bits(value) ^ changed);
     }
 
     private static ulong Take(ReadOnlySpan<byte> block, ref int at, int bytes)

@@ -148,20 +148,18 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
         }
 
         Span<byte> bytes = stackalloc byte[SampleCoder.SampleBytesMax];
-        bytes = bytes[..head.Coder.Append(sample, bytes)];
-        if (head.TailBytes + bytes.Length > SeriesHead.TailBytesMax)
-        {
-            StoreTail();
-        }
-
-        bytes.CopyTo(head.Tail[head.TailBytes..]);
-        head.TailBytes += (byte)bytes.Length;
+        AddToTail(bytes[..head.Coder.Append(sample, bytes)]);
         head.Count++;
     }
 
-    /// <summary>Adds or replaces a sample that is not newer than the last one. That costs one block.</summary>
+    /// <summary>Adds or replaces a sample that is not newer than the last one. That costs one block, or mostly only the head for the last sample.</summary>
     public void Put(Sample sample)
     {
+        if (sample.Time == Head.Last.Time && TryReplaceInTail(sample.Value))
+        {
+            return;
+        }
+
         Span<Sample> samples = stackalloc Sample[BlockRoom];
         var blockTime = sample.Time >= Head.OpenTime ? Head.OpenTime : BlockAt(sample.Time);
         var count = Load(blockTime, samples);
@@ -258,6 +256,39 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
         var count = SampleCoder.Decode(blockTime, blockTime == head.OpenTime ? OpenBlock(head, stackalloc byte[BlockRoom]) : StoredBlock(blockTime), samples);
         _items.Meter.Compute(count);
         return count;
+    }
+
+    private bool TryReplaceInTail(double value)
+    {
+        if (Head.TailBytes == 0)
+        {
+            return false;
+        }
+
+        ref var head = ref Edit();
+        Span<byte> bytes = stackalloc byte[SampleCoder.SampleBytesMax];
+        var length = head.Coder.ReplaceLast(value, head.Tail[..head.TailBytes], bytes, out var kept);
+        if (length == 0)
+        {
+            return false;
+        }
+
+        head.TailBytes = (byte)kept;
+        AddToTail(bytes[..length]);
+        return true;
+    }
+
+    /// <summary>Adds the bytes of one sample to the open block. The caller has called <see cref="Edit"/>.</summary>
+    private void AddToTail(scoped ReadOnlySpan<byte> bytes)
+    {
+        ref var head = ref MemoryMarshal.AsRef<SeriesHead>(_items.Metadata);
+        if (head.TailBytes + bytes.Length > SeriesHead.TailBytesMax)
+        {
+            StoreTail();
+        }
+
+        bytes.CopyTo(head.Tail[head.TailBytes..]);
+        head.TailBytes += (byte)bytes.Length;
     }
 
     private void StoreTail()
