@@ -32,6 +32,7 @@ public sealed class TypeClientTests
         using var redis = ConnectionMultiplexer.Connect($"127.0.0.1:{node.Port},protocol={protocol},connectTimeout={patienceMs},syncTimeout={patienceMs}");
         Filter(redis.GetDatabase().BF());
         Record(redis.GetDatabase().TS());
+        Query(redis.GetDatabase().TS());
     }
 
     private static void Run(string interpreter, string script)
@@ -79,5 +80,20 @@ public sealed class TypeClientTests
         var info = series.Info("s", debug: true);
         Assert.Equal((4, 9000, "d"), (info.TotalSamples, info.RetentionTime, Assert.Single(info.Rules!).DestKey));
         Assert.True(series.DeleteRule("s", "d"));
+    }
+
+    /// <summary>NaN, and the queries of Redis 8.10.</summary>
+    private static void Query(TimeSeriesCommands series)
+    {
+        _ = series.Add("s", new TsAddParamsBuilder().AddTimestamp(14).AddValue(double.NaN).build());
+        Assert.Equal(double.NaN, series.Get("s")!.Val);
+        Assert.Equal([1], series.Range("s", "-", "+", aggregation: TsAggregation.CountNan, timeBucket: 10).Select(static sample => sample.Val));
+        Assert.Empty(series.MRange(20, 30, ["room=a"], flags: TimeSeriesRangeFlags.ExcludeEmpty));
+        Assert.Equal(["room"], series.QueryLabelNames());
+        Assert.Equal(["a"], series.QueryLabelValues("room", ["room=a"]));
+        Assert.Equal([double.NaN, 2], series.NRange(["s", "d"], "-", "+")[0].Values);
+        TsAggregations[] aggregators = [new(TsAggregation.Max, TsAggregation.CountAll), TsAggregation.Sum];
+        Assert.Equal([6, 3, double.NaN], series.NRevRange(["s", "d"], "-", "+", aggregations: aggregators, timeBucket: 10)[0].Values);
+        Assert.Equal([4, 6], series.Read("s", 3, 2).Select(static sample => sample.Val));
     }
 }

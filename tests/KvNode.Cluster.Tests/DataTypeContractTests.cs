@@ -26,7 +26,7 @@ public sealed partial class DataTypeContractTests(DataTypeContractTests.Nodes no
         ["JsonType"] = new("ReJSON-RL", """JSON.SET @ $ {"a":[1],"b":0.1}""", "JSON.ARRAPPEND @ $.a 2; JSON.DEL @ $.b", "JSON.GET @"),
         ["BloomType"] = new("MBbloom--", "BF.INSERT @ CAPACITY 2 ITEMS a b c", "BF.MADD @ d e f g h", "BF.DEBUG @; BF.MEXISTS @ a c e h z; BF.SCANDUMP @ 1"),
         ["SeriesType"] = new(
-            "TSDB-TYPE", "TS.ADD @ 5 1.5 RETENTION 90 IGNORE 1 1 LABELS a b; TS.MADD @ 9 0.1 @ 7 3", "TS.DEL @ 5 5; TS.INCRBY @ 0.2 TIMESTAMP 20", "TS.RANGE @ - +; TS.GET @"),
+            "TSDB-TYPE", "TS.ADD @ 5 1.5 RETENTION 90 IGNORE 1 1 LABELS a b; TS.MADD @ 9 0.1 @ 7 3 @ 8 nan", "TS.DEL @ 5 5; TS.ADD @ 6 nan; TS.INCRBY @ 0.2 TIMESTAMP 20", "TS.RANGE @ - +; TS.GET @"),
         ["BagType"] = new("bag", "BAGSET @ a 1 b 20", "BAGDEL @ a; BAGSET @ b 300 c 4000", "BAGTOTAL @; BAGCOUNT @ a; BAGCOUNT @ b; BAGCOUNT @ c"),
     };
 

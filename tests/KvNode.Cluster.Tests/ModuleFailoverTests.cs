@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -8,23 +9,14 @@ public sealed class ModuleFailoverTests
 {
     private const int Duration = 50;
 
-    private static readonly Dictionary<string, Func<double[], double>> Rules = new(StringComparer.Ordinal)
-    {
-        ["sum"] = static values => values.Sum(),
-        ["avg"] = static values => values.Average(),
-        ["count"] = static values => values.Length,
-        ["first"] = static values => values[0],
-        ["range"] = static values => values.Max() - values.Min(),
-    };
-
     [Fact]
     public void NoItemAndNoSampleIsLost() => Seeds.Run(nameof(NoItemAndNoSampleIsLost), random =>
     {
         using var cluster = Harness.Cluster.Start(3);
         using var client = new RetryingClient(cluster);
-        var model = new SortedDictionary<int, double>();
+        var model = new PlainSeries();
         _ = client.Require("TS.CREATE", "raw", "DUPLICATE_POLICY", "LAST", "LABELS", "kind", "raw");
-        foreach (var kind in Rules.Keys)
+        foreach (var kind in PlainSeries.Aggregators)
         {
             _ = client.Require("TS.CREATE", kind);
             _ = client.Require("TS.CREATERULE", "raw", kind, "AGGREGATION", kind, Duration);
@@ -33,9 +25,12 @@ public sealed class ModuleFailoverTests
         for (var round = 1; round <= 3; round++)
         {
             // These writes may be repeated, so a retry changes nothing.
-            var samples = Enumerable.Range(0, 400).Select(_ => (Time: random.Next(1000 * round), Value: random.Next(100))).ToList();
-            samples.ForEach(sample => model[sample.Time] = sample.Value);
-            _ = client.Require(["TS.MADD", .. samples.SelectMany(static sample => (RespArgument[])["raw", sample.Time, sample.Value])]);
+            var samples = Enumerable.Range(0, 400).Select(_ => (Time: random.Next(1000 * round), Value: random.Next(4) == 0 ? double.NaN : random.Next(100))).ToList();
+
+            // A rule must keep a bucket of NaNs open through the failover.
+            samples.Add((1000 * round, double.NaN));
+            samples.ForEach(sample => model.Add(sample.Time, sample.Value));
+            _ = client.Require(["TS.MADD", .. samples.SelectMany(static sample => (RespArgument[])["raw", sample.Time, sample.Value.ToString(CultureInfo.InvariantCulture)])]);
             _ = client.Require(["BF.MADD", "seen", .. samples.Select(static sample => (RespArgument)sample.Time)]);
             _ = client.Require("RAFTSHRINKLOG");
             var leader = cluster.WaitForLeader();
@@ -54,19 +49,18 @@ public sealed class ModuleFailoverTests
             cluster.WaitForVoters(3);
         }
 
-        Assert.All(client.Require(["BF.MEXISTS", "seen", .. model.Keys.Select(static time => (RespArgument)time)]).Items!, static found => Assert.Equal(1, found.Integer));
+        Assert.All(client.Require(["BF.MEXISTS", "seen", .. model.Samples.Keys.Select(static time => (RespArgument)time)]).Items!,
+            static found => Assert.Equal(1, found.Integer));
         Assert.Equal(["raw"], client.Require("TS.QUERYINDEX", "kind=raw").Texts());
-        foreach (var (kind, function) in Rules)
+        foreach (var kind in PlainSeries.Aggregators)
         {
-            var expected = model.GroupBy(static pair => pair.Key / Duration, static pair => pair.Value)
-                .Select(bucket => ((long)bucket.Key * Duration, function([.. bucket]))).ToList();
-            Assert.Equal(expected, SamplesOf(client.Require("TS.RANGE", kind, "-", "+", "LATEST")));
-            Assert.Equal(expected, SamplesOf(client.Require("TS.RANGE", "raw", "-", "+", "AGGREGATION", kind, Duration)));
+            model.RequireBuckets(SamplesOf(client.Require("TS.RANGE", kind, "-", "+", "LATEST")), kind, Duration);
+            model.RequireBuckets(SamplesOf(client.Require("TS.RANGE", "raw", "-", "+", "AGGREGATION", kind, Duration)), kind, Duration);
         }
 
         cluster.RequireEqualStates();
     });
 
     private static List<(long, double)> SamplesOf(RespValue reply) =>
-        [.. reply.Items!.Select(static sample => (sample[0].Integer, double.Parse(sample[1].Text, System.Globalization.CultureInfo.InvariantCulture)))];
+        [.. reply.Items!.Select(static sample => (sample[0].Integer, double.Parse(sample[1].Text, CultureInfo.InvariantCulture)))];
 }

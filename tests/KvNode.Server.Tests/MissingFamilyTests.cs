@@ -10,7 +10,7 @@ public sealed class MissingFamilyTests
     [InlineData("JSON.RESP", "KvNode lacks this command of JSON")]
     [InlineData("FT.SUGADD", "KvNode lacks this command of search")]
     [InlineData("cf.add", "KvNode lacks the commands of cuckoo filters")]
-    [InlineData("TS.NRANGE", "KvNode lacks this command of time series")]
+    [InlineData("TIMESERIES.REFRESHCLUSTER", "KvNode lacks this command of time series")]
     [InlineData("JSON.", "with args beginning with: 'k' ")]
     [InlineData("JSON", "with args beginning with: 'k' ")]
     [InlineData("VADD.X", "with args beginning with: 'k' ")]

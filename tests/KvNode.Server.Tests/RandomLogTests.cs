@@ -169,6 +169,7 @@ public sealed class RandomLogTests : IDisposable
             [
                 $"TS.ADD {series} {time} {random.NextDouble()} ON_DUPLICATE SUM LABELS kind raw", $"TS.INCRBY {series} 0.1", $"TS.DECRBY {series} 0.3", "TS.CREATE means",
                 $"TS.CREATERULE {series} means AGGREGATION twa 70", $"TS.DELETERULE {series} means", $"TS.DEL {series} {time} {time + 200}", $"TS.ALTER {series} LABELS n {time}",
+                $"TS.ADD {series} {time} nan ON_DUPLICATE LAST",
                 $"BF.RESERVE filter{time % 3} 0.1 2", $"BF.INSERT filter{time % 3} CAPACITY 2 ITEMS {time} x{time}",
             ];
             return OneOf(steps, database: 0);

@@ -37,12 +37,38 @@ async function series({ ts }) {
   same(await ts.deleteRule('s', 'd'), 'OK');
 }
 
+// JSON has null in the place of NaN.
+async function laterSeries(client) {
+  const { ts } = client;
+  await ts.create('gaps', { LABELS: { room: 'b', kind: 't' } });
+  await ts.create('none', { LABELS: { room: 'b' } });
+  await ts.createRule('gaps', 'd', 'COUNTALL', 10);
+  await ts.mAdd([{ key: 'gaps', timestamp: 1, value: 3 }, { key: 'gaps', timestamp: 2, value: NaN }]);
+  assert(Number.isNaN((await ts.get('gaps')).value));
+  const AGGREGATION = { types: ['MAX', 'COUNTNAN'], timeBucket: 10 };
+  const buckets = [{ timestamp: 0, values: [3, 1] }];
+  same([await ts.rangeMultiAggr('gaps', '-', '+', { AGGREGATION }), await ts.revRangeMultiAggr('gaps', '-', '+', { AGGREGATION })], [buckets, buckets]);
+  same(await ts.mRangeMultiAggr('-', '+', 'room=b', { AGGREGATION, EXCLUDEEMPTY: true }), { gaps: buckets });
+  same((await ts.mRangeGroupBy(2, 2, 'room=b', { label: 'room', REDUCE: 'COUNTNAN' }))['room=b'].samples, [{ timestamp: 2, value: 1 }]);
+  same([await ts.queryLabels(), await ts.queryLabelValues('room', 'kind=t')], [['kind', 'room'], ['b']]);
+  same(await ts.nRange(['gaps', 's'], 0, 2), [{ timestamp: 1, values: [3, 1.5] }, { timestamp: 2, values: [null, 2.5] }]);
+  const joined = await ts.nRevRange(['gaps', 's'], '-', '+', { AGGREGATION: { types: [['MIN', 'COUNTALL'], ['SUM']], timeBucket: 10 } });
+  same(joined, [{ timestamp: 10, values: [null, null, 10] }, { timestamp: 0, values: [3, 2, 4] }]);
+  same(await ts.read('gaps', '-', { MAX_COUNT: 1 }), [{ timestamp: 1, value: 3 }]);
+  same(await ts.read('gaps', '$', { BLOCK: { milliseconds: 10 } }), []);
+  const writer = await client.duplicate().connect();
+  const [awaited] = await Promise.all([ts.read('gaps', 3, { BLOCK: { milliseconds: 0 } }), writer.ts.add('gaps', 3, 4)]);
+  same(awaited, [{ timestamp: 3, value: 4 }]);
+  await writer.close();
+}
+
 (async () => {
   for (const RESP of [2, 3]) {
     const client = await createClient({ url: `redis://127.0.0.1:${process.argv[2]}`, RESP }).connect();
     await client.flushAll();
     await filters(client);
     await series(client);
+    await laterSeries(client);
     await client.close();
   }
 })().catch(error => {

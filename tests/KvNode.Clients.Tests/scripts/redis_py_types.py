@@ -1,5 +1,6 @@
 """redis-py sends the commands of Bloom filters and time series by its typed methods."""
 
+import math
 import sys
 
 import redis
@@ -28,3 +29,6 @@ assert ts.mrevrange("-", "+", ["room=a"], count=1, groupby="room", reduce="max")
 info = ts.info("s")
 assert (info.total_samples, info.retention_msecs, info.labels) == (4, 9000, {"room": "a"})
 assert ts.deleterule("s", "d")
+
+assert ts.add("s", 14, math.nan) == 14 and math.isnan(ts.get("s")[1])
+assert ts.range("s", "-", "+", aggregation_type="countNaN", bucket_size_msec=10) == [(10, 1.0)]

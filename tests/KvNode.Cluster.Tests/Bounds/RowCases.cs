@@ -36,6 +36,7 @@ internal static class RowCases
         {Filter}; BF.EXISTS u a | {Filter}; BF.MEXISTS u a b | {Filter}; BF.CARD u | {Filter}; BF.INFO u | {Filter}; BF.DEBUG u | {Filter}; BF.SCANDUMP u 1 | {Filter}; DUMP u
         {Series}; TS.GET u | {Series}; TS.INFO u DEBUG | {Series}; TS.RANGE u - + | {Series}; TS.REVRANGE u - + AGGREGATION twa 1 EMPTY | {Series}; TS.QUERYINDEX a=b
         {Series}; TS.MGET WITHLABELS FILTER a=b | {Series}; TS.MRANGE - + FILTER a=b | {Series}; TS.MREVRANGE - + FILTER a=b GROUPBY a REDUCE sum | {Series}; DUMP u
+        {Series}; TS.QUERYLABELS LABELS | {Series}; TS.NRANGE 2 u u - + | {Series}; TS.NREVRANGE 2 u u - + AGGREGATION min,twa sum 1 | {Series}; TS.READ u - BLOCK 1 1
         {Index} | {Index}; FT._LIST | {Index}; FT.INFO i | {Index}; FT.SEARCH i * | {Index}; FT.TAGVALS i b | {Index}; FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1
         {Index} vector VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2; FT.HYBRID i SEARCH * VSIM @vector ab LOAD *
         {Index}; FT.ALTER i SCHEMA ADD 2 TEXT | {Index}; FT.DROPINDEX i DD | {Index}; FT.DROP i

@@ -57,7 +57,7 @@ public class CommandRedisTests
         "json.arrindex", "json.debug", "json.debug|memory", "json.debug|help",
         "bf.reserve", "bf.add", "bf.madd", "bf.insert", "bf.exists", "bf.mexists", "bf.card", "bf.info", "bf.debug", "bf.scandump", "bf.loadchunk",
         "ts.create", "ts.alter", "ts.add", "ts.madd", "ts.incrby", "ts.decrby", "ts.del", "ts.createrule", "ts.deleterule", "ts.get", "ts.info", "ts.range", "ts.revrange",
-        "ts.queryindex", "ts.mget", "ts.mrange", "ts.mrevrange",
+        "ts.queryindex", "ts.mget", "ts.mrange", "ts.mrevrange", "ts.querylabels", "ts.nrange", "ts.nrevrange", "ts.read",
         "ft.create", "ft.alter", "ft.dropindex", "ft.drop", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.search", "ft.aggregate", "ft.hybrid", "ft.tagvals", "ft.info", "ft._list", "ft.cursor",
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "cluster|takeover", "cluster|detach",

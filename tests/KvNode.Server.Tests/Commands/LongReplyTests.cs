@@ -22,6 +22,7 @@ public sealed class LongReplyTests
         "ZREVRANGEBYSCORE z1 # #", "ZRANGEBYLEX z2 [# [#", "ZRANGEBYLEX z2 - + LIMIT # #", "ZREVRANGEBYLEX z2 [# (#", "ZRANGEBYLEX z1 [# +", "ZRANGE z1 # #x", "ZRANGE s1 # #",
         "JSON.GET json", "JSON.GET json $", "JSON.GET json $[#]", "JSON.GET none", "JSON.GET s1", "JSON.MGET json none s1 json $", "JSON.MGET json .", "JSON.MGET json $[#]",
         "TS.RANGE series # #", "TS.REVRANGE series - + COUNT #", "TS.MRANGE # + FILTER a=b", "TS.MREVRANGE - # FILTER a=b GROUPBY a REDUCE sum", "TS.MGET FILTER a=b", "TS.QUERYINDEX a=b",
+        "TS.QUERYLABELS LABELS", "TS.NRANGE 2 series series # #", "TS.NREVRANGE 1 series - + AGGREGATION min,max #", "TS.READ series # MAX_COUNT #",
         "ZUNION 2 z1 z2 WITHSCORES", "ZINTER 2 z1 s1", "ZDIFF 2 z1 s2 WITHSCORES", "ZUNION 1 hash",
         "XRANGE stream # #", "XRANGE stream - + COUNT #", "XREVRANGE stream # #", "XREVRANGE stream + - COUNT #", "XRANGE none # # COUNT 0", "XRANGE stream x #",
         "XREAD STREAMS stream none #  0", "XREAD COUNT # STREAMS stream stream # #", "XREAD STREAMS stream 99", "XREAD STREAMS stream s1 # #",

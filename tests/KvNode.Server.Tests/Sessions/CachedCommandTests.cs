@@ -47,7 +47,7 @@ public sealed class CachedCommandTests
         }
 
         // These have a thread of their own in any store.
-        Assert.Equal("KEYS DBSIZE FEED EVAL_RO TS.QUERYINDEX TS.MGET TS.MRANGE TS.MREVRANGE", string.Join(' ', deferred));
+        Assert.Equal("KEYS DBSIZE FEED EVAL_RO TS.QUERYINDEX TS.MGET TS.MRANGE TS.MREVRANGE TS.QUERYLABELS", string.Join(' ', deferred));
     }
 
     [Fact]

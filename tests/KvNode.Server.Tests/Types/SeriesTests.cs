@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.TimeSeries;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
@@ -10,14 +11,14 @@ namespace KvNode.Server.Tests;
 
 public sealed class SeriesTests : IDisposable
 {
-    private static readonly string[] Aggregators = ["min", "max", "sum", "avg", "count", "first", "last", "range", "std.p", "std.s", "var.p", "var.s", "twa"];
+    private static readonly string[] Aggregators = [.. PlainSeries.Aggregators];
 
     private readonly CommandRunner _runner = new();
 
     public void Dispose() => _runner.Dispose();
 
     [Theory]
-    [InlineData("TS.MADD a 30 1 a 10 2 none 1 1", "[30,'-ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode','-ERR TSDB: the key is not a TSDB key']")]
+    [InlineData("TS.MADD a 30 1 a 10 2 none 1 1", "[30,'-ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM','-ERR TSDB: the key is not a TSDB key']")]
     [InlineData("TS.ADD a 20 2 ON_DUPLICATE SUM; TS.DECRBY a 1 TIMESTAMP 20; TS.GET a", "[20,'4']")]
     [InlineData("TS.ALTER a DUPLICATE_POLICY LAST IGNORE 5 1; TS.MADD a 25 4 a 25 4.5 a 31 4.5", "[20,25,31]")]
     [InlineData("TS.ALTER a RETENTION 10; TS.MADD a 9 1 a 11 1 a 21 1; TS.ALTER a RETENTION 0; TS.RANGE a - +", "[[11,'1'],[20,'3'],[21,'1']]")]
@@ -38,7 +39,12 @@ public sealed class SeriesTests : IDisposable
     }
 
     [Theory]
-    [InlineData("TS.ADD n 1 nan", "invalid value")]
+    [InlineData("TS.ADD n 1 inf", "invalid value")]
+    [InlineData("TS.ADD n 1 nanx", "invalid value")]
+    [InlineData("TS.ADD a 0 nan ON_DUPLICATE MAX", "either current or new value is NaN")]
+    [InlineData("TS.INCRBY a nan", "invalid increase/decrease value")]
+    [InlineData("TS.ALTER a IGNORE 1 nan", "Couldn't parse IGNORE")]
+    [InlineData("TS.CREATERULE a n AGGREGATION min,max 1", "exactly one aggregation type")]
     [InlineData("TS.ADD n -1 1", "must be a nonnegative integer")]
     [InlineData("TS.ADD n 1 1 CHUNK_SIZE 40", "CHUNK_SIZE value")]
     [InlineData("TS.ADD a 20000000 1e308 ON_DUPLICATE SUM", "invalid value")]
@@ -99,7 +105,7 @@ public sealed class SeriesTests : IDisposable
         var model = new SortedDictionary<long, double> { [0] = double.Epsilon, [long.MaxValue] = double.MinValue };
         for (var i = 0; i < 900; i++)
         {
-            model[random.NextInt64() >> random.Next(63)] = (i % 3) switch { 0 => random.NextSingle(), 1 => Math.Round(random.NextDouble() * 99, i % 9), _ => random.NextInt64() };
+            model[random.NextInt64() >> random.Next(63)] = AnyValue(random);
         }
 
         var words = model.OrderBy(_ => random.Next()).Select(static pair => FormattableString.Invariant($"s {pair.Key} {pair.Value:R}"));
@@ -124,7 +130,7 @@ public sealed class SeriesTests : IDisposable
     {
         _ = Run("TS.CREATE s RETENTION 1");
         Array.ForEach(Aggregators, kind => Run($"TS.CREATE {kind}; TS.CREATERULE s {kind} AGGREGATION {kind} 10"));
-        _ = Run("TS.MADD s 5 9 s 11 1 s 13 7 s 16 2");
+        _ = Run("TS.MADD s 5 9 s 11 1 s 12 nan s 13 7 s 16 2");
         var before = Aggregators.Select(kind => Run($"TS.GET {kind} LATEST")).ToArray();
         using var payload = new RespWriter();
         using (var view = _runner.Store.Store.OpenView())
@@ -139,10 +145,67 @@ public sealed class SeriesTests : IDisposable
         Assert.Equal("*2\r\n:10\r\n+3.5\r\n", Run("TS.ADD s 19 4; TS.ADD s 20 0; TS.GET avg"));
     }
 
+    /// <summary>Redis 8.6 saves a flag in each rule, because a bucket with only NaNs has a start but no result.</summary>
+    [Theory]
+    [InlineData(0, "[]")]
+    [InlineData(1, "[10,\"7\"]")]
+    public void AFileOfVersion9SaysWhetherAnOpenBucketHasAResult(int hasResult, string latest)
+    {
+        using var payload = new RespWriter();
+        void Numbers(params long[] numbers) => Array.ForEach(numbers, number => ModuleParts.WriteNumber(payload, number));
+        const long OtherNan = unchecked((long)0xFFF8_0000_0000_0123);
+        payload.Raw([RdbTypes.Module]);
+        RdbWriter.WriteNumber(payload, ModuleParts.IdOf("TSDB-TYPE", 9));
+        ModuleParts.WriteText(payload, "s"u8);
+        Numbers(0, 48, 1, 12);
+        ModuleParts.WriteReal(payload, double.NaN);
+        Numbers(1, 1, 0, 0);
+        ModuleParts.WriteReal(payload, 0);
+        Numbers(0, 1);
+        ModuleParts.WriteText(payload, "d"u8);
+        Numbers(10, 0, (long)Aggregator.Sum, 10, hasResult);
+        ModuleParts.WriteReal(payload, 7);
+        Numbers(1, 12, 1, 48);
+        ModuleParts.WriteText(payload, [.. BitConverter.GetBytes(12L), .. BitConverter.GetBytes(OtherNan), .. new byte[32]]);
+        payload.Raw([ModuleParts.End]);
+        RdbPayload.Close(payload);
+
+        var expected = Run("TS.ADD s 12 nan CHUNK_SIZE 48 ENCODING UNCOMPRESSED; TS.CREATE d; TS.CREATERULE s d AGGREGATION sum 10; DUMP s");
+        Assert.Equal(":1\r\n+OK\r\n", Run("DEL s") + Restore("s", payload.Written.ToArray()));
+        Assert.Equal(expected, Run("DUMP s"));
+        Assert.Equal(latest, Wire.ToJson(Run("TS.GET d LATEST")).ToJsonString());
+    }
+
+    [Fact]
+    public void TheNewestSampleTakesAnyOtherValue() => Seeds.Run(nameof(TheNewestSampleTakesAnyOtherValue), random =>
+    {
+        var model = new PlainSeries();
+        var words = new List<string>();
+        var (time, value) = (0L, 0.0);
+        for (var i = 0; i < 5000; i++)
+        {
+            time += random.Next(3) == 0 ? random.Next(1, 1000) : 0;
+            value = random.Next(3) switch { 0 => AnyValue(random), 1 => Math.Round(value + random.Next(-2, 3), 2), _ => model.Samples.GetValueOrDefault(time - 1, value) };
+            model.Add(time, value);
+            words.Add(FormattableString.Invariant($"s {time} {value:R}"));
+        }
+
+        _ = Run($"FLUSHALL; TS.CREATE s DUPLICATE_POLICY LAST; TS.MADD {string.Join(' ', words)}");
+        Assert.Equal(model.Samples.Select(static pair => (pair.Key, pair.Value)), Samples("TS.RANGE s - +"));
+    });
+
+    [Fact]
+    public void ReplacingTheNewestSampleStoresNoBlock()
+    {
+        _ = Run("TS.ADD s 1 1; TS.ADD s 2 1.5; TS.INCRBY s 1 TIMESTAMP 2; TS.INCRBY s 0.25 TIMESTAMP 2");
+        Assert.Equal([(1, 1), (2, 2.75)], Samples("TS.RANGE s - +"));
+        Assert.Equal(0, StoredBytes());
+    }
+
     [Fact]
     public void RangesAndRulesEqualAPlainCalculation() => Seeds.Run(nameof(RangesAndRulesEqualAPlainCalculation), random =>
     {
-        var model = new SortedDictionary<long, double>();
+        var model = new PlainSeries();
         var (duration, alignment) = (random.Next(5, 90), random.Next(200));
         _ = Run("FLUSHALL; TS.CREATE s DUPLICATE_POLICY LAST");
         Array.ForEach(Aggregators, kind => Run($"TS.CREATE {kind}; TS.CREATERULE s {kind} AGGREGATION {kind} {duration} {alignment}"));
@@ -150,78 +213,56 @@ public sealed class SeriesTests : IDisposable
         {
             Change(model, random);
             var (from, to) = (random.Next(2000), random.Next(1500, 9000));
+            string Query(string kinds) => $"s {from} {to} ALIGN 3 AGGREGATION {kinds} {round + 1}";
             foreach (var kind in Aggregators)
             {
-                AssertClose(Plain(model, kind, duration, alignment, 0, long.MaxValue), Samples($"TS.RANGE {kind} - + LATEST"), kind);
-                var expected = Plain(model, kind, round + 1, 3, from, to);
-                AssertClose(expected, Samples($"TS.RANGE s {from} {to} ALIGN 3 AGGREGATION {kind} {round + 1}"), kind);
-                AssertClose(expected, [.. Samples($"TS.REVRANGE s {from} {to} ALIGN 3 AGGREGATION {kind} {round + 1}").AsEnumerable().Reverse()], kind);
+                model.RequireBuckets(Samples($"TS.RANGE {kind} - + LATEST"), kind, duration, alignment);
+                model.RequireBuckets(Samples($"TS.RANGE {Query(kind)}"), kind, round + 1, 3, from, to);
+                model.RequireBuckets([.. Samples($"TS.REVRANGE {Query(kind)}").AsEnumerable().Reverse()], kind, round + 1, 3, from, to);
             }
 
-            Assert.Equal(model.Select(static pair => (pair.Key, pair.Value)), Samples("TS.RANGE s - +"));
+            // With EMPTY all aggregators have the same buckets, in both directions.
+            var column = round % Aggregators.Length;
+            var all = Query(string.Join(',', Aggregators));
+            var single = Samples($"TS.RANGE {Query(Aggregators[column])} EMPTY");
+            Assert.Equal(single, Samples($"TS.RANGE {all} EMPTY", column));
+            Assert.Equal(single, Samples($"TS.REVRANGE {all} EMPTY", column).AsEnumerable().Reverse(), IsClose);
+            Assert.Equal(model.Samples.Select(static pair => (pair.Key, pair.Value)), Samples("TS.RANGE s - +"));
         }
     });
 
-    private static void AssertClose(List<(long Time, double Value)> expected, List<(long Time, double Value)> actual, string kind)
+    private static bool IsClose((long Time, double Value) one, (long Time, double Value) other) =>
+        one.Equals(other) || (one.Time == other.Time && Math.Abs(one.Value - other.Value) < 1e-4);
+
+    private static double AnyValue(Random random) => random.Next(7) switch
     {
-        Assert.True(expected.Select(static sample => sample.Time).SequenceEqual(actual.Select(static sample => sample.Time)), $"the buckets of {kind}");
-        Assert.All(expected.Zip(actual), pair => Assert.True(Math.Abs(pair.First.Value - pair.Second.Value) < 1e-4, $"{kind}: {pair}"));
-    }
+        0 => double.NaN,
+        1 or 2 => random.NextSingle(),
+        3 or 4 => Math.Round(random.NextDouble() * 99, random.Next(9)),
+        _ => random.NextInt64(),
+    };
 
-    private static List<(long, double)> Plain(SortedDictionary<long, double> model, string kind, long duration, long alignment, long first, long to) =>
-    [
-        .. from pair in model
-           where pair.Key >= first && pair.Key <= to
-           group pair.Value by ((long)Math.Floor((pair.Key - alignment) / (double)duration) * duration) + alignment into bucket
-           let squares = bucket.Sum(value => Math.Pow(value - bucket.Average(), 2))
-           let variance = squares / Math.Max(1, bucket.Count() - (kind.EndsWith('s') ? 1 : 0))
-           select (Math.Max(0, bucket.Key), kind switch
-           {
-               "min" => bucket.Min(),
-               "max" => bucket.Max(),
-               "sum" => bucket.Sum(),
-               "avg" => bucket.Average(),
-               "count" => bucket.Count(),
-               "first" => bucket.First(),
-               "last" => bucket.Last(),
-               "range" => bucket.Max() - bucket.Min(),
-               "twa" => Weighted([.. model], Math.Max(bucket.Key, first), Math.Min(bucket.Key + duration, to)) ?? bucket.First(),
-               _ => kind[0] == 's' ? Math.Sqrt(variance) : variance,
-           }),
-    ];
-
-    /// <summary>The mean height of the line through all samples, where it runs between two times.</summary>
-    private static double? Weighted(KeyValuePair<long, double>[] all, long from, long to)
+    private void Change(PlainSeries model, Random random)
     {
-        var (area, width) = (0.0, 0L);
-        for (var i = 1; i < all.Length; i++)
-        {
-            var (one, other) = (all[i - 1], all[i]);
-            var (left, right) = (Math.Max(from, one.Key), Math.Min(to, other.Key));
-            width += Math.Max(0, right - left);
-            area += Math.Max(0, right - left) * double.Lerp(one.Value, other.Value, (((left + right) / 2.0) - one.Key) / (other.Key - one.Key));
-        }
-
-        return width == 0 ? null : area / width;
-    }
-
-    private void Change(SortedDictionary<long, double> model, Random random)
-    {
-        var last = model.Keys.LastOrDefault();
+        var last = model.Samples.Keys.LastOrDefault();
         if (random.Next(4) == 0)
         {
             var from = Math.Max(0, last - random.Next(random.Next(2) == 0 ? 700 : (int)last + 1));
             var to = from + random.Next(900);
-            Assert.Equal($":{model.Keys.Where(time => time >= from && time <= to).ToList().Count(model.Remove)}\r\n", Run($"TS.DEL s {from} {to}"));
+            Assert.Equal($":{model.Samples.Keys.Where(time => time >= from && time <= to).ToList().Count(model.Samples.Remove)}\r\n", Run($"TS.DEL s {from} {to}"));
             return;
         }
 
+        // Some rounds have so many NaNs that these fill whole buckets.
+        var nanShare = random.Next(3) * 0.45;
         var words = new List<string>();
         for (var i = 0; i < 50; i++)
         {
             var time = random.Next(4) == 0 ? random.NextInt64(last + 1) : last += random.Next(random.Next(30) == 0 ? 200 : 6);
-            model[time] = random.Next(5) == 0 ? random.NextDouble() : random.Next(-999, 999) / 10.0;
-            words.Add(FormattableString.Invariant($"s {time} {model[time]:R}"));
+            var number = random.Next(5) == 0 ? random.NextDouble() : random.Next(-999, 999) / 10.0;
+            var value = random.NextDouble() < nanShare ? double.NaN : number;
+            model.Add(time, value);
+            words.Add(FormattableString.Invariant($"s {time} {value:R}"));
         }
 
         Assert.DoesNotContain("-", Run($"TS.MADD {string.Join(' ', words)}"), StringComparison.Ordinal);
@@ -232,8 +273,8 @@ public sealed class SeriesTests : IDisposable
 
     private string Restore(string key, byte[] payload) => _runner.Run(Wire.Bytes("RESTORE"), Wire.Bytes(key), Wire.Bytes("0"), payload);
 
-    private List<(long Time, double Value)> Samples(string command) =>
-        [.. Wire.ToJson(Run(command)).AsArray().Select(static sample => ((long)sample![0]!, double.Parse((string)sample[1]!, CultureInfo.InvariantCulture)))];
+    private List<(long Time, double Value)> Samples(string command, int column = 0) =>
+        [.. Wire.ToJson(Run(command)).AsArray().Select(sample => ((long)sample![0]!, double.Parse((string)sample[1 + column]!, CultureInfo.InvariantCulture)))];
 
     private long StoredBytes()
     {
