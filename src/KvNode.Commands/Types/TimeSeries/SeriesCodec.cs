@@ -59,6 +59,20 @@ internal sealed class SeriesCodec : IRdbCodec
         return true;
     }
 
+    public bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink)
+    {
+        if (Read(bytes, new WorkMeter(), out var front, static _ => { }) is not null)
+        {
+            return false;
+        }
+
+        var rewrite = new SeriesRewrite(sink, key.ToArray(), front.Head, front.Options, front.Labels);
+        rewrite.Begin();
+        _ = Read(bytes, new WorkMeter(), out _, samples => rewrite.Add(samples));
+        rewrite.End(front.Links.Encode());
+        return true;
+    }
+
     public string? FaultOf(ReadOnlySpan<byte> bytes) => Read(bytes, new WorkMeter(), out _, static _ => { });
 
     /// <summary>The meter bounds the work.</summary>

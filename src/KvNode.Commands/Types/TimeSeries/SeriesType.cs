@@ -12,9 +12,6 @@ internal sealed class SeriesType : DataType
     /// <summary>PERSISTED.</summary>
     public const ValueKind Tag = (ValueKind)9;
 
-    // One TS.MADD repeats its key for each sample, up to so many bytes.
-    private const int RepeatedKeyBytesMax = 64 * 1024;
-
     public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<SeriesHead>(), MayBeEmpty = true, ReportsItems = true };
 
     public override ReadOnlySpan<byte> Name => "TSDB-TYPE"u8;
@@ -44,7 +41,6 @@ internal sealed class SeriesType : DataType
 
     public override void ForgetAll(WriteView db) => LabelIndex.Clear(db);
 
-    /// <summary>IGNORE and the links come behind the samples, which would otherwise be dropped or aggregated again.</summary>
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
     {
         var head = MemoryMarshal.Read<SeriesHead>(items.Metadata);
@@ -58,7 +54,8 @@ internal sealed class SeriesType : DataType
 
         var labels = settings.GetValueOrDefault(SeriesValue.LabelsName);
         var options = settings.TryGetValue(SeriesValue.OptionsName, out var stored) ? MemoryMarshal.Read<SeriesOptions>(stored) : SeriesOptions.Default;
-        SeriesWords.WriteSettings(sink, "TS.CREATE"u8, key, head, options with { IgnoredTime = 0, IgnoredValue = 0 }, labels);
+        var rewrite = new SeriesRewrite(sink, key.ToArray(), head, options, labels);
+        rewrite.Begin();
         var samples = new Sample[SeriesValue.BlockRoom];
         byte[] open = [];
         for (; hasItem; hasItem = items.MoveNext())
@@ -70,29 +67,12 @@ internal sealed class SeriesType : DataType
             }
             else
             {
-                WriteBlock(sink, key, samples.AsSpan(0, SampleCoder.Decode(time, items.Read(items.ValueLength), samples)), head.Cutoff);
+                rewrite.Add(samples.AsSpan(0, SampleCoder.Decode(time, items.Read(items.ValueLength), samples)));
             }
         }
 
-        WriteBlock(sink, key, samples.AsSpan(0, SampleCoder.Decode(head.OpenTime, [.. open, .. head.Tail[..head.TailBytes]], samples)), head.Cutoff);
-        if (head.Has(SeriesFlags.Ignores))
-        {
-            SeriesWords.WriteSettings(sink, "TS.ALTER"u8, key, head, options, labels);
-        }
-
-        if (!settings.TryGetValue(SeriesValue.LinksName, out var links))
-        {
-            return;
-        }
-
-        if (sink.Links is { } pending)
-        {
-            pending.Add(this, key, links);
-        }
-        else
-        {
-            SeriesWords.WriteLinks(sink, key, links);
-        }
+        rewrite.Add(samples.AsSpan(0, SampleCoder.Decode(head.OpenTime, [.. open, .. head.Tail[..head.TailBytes]], samples)));
+        rewrite.End(settings.GetValueOrDefault(SeriesValue.LinksName, []));
     }
 
     /// <summary>A rule counts only if its destination names the source too.</summary>
@@ -112,15 +92,6 @@ internal sealed class SeriesType : DataType
         foreach (var (key, links) in linksByKey)
         {
             SeriesWords.WriteLinks(sink, key, links);
-        }
-    }
-
-    private static void WriteBlock(ICommandSink sink, ReadOnlySpan<byte> key, ReadOnlySpan<Sample> samples, long cutoff)
-    {
-        var most = 1 + (RepeatedKeyBytesMax / (1 + key.Length));
-        for (var at = SampleCursor.CountBefore(samples, cutoff); at < samples.Length; at += most)
-        {
-            SeriesWords.WriteSamples(sink, key, samples.Slice(at, Math.Min(most, samples.Length - at)));
         }
     }
 }

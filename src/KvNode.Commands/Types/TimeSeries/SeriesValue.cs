@@ -84,7 +84,7 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
 
     public void SetOptions(SeriesOptions options)
     {
-        Edit().Set(SeriesFlags.Ignores, options.IgnoredTime > 0 || options.IgnoredValue > 0);
+        Edit().Set(SeriesFlags.Ignores, options.Ignores);
         PutSetting(OptionsName, options == SeriesOptions.Default ? default : MemoryMarshal.AsBytes(new ReadOnlySpan<SeriesOptions>(in options)));
     }
 
