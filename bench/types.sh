@@ -2,7 +2,7 @@
 # The server's CPU time for Bloom filters and time series, beside its own SET, GET and ZRANGE; their false positives and their bytes.
 #
 #   KVNODE=... KVROCKS=...     the programs
-#   SERVERS="kvnode kvrocks"
+#   SERVERS="kvnode kvrocks"   Kvrocks 2.14 has no time series
 #   REQUESTS=1000000           of one pipelined load, and the samples of the long series. Kvrocks gets fewer, because it rewrites a filter for each item
 #   REPS=3                     the table has the medians
 set -euo pipefail
@@ -37,7 +37,7 @@ measure_pipelined() { # server
     ask "$1" FLUSHALL >/dev/null
     note_cost "$1" "$requests" 64 10000 SET key:__rand_int__ value
     note_cost "$1" "$requests" 64 10000 GET key:__rand_int__
-    note_cost "$1" "$requests" 64 10000 TS.ADD series:__rand_int__ '*' 20.5 ON_DUPLICATE LAST
+    ! is_kvnode "$1" || note_cost "$1" "$requests" 64 10000 TS.ADD series:__rand_int__ '*' 20.5 ON_DUPLICATE LAST
     ask "$1" BF.RESERVE filter 0.01 10000000 >/dev/null
     note_cost "$1" "$filter_requests" $pipeline 1000000000 BF.ADD filter __rand_int__
     send_items "$1" "BF.MADD filter" $((filter_requests / 4)) 'sprintf("%012d", i)' >/dev/null
@@ -62,7 +62,9 @@ print_costs() {
         END { columns = split(servers, server, " "); count = split(rows, row, " ")
               for (r = 1; r <= count; r++) {
                   printf "| `%s` |", row[r]
-                  for (c = 1; c <= columns; c++) { time = median(us, server[c] SUBSEP row[r]); printf time < 100 ? " %.2f |" : " %.0f |", time }
+                  for (c = 1; c <= columns; c++) {
+                      time = median(us, server[c] SUBSEP row[r])
+                      printf " %s |", time == "" ? "" : sprintf("%." (time < 100 ? 2 : 0) "f", time) }
                   print "" } }' "$results"
 }
 
@@ -81,7 +83,7 @@ set_up
 for server in $SERVERS; do
     start_server "$server"
     for _ in $(seq "$REPS"); do measure_pipelined "$server"; done
-    measure_ranges "$server"
+    ! is_kvnode "$server" || measure_ranges "$server"
 done
 print_costs
 ! has "$SERVERS" kvnode || print_sizes

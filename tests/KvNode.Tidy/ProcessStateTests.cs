@@ -30,6 +30,7 @@ public sealed class ProcessStateTests
         ["MovingKeys.Names"] = PureCache,
         ["SlotIndex.s_names"] = PureCache,
         ["ShardMap.Digests"] = PureCache,
+        ["DataType.s_ofModules"] = Constant,
         ["LowerCase.Inverse"] = Constant,
         ["RedisNames.Names"] = Constant,
         ["Poller.t_current"] = OfThread,

@@ -25,6 +25,9 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
     private string? _position;
     private long _left;
 
+    /// <summary>A step of all clocks moves each expiry time without an entry. The copy then compares only whether a key has one.</summary>
+    public bool AllowsClockSteps { get; init; }
+
     /// <summary>How often the reader had to list the keys.</summary>
     public int Listings { get; private set; }
 
@@ -81,7 +84,11 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
         _keys.Dispose();
     }
 
-    private static string Line(string key, RespValue type, RespValue? expiry, RespValue content) => $"{key} {type.Text} {expiry?.Text ?? "-1"} {content}";
+    private string Line(string key, RespValue type, RespValue? expiry, RespValue content)
+    {
+        var time = expiry?.Text ?? "-1";
+        return $"{key} {type.Text} {(AllowsClockSteps && time != "-1" ? "expires" : time)} {content}";
+    }
 
     /// <returns>The position of the first page.</returns>
     private string List()
@@ -153,6 +160,6 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
             end
             return all
             """;
-        return _keys.Require("EVAL_RO", Script, 1, prefix).Items!.Select(static key => Line(key[0].Text, key[1], key[2], key[3]));
+        return _keys.Require("EVAL_RO", Script, 1, prefix).Items!.Select(key => Line(key[0].Text, key[1], key[2], key[3]));
     }
 }

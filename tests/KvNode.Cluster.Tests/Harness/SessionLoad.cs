@@ -52,7 +52,7 @@ internal sealed class SessionLoad : IDisposable
         _random = new Random(random.Next());
         _writer = new RetryingClient(cluster);
         _reader = new RetryingClient(() => cluster.Nodes.Reverse());
-        _feed = new FeedCopy(() => cluster.Nodes, "app:feed", "app:session:");
+        _feed = new FeedCopy(() => cluster.Nodes, "app:feed", "app:session:") { AllowsClockSteps = true };
         _ = _writer.Require("FT.CREATE", "sessions", "PREFIX", 1, "app:session:", "SCHEMA", "user", "TAG");
         _feed.CatchUp();
     }
