@@ -37,7 +37,10 @@ measure_pipelined() { # server
     ask "$1" FLUSHALL >/dev/null
     note_cost "$1" "$requests" 64 10000 SET key:__rand_int__ value
     note_cost "$1" "$requests" 64 10000 GET key:__rand_int__
-    ! is_kvnode "$1" || note_cost "$1" "$requests" 64 10000 TS.ADD series:__rand_int__ '*' 20.5 ON_DUPLICATE LAST
+    if is_kvnode "$1"; then
+        seq -f 'TS.CREATE ser:%012.0f DUPLICATE_POLICY LAST' 0 9999 | ask "$1" --pipe >/dev/null
+        note_cost "$1" "$requests" 64 10000 TS.ADD ser:__rand_int__ '*' 20.5
+    fi
     ask "$1" BF.RESERVE filter 0.01 10000000 >/dev/null
     note_cost "$1" "$filter_requests" $pipeline 1000000000 BF.ADD filter __rand_int__
     send_items "$1" "BF.MADD filter" $((filter_requests / 4)) 'sprintf("%012d", i)' >/dev/null

@@ -42,9 +42,8 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     private const int BlockBits = 8 * BlockBytes;
     private const int NameBytes = sizeof(ushort) + sizeof(uint);
 
-    // The blocks that are fetched from memory together. A lookup of an absent item mostly ends within the first group.
-    private const int AskedTogether = 4;
-    private const int SetTogether = 16;
+    // So many blocks are fetched from memory together. A filter with the default error rate has that many hashes.
+    private const int FetchedTogether = 8;
 
     private Collection _items = new(view, key, BloomType.Tag);
 
@@ -237,9 +236,9 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
 
     private readonly bool Has(int index, in BloomLayer layer, BloomHash hash)
     {
-        Span<long> bitRoom = stackalloc long[AskedTogether];
-        Span<byte> names = stackalloc byte[AskedTogether * NameBytes];
-        for (var first = 0; first < layer.Hashes; first += AskedTogether)
+        Span<long> bitRoom = stackalloc long[FetchedTogether];
+        Span<byte> names = stackalloc byte[FetchedTogether * NameBytes];
+        for (var first = 0; first < layer.Hashes; first += FetchedTogether)
         {
             var bits = Locate(index, layer, hash, first, bitRoom, names);
             for (var i = 0; i < bits.Length; i++)
@@ -257,11 +256,11 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     /// <returns>False when all were set before.</returns>
     private bool SetBits(int index, scoped in BloomLayer layer, BloomHash hash)
     {
-        Span<long> bitRoom = stackalloc long[SetTogether];
-        Span<byte> names = stackalloc byte[SetTogether * NameBytes];
+        Span<long> bitRoom = stackalloc long[FetchedTogether];
+        Span<byte> names = stackalloc byte[FetchedTogether * NameBytes];
         Span<byte> room = stackalloc byte[BlockBytes];
         var isChanged = false;
-        for (var first = 0; first < layer.Hashes; first += SetTogether)
+        for (var first = 0; first < layer.Hashes; first += FetchedTogether)
         {
             var bits = Locate(index, layer, hash, first, bitRoom, names);
             for (var i = 0; i < bits.Length; i++)
