@@ -58,7 +58,7 @@
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   ZoneNemesisTests  three sites at 2 and 50 ms with 1% loss: kills, partitions, new members and certificates; linearizable histories
 #   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.3.0, then faults of all kinds; no write is lost,
-#                     and memory, descriptors and files level off. It runs only by this name, and is meant for 60 minutes
+#                     and memory, descriptors and files level off. It is meant for 60 minutes, and Soaks leaves it out
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
 #   Containers.KubernetesTests
@@ -77,6 +77,7 @@ cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
+trials="LongTrialTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
@@ -84,7 +85,7 @@ soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCr
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
-    *) classes=${2:-$soaks $upgrades} ;;
+    *) classes=${2:-$soaks $upgrades $trials} ;;
 esac
 
 compile() { quietly dotnet build "tests/$1" -c Release "${without_lint[@]}" "${no_servers[@]}"; }

@@ -21,7 +21,7 @@ public sealed partial class SoakTests
             .Where(name => !listed.Contains(name) && !Regex.IsMatch(portable, $@"\b{name}\b", RegexOptions.None, TimeSpan.FromMinutes(1))));
     }
 
-    [GeneratedRegex(@"^(soaks|upgrades)=""(?<names>[^""]*)""", RegexOptions.Multiline | RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(soaks|upgrades|trials)=""(?<names>[^""]*)""", RegexOptions.Multiline | RegexOptions.ExplicitCapture)]
     private static partial Regex ClassList();
 
     [GeneratedRegex(@"\bSoak\.(IsOn|Time)\b|\bExplicit\s=\strue", RegexOptions.ExplicitCapture)]

@@ -154,7 +154,8 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     }
 
     /// <summary>A file gives other long values in pieces, but that of a module whole.</summary>
-    private static bool IsLongModuleValue(ReadOnlySpan<byte> value) => value.Length > TransferLimits.SyncWholeModuleValueBytesMax && DataType.CodecOf(value) is BloomCodec or SeriesCodec;
+    private static bool IsLongModuleValue(ReadOnlySpan<byte> value) =>
+        value.Length > TransferLimits.SyncWholeModuleValueBytesMax && DataType.CodecOf(value) is BloomCodec or SeriesCodec;
 
     /// <returns>False: there are no commands for this type.</returns>
     private bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)

@@ -55,8 +55,9 @@ internal sealed class ClusterCertificates : IDisposable
             request.CertificateExtensions.Add(extension);
         }
 
+        var now = DateTimeOffset.UtcNow;
         using var signed = request.Create(
-            certificate.IssuerName, X509SignatureGenerator.CreateForECDsa(key), DateTimeOffset.UtcNow.AddDays(-90), certificate.NotAfter, certificate.SerialNumberBytes.Span);
+            certificate.IssuerName, X509SignatureGenerator.CreateForECDsa(key), now.AddDays(-90), now.AddDays(90), certificate.SerialNumberBytes.Span);
         var pem = signed.ExportCertificatePem() + "\n";
         return issued with { Pem = pem, Chain = issuer is null ? "" : pem };
     }

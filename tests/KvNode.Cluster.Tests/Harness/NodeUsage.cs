@@ -6,7 +6,8 @@ internal sealed record NodeUsage(long MemoryMiB, long Descriptors, long Threads,
     public static NodeUsage Of(ClusterNode node)
     {
         // A file may go while it is listed, and then has no length.
-        var lengths = Array.ConvertAll(Directory.GetFiles(node.Data, "*", SearchOption.AllDirectories), static path => new FileInfo(path) is { Exists: true } file ? file.Length : 0);
+        var paths = Directory.GetFiles(node.Data, "*", SearchOption.AllDirectories);
+        var lengths = Array.ConvertAll(paths, static path => new FileInfo(path) is { Exists: true } file ? file.Length : 0);
         return new NodeUsage(
             node.Process.Process.PrivateMemoryBytes >> 20,
             Directory.GetFileSystemEntries($"/proc/{node.Pid}/fd").Length,
