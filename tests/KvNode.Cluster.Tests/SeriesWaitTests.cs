@@ -30,6 +30,7 @@ public sealed class SeriesWaitTests
         Assert.Contains(Refusal, Ask(reader, "EVAL return(redis.call('TS.READ','s','$','BLOCK',0,1)) 1 s").Text, StringComparison.Ordinal);
 
         Assert.Equal("", Await("TS.READ d - BLOCK 0 9", "DEL d"));
+        Assert.Equal("", Await("TS.READ short $ BLOCK 0 2", "TS.ADD short 1 1", "PEXPIRE short 100"));
         Assert.StartsWith("WRONGTYPE", Await("TS.READ s $ BLOCK 0 1", "SET s text"), StringComparison.Ordinal);
 
         // So many samples would make a long read, which never waits.

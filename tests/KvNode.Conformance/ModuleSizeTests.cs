@@ -54,6 +54,7 @@ public sealed class ModuleSizeTests : IDisposable
         Assert.InRange(_client.Call("BF.INFO", "seen", "SIZE")[0].Integer, 1L << 30, 2L << 30);
         Assert.All(_client.Call(["BF.MADD", "seen", .. items[..1000]]).Items!, static isNew => Assert.Equal(1, isNew.Integer));
         Assert.Equal(items.Select(static (_, i) => i < 1000 ? 1L : 0), _client.Call(["BF.MEXISTS", "seen", .. items]).Items!.Select(static found => found.Integer));
+        Assert.Contains("BF.SCANDUMP", _client.Call("DUMP", "seen").Text, StringComparison.Ordinal);
         Assert.InRange(_client.Call("MEMORY", "USAGE", "seen", "SAMPLES", 0).Integer, 1, 2 << 20);
         RequireWithinMemory();
     }

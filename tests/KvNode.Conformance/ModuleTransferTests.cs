@@ -36,6 +36,10 @@ public sealed class ModuleTransferTests
         }
 
         Until(redis, "GET steps", $"\"{Writes.Length}\"");
+        SampleKeys.Run(first.Port, "SET old 1; BF.ADD new a; RENAME new old; SET done 1");
+        Until(redis, "GET done", "\"1\"");
+        Assert.Equal(Do(redis, "GET absent"), Do(redis, "GET old"));
+        Until(() => Content(source) == Content(target), () => Content(target));
         Assert.Contains("sync_full:2\r", source.Call("INFO", "stats").Text, StringComparison.Ordinal);
         Assert.Equal("+OK", target.Text("REPLICAOF", "NO", "ONE"));
         SampleKeys.Run(first.Port, "TS.ADD raw 99 1");
@@ -92,6 +96,12 @@ public sealed class ModuleTransferTests
         Assert.Equal(source.Call("DUMP", "seen").Bytes, target.Call("DUMP", "seen").Bytes);
         Assert.Equal(source.Text("PEXPIRETIME", "seen"), target.Text("PEXPIRETIME", "seen"));
         Assert.Equal(Content(source), Content(target));
+
+        string[] compare = ["compare", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}"];
+        _ = SampleKeys.Program(0, compare);
+        SampleKeys.Run(second.Port, "TS.ADD raw 1399993 5; TS.ALTER sums LABELS c d");
+        Assert.Equal("+OK", target.Text("BF.LOADCHUNK", "seen", 1_500_002, "x"));
+        Assert.Contains("3 differ\n", SampleKeys.Program(1, compare), StringComparison.Ordinal);
     }
 
     /// <summary>A Redis takes <c>TS.ALTER key LINKS</c> for a command without options, so the test leaves these out.</summary>

@@ -72,7 +72,7 @@ public sealed class ReplicaStreamTests : IDisposable
     [InlineData("SET a 1;BF.ADD f x;SET b 2", "MULTI|SET a 1|SET b 2|EXEC|BF.MADD f x")]
     [InlineData("TS.ADD t 5 1;PEXPIREAT t 9000;SET a 1;TS.DEL t 5 5", "MULTI|SET a 1|EXEC|TS.ADD t 5 1 ON_DUPLICATE block|MULTI|PEXPIREAT t 9000|EXEC|TS.DEL t 5 5")]
     [InlineData("BF.ADD f x;DEL k f;SET f 1;SET a 1", "MULTI|DEL k|SET a 1|EXEC|BF.MADD f x|MULTI|DEL f|SET f 1|EXEC")]
-    [InlineData("BF.ADD f x;RENAME f h;RENAME h k;SET a 1;BF.ADD k y", "MULTI|SET a 1|EXEC|BF.MADD f x|MULTI|RENAME f h|RENAME h k|EXEC|BF.MADD k y")]
+    [InlineData("BF.ADD f x;RENAME f h;RENAME h k;SET a 1;BF.ADD k y", "MULTI|DEL h|DEL k|SET a 1|EXEC|BF.MADD f x|MULTI|RENAME f h|RENAME h k|EXEC|BF.MADD k y")]
     [InlineData("BF.ADD f x;MOVE f 2;SET a 1", "MULTI|SET a 1|EXEC|BF.MADD f x|MULTI|SELECT 2|DEL f|SELECT 0|MOVE f 2|EXEC")]
     [InlineData("BF.ADD f x;SWAPDB 0 1;SET a 1", "BF.MADD f x|MULTI|SWAPDB 0 1|SET a 1|EXEC")]
     [InlineData("BF.ADD f x;FLUSHDB;SET a 1", "BF.MADD f x|MULTI|FLUSHDB|SET a 1|EXEC")]

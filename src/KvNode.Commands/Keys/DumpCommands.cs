@@ -57,6 +57,14 @@ internal static class DumpCommands
             return;
         }
 
+        // The bound is this node's own, so it must not decide what a script or a transaction costs.
+        var isAlone = !cx.IsInScript && cx.ScriptBudget is null;
+        if (isAlone && DataType.Of(info.Kind).Rdb?.RefusalOfLength(cx.Db, cx.Args[1], cx.Reply.BytesMax) is { } tooLong)
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes(tooLong));
+            return;
+        }
+
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
         var hasPayload = ValueDump.TryWrite(payload, cx.Db, cx.Args[1], info.Kind);
 

@@ -34,6 +34,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>A watcher gets the whole value, and only after the entry. It may not have the key yet, so it hears of a renamed key as of a copy.</summary>
     public bool IsReportedWhole { get; init; }
 
+    /// <summary>A watcher's server may lack the type, and so the key. Its RENAME then fails, so it also hears that the key at the new name goes.</summary>
+    public bool MayBeUnknown { get; init; }
+
     /// <summary>How a small collection keeps its items in its head.</summary>
     public ItemPacking Packing { get; init; }
 

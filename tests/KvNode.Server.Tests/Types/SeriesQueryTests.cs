@@ -39,6 +39,10 @@ public sealed class SeriesQueryTests
     [InlineData("TS.ALTER b LABELS room x; TS.MRANGE 12 15 FILTER room=x GROUPBY room REDUCE countAll", "[['room=x',[],[[12,'2'],[15,'1']]]]")]
     [InlineData("TS.CREATE d; TS.CREATERULE b d AGGREGATION max 10; TS.MADD b 20 1 b 21 nan b 30 nan b 40 nan; TS.RANGE d - + LATEST", "[[20,'1']]")]
     [InlineData("TS.CREATE s RETENTION 9; TS.CREATE d; TS.CREATERULE s d AGGREGATION twa 10; TS.MADD s 1 4 s 50 nan s 45 2; TS.RANGE d - + LATEST", "[[0,'4'],[40,'2']]")]
+    [InlineData("TS.MADD b 21 100000001 b 22 100000002 b 23 100000003; TS.RANGE b 20 + AGGREGATION var.s,std.s 10", "[[20,'1','1']]")]
+    [InlineData(
+        "TS.CREATE s RETENTION 100; TS.CREATE d; TS.CREATERULE s d AGGREGATION sum 1000; TS.MADD s 100 1 s 500 1 s 950 1 s 940 1 s 1020 1 s 960 1; TS.RANGE d - + LATEST",
+        "[[0,'5'],[1000,'1']]")]
     [InlineData("TS.ALTER a LABELS floor 1; DEL b; TS.QUERYLABELS LABELS", "['floor']")]
     [InlineData("COPY a c; TS.QUERYLABELS VALUES room", "['x','y']")]
     [InlineData("SWAPDB 0 1; TS.QUERYLABELS LABELS", "[]")]

@@ -131,7 +131,7 @@ public sealed class SeriesTests : IDisposable
         _ = Run("TS.CREATE s RETENTION 1");
         Array.ForEach(Aggregators, kind => Run($"TS.CREATE {kind}; TS.CREATERULE s {kind} AGGREGATION {kind} 10"));
         _ = Run("TS.MADD s 5 9 s 11 1 s 12 nan s 13 7 s 16 2");
-        var before = Aggregators.Select(kind => Run($"TS.GET {kind} LATEST")).ToArray();
+        var before = Aggregators.Select(Latest).ToArray();
         using var payload = new RespWriter();
         using (var view = _runner.Store.Store.OpenView())
         {
@@ -141,8 +141,15 @@ public sealed class SeriesTests : IDisposable
 
         RdbPayload.Close(payload);
         Assert.Equal(":1\r\n+OK\r\n", Run("DEL s") + Restore("s", payload.Written.ToArray()));
-        Assert.Equal(before, Aggregators.Select(kind => Run($"TS.GET {kind} LATEST")));
+        Assert.Equal(before, Aggregators.Select(Latest));
         Assert.Equal("*2\r\n:10\r\n+3.5\r\n", Run("TS.ADD s 19 4; TS.ADD s 20 0; TS.GET avg"));
+
+        // Redis's format has other sums for a variance, which round otherwise in the last digit.
+        string Latest(string kind)
+        {
+            var reply = Run($"TS.GET {kind} LATEST");
+            return kind.Contains('.', StringComparison.Ordinal) ? reply[..Math.Min(reply.Length, 24)] : reply;
+        }
     }
 
     /// <summary>Redis 8.6 saves a flag in each rule, because a bucket with only NaNs has a start but no result.</summary>

@@ -31,6 +31,9 @@ internal interface IRdbCodec
     /// <returns>The error; null: every Redis may.</returns>
     string? RefusalOf(KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => null;
 
+    /// <summary>The error for a payload that is known to be longer than a reply may be; null: it may fit.</summary>
+    string? RefusalOfLength(KeyspaceView db, ReadOnlySpan<byte> key, long bytesMax) => null;
+
     /// <summary>Stores a value at a key that is absent, or adds a further piece of it.</summary>
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
     bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules);

@@ -1,4 +1,3 @@
-using System.IO.Hashing;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Rdb;
@@ -57,6 +56,12 @@ internal sealed class BloomCodec : IRdbCodec
         }
 
         to.Raw([ModuleParts.End]);
+    }
+
+    public string? RefusalOfLength(KeyspaceView db, ReadOnlySpan<byte> key, long bytesMax)
+    {
+        var bytes = db.Bloom(key).Shape().Layers.Sum(static layer => layer.Bytes);
+        return bytes < bytesMax ? null : $"ERR the filter has {bytes} bytes, and a reply at most {bytesMax}; read it by BF.SCANDUMP";
     }
 
     public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
@@ -123,28 +128,6 @@ internal sealed class BloomCodec : IRdbCodec
 
     /// <summary>A script of cluster level 1 pays this estimate, and there a module's payload costs nothing. The meter bounds the work.</summary>
     public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
-
-    public UInt128? Digest(ReadOnlySpan<byte> bytes)
-    {
-        if (ReadShape(bytes) is not { } shape)
-        {
-            return null;
-        }
-
-        var digest = new XxHash128();
-        digest.Append(shape.Header());
-        var reader = new ModuleReader(bytes);
-        for (var layers = ReadChain(ref reader).Layers; layers > 0; layers--)
-        {
-            _ = ReadLayer(ref reader, out var bits);
-            while (bits.TryNext(out var piece))
-            {
-                digest.Append(piece);
-            }
-        }
-
-        return digest.GetCurrentHashAsUInt128();
-    }
 
     private static BloomShape? ReadShape(ReadOnlySpan<byte> bytes)
     {

@@ -15,7 +15,7 @@ internal sealed class BloomType : DataType
     // Neighboring blocks share one BF.LOADCHUNK up to this length.
     private const int RunBytesMax = 16 * 1024;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<BloomHead>(), MayBeEmpty = true };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<BloomHead>(), MayBeEmpty = true, MayBeUnknown = true };
 
     public override ReadOnlySpan<byte> Name => "MBbloom--"u8;
 

@@ -68,10 +68,10 @@ internal struct Aggregate
     /// <summary>The samples that count: NaNs for countNaN, all for countAll, and numbers for any other aggregator.</summary>
     public long Count;
 
-    /// <summary>The sum, the minimum, the first value, or the area under the samples.</summary>
+    /// <summary>The sum, the minimum, the first value, the area under the samples, or the sum of the distances from the <see cref="Origin"/>.</summary>
     public double A;
 
-    /// <summary>The sum of squares, the maximum, or the last value.</summary>
+    /// <summary>The maximum, the last value, or the sum of the squared distances.</summary>
     public double B;
 
     /// <summary>For twa: the times of the first and of the last sample.</summary>
@@ -79,6 +79,13 @@ internal struct Aggregate
 
     /// <inheritdoc cref="FirstTime"/>
     public long LastTime;
+
+    /// <summary>For a variance: the first value, or 0 in a bucket from Redis. Sums of the values themselves would lose a small spread of large values,
+    /// such as that of 100000001 and 100000002.</summary>
+    public double Origin;
+
+    /// <summary>For a variance: the sums that Redis keeps.</summary>
+    public readonly (double Sum, double Squares) SumsFromZero => (A + (Count * Origin), B + (2 * Origin * A) + (Count * Origin * Origin));
 
     /// <summary>The point at a time on the line through two samples.</summary>
     public static Sample Between(Sample one, Sample other, long time) =>
@@ -109,8 +116,11 @@ internal struct Aggregate
             case Aggregator.Twa:
                 AddArea(samples);
                 break;
+            case Aggregator.StdP or Aggregator.StdS or Aggregator.VarP or Aggregator.VarS:
+                AddDeviations(samples);
+                break;
             default:
-                AddSums(samples);
+                AddSum(samples);
                 break;
         }
 
@@ -186,25 +196,39 @@ internal struct Aggregate
         }
     }
 
-    /// <summary>The sums are locals, so that the loop keeps them in registers.</summary>
-    private void AddSums(ReadOnlySpan<Sample> samples)
+    /// <summary>The sum is a local, so that the loop keeps it in a register.</summary>
+    private void AddSum(ReadOnlySpan<Sample> samples)
     {
-        var (sum, squares, count) = (A, B, Count);
+        var (sum, count) = (A, Count);
         foreach (var sample in samples)
         {
             if (sample.IsNumber)
             {
                 sum += sample.Value;
-                squares += sample.Value * sample.Value;
                 count++;
             }
         }
 
-        (A, B, Count) = (sum, squares, count);
+        (A, Count) = (sum, count);
     }
 
-    /// <summary>The terms have Redis's order, so the last digits agree. Rounding can make the difference negative.</summary>
-    private readonly double Variance() => Math.Max(0, (B - (2 * A * A / Count) + (A / Count * (A / Count) * Count)) / Count);
+    private void AddDeviations(ReadOnlySpan<Sample> samples)
+    {
+        foreach (var sample in samples)
+        {
+            if (sample.IsNumber)
+            {
+                Origin = Count == 0 ? sample.Value : Origin;
+                var distance = sample.Value - Origin;
+                A += distance;
+                B += distance * distance;
+                Count++;
+            }
+        }
+    }
+
+    /// <summary>Rounding can make the difference negative.</summary>
+    private readonly double Variance() => Math.Max(0, (B - (A * A / Count)) / Count);
 
     private readonly double SampleVariance() => Count == 1 ? 0 : Variance() * Count / (Count - 1);
 }

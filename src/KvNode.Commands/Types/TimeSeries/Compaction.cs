@@ -43,6 +43,20 @@ internal static class Compaction
         return null;
     }
 
+    /// <summary>The time before which no command and no rule needs a sample. A late sample lets a rule compute its whole bucket again,
+    /// so the bucket in which the retention ends keeps its older samples.</summary>
+    public static long OldestNeeded(ref SeriesValue series)
+    {
+        var cutoff = series.Head.Cutoff;
+        var oldest = cutoff;
+        for (var rules = new RuleWalk(series.Head.Has(SeriesFlags.HasRules) ? series.Links : default); rules.MoveNext();)
+        {
+            oldest = Math.Min(oldest, rules.State.Buckets.StartOf(cutoff));
+        }
+
+        return oldest;
+    }
+
     /// <summary>Gives each rule a sample that is newer than all others.</summary>
     public static void Append(ref SeriesValue series, Sample sample) => Run(ref series, sample, changed: null);
 
@@ -220,7 +234,7 @@ internal static class Compaction
             }
         }
 
-        using (var samples = series.Scan(start, buckets.LastOf(start)))
+        using (var samples = isWeighted ? series.Scan(start, buckets.LastOf(start)) : series.ScanStored(Math.Max(0, start), buckets.LastOf(start)))
         {
             while (samples.Next() is { Count: > 0 } some)
             {

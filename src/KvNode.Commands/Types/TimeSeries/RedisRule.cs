@@ -48,10 +48,15 @@ internal static class RedisRule
                 ModuleParts.WriteReal(to, open.B);
                 Numbers(to, Math.Max(0, rule.Start), buckets.EndOf(rule.Start), open.FirstTime, open.LastTime, open.FirstTime == rule.Start && !isEmpty ? 0 : 1, open.Count, 0);
                 break;
-            default:
+            case Aggregator.Avg:
                 ModuleParts.WriteReal(to, open.A);
-                ModuleParts.WriteReal(to, buckets.Kind == Aggregator.Avg ? open.Count : open.B);
-                Numbers(to, buckets.Kind == Aggregator.Avg ? 0 : open.Count);
+                ModuleParts.WriteReal(to, open.Count);
+                Numbers(to, 0);
+                break;
+            default:
+                ModuleParts.WriteReal(to, open.SumsFromZero.Sum);
+                ModuleParts.WriteReal(to, open.SumsFromZero.Squares);
+                Numbers(to, open.Count);
                 break;
         }
     }

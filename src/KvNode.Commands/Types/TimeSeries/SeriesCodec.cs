@@ -1,5 +1,3 @@
-using System.IO.Hashing;
-using System.Runtime.InteropServices;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Rdb;
@@ -77,21 +75,6 @@ internal sealed class SeriesCodec : IRdbCodec
 
     /// <summary>The meter bounds the work.</summary>
     public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
-
-    /// <summary>Servers differ in their chunks, and in the samples that they still hold beyond the retention.</summary>
-    public UInt128? Digest(ReadOnlySpan<byte> bytes)
-    {
-        var digest = new XxHash128();
-        if (Read(bytes, new WorkMeter(), out var front, static _ => { }) is not null)
-        {
-            return null;
-        }
-
-        digest.Append([.. BitConverter.GetBytes(front.Head.Retention), (byte)front.Head.Policy, .. front.Labels]);
-        var cutoff = front.Head.Cutoff;
-        _ = Read(bytes, new WorkMeter(), out _, samples => digest.Append(MemoryMarshal.AsBytes(samples.AsSpan(SampleCursor.CountBefore(samples, cutoff)))));
-        return digest.GetCurrentHashAsUInt128();
-    }
 
     private static ulong IdOf(int version) => ModuleParts.IdOf("TSDB-TYPE", version);
 

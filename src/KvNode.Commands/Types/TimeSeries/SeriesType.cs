@@ -12,7 +12,8 @@ internal sealed class SeriesType : DataType
     /// <summary>PERSISTED.</summary>
     public const ValueKind Tag = (ValueKind)9;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<SeriesHead>(), MayBeEmpty = true, ReportsItems = true };
+    public override ValueLayout Layout { get; } =
+        new(Tag) { ItemKinds = "ab", MetadataBytes = Unsafe.SizeOf<SeriesHead>(), MayBeEmpty = true, MayBeUnknown = true, ReportsItems = true };
 
     public override ReadOnlySpan<byte> Name => "TSDB-TYPE"u8;
 

@@ -85,7 +85,7 @@ internal static class SeriesWrites
     public static void Trim(ref SeriesValue series)
     {
         series.Edit().Set(SeriesFlags.IsTrimming, isOn: false);
-        _ = series.Remove(0, series.Head.Cutoff - 1, CommandLimits.SeriesTrimBlocksMax);
+        _ = series.Remove(0, Compaction.OldestNeeded(ref series) - 1, CommandLimits.SeriesTrimBlocksMax);
     }
 
     /// <summary>A NaN is close to no value, so IGNORE drops neither a NaN nor the sample behind one.</summary>

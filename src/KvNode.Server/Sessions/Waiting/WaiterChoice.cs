@@ -146,7 +146,7 @@ internal sealed class WaiterChoice(Func<long>? clusterMs, ServerStats stats, Act
 
     private void Choose(WaitQueue queue, KeyInfo? info, StoreReadView view)
     {
-        if (queue.Rule.EndsWithKey && info is { } found && found.Kind == queue.Rule.Kind)
+        if (queue.Rule.WatchesLoss && info is { } found && found.Kind == queue.Rule.Kind)
         {
             SetAlarm(queue, found.ExpireAtMs > 0 ? found.ExpireAtMs : long.MaxValue, view);
         }

@@ -14,6 +14,11 @@ internal static class ValueMessages
         var hasKey = !view.Layouts[kind].IsReportedWhole;
         if (hasKey && database == view.Database)
         {
+            if (view.Layouts[kind].MayBeUnknown && !key.SequenceEqual(newKey))
+            {
+                view.Watcher?.Remove(database, newKey);
+            }
+
             view.Watcher?.Rename(database, key, newKey);
         }
         else if (hasKey && key.SequenceEqual(newKey))

@@ -40,6 +40,13 @@ internal sealed class KeyComparison(ScannedServer first, ScannedServer second, s
                 return Verdict.Different;
             }
 
+            if (type is ModuleComparison.Filter or ModuleComparison.Series)
+            {
+                var values = new ModuleComparison(this, key);
+                var isSame = type == ModuleComparison.Filter ? await values.IsSameFilterAsync() : await values.IsSameSeriesAsync();
+                return isSame ? Verdict.Same : Verdict.Different;
+            }
+
             var hasCommands = type == ValuePages.Json || ValuePages.LengthCommandOf(type) is not null;
             if (type == "none" || ((!hasCommands || !(await isLarge || await isOtherLarge)) && await HasSamePayloadAsync()))
             {
