@@ -42,7 +42,11 @@ internal sealed record SeatHost : IWitnessHost
 
     public Task<T> AskCoreAsync<T>(Func<RaftCore, T> question) => Core.AskAsync(question, End);
 
-    public async Task<(SeatReport? Report, bool IsStalled)> AskAsync(string address, ulong expected, SeatClaim claim, TimeSpan patience)
+    public Task<(SeatReport? Report, bool IsStalled)> AskAsync(string address, ulong expected, SeatClaim claim, TimeSpan patience) =>
+        AskAsync(address, expected, claim, patience, failed: null);
+
+    /// <param name="failed">Hears why there is no report.</param>
+    public async Task<(SeatReport? Report, bool IsStalled)> AskAsync(string address, ulong expected, SeatClaim claim, TimeSpan patience, Action<string>? failed)
     {
         using var time = new CancellationTokenSource(patience, RunningTime.Shared);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, End);
@@ -57,11 +61,17 @@ internal sealed record SeatHost : IWitnessHost
                 AskReply.Refused => new SeatReport { Address = address, Node = reply.From, IsEarlier = true },
                 _ => null,
             };
+            if (report is null)
+            {
+                failed?.Invoke(reply.ClusterId == Identity.ClusterId ? "it does not take the question yet" : "it is of another cluster");
+            }
+
             return (report, false);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or FormatException)
         {
             End.ThrowIfCancellationRequested();
+            failed?.Invoke(e is OperationCanceledException ? "it does not answer in time" : e.Message);
             return (null, e is PeerStalledException || e.InnerException is PeerStalledException);
         }
     }

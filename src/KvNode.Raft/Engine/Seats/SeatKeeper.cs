@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
 using KvNode.Native;
@@ -160,14 +161,23 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     {
         var me = await host.AskCoreAsync(book.Describe);
         var question = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.LastIndex, new Seat(0, me.Address), me.Home);
-        var inquiry = new SeatInquiry(me, async address => (await host.AskAsync(address, expected: 0, question, AskTimeout)).Report);
+        var failures = new ConcurrentDictionary<string, string>(StringComparer.Ordinal);
+        var inquiry = new SeatInquiry(me, async address => (await host.AskAsync(address, expected: 0, question, AskTimeout, cause => failures[address] = cause)).Report);
         var reports = await inquiry.RunAsync(AddressesToAsk(me), IsEager && me.IsAtHome ? () => host.WaitAsync(EagerPause) : null);
         foreach (var report in reports)
         {
             _learned.UnionWith(report.Seats.Concat(report.Callers).Take(Math.Max(0, AddressesMax - _learned.Count)));
         }
 
-        await CarryOutAsync(me, SeatRules.Decide(me, reports, isComplete: true));
+        var verdict = SeatRules.Decide(me, reports, isComplete: true);
+        await CarryOutAsync(me, verdict);
+        if (verdict is SeatVerdict.Wait)
+        {
+            foreach (var (address, cause) in failures.Where(failure => failure.Key != me.Address && me.Members.Addresses.Values.Contains(failure.Key, StringComparer.Ordinal)))
+            {
+                _notices.Say(address, $"this node cannot ask the member at {address}: {cause}", mayPass: true);
+            }
+        }
     }
 
     private List<string> AddressesToAsk(Claimant me)
