@@ -55,6 +55,8 @@ public sealed class ModuleSizeTests : IDisposable
         Assert.All(_client.Call(["BF.MADD", "seen", .. items[..1000]]).Items!, static isNew => Assert.Equal(1, isNew.Integer));
         Assert.Equal(items.Select(static (_, i) => i < 1000 ? 1L : 0), _client.Call(["BF.MEXISTS", "seen", .. items]).Items!.Select(static found => found.Integer));
         Assert.Contains("BF.SCANDUMP", _client.Call("DUMP", "seen").Text, StringComparison.Ordinal);
+        Assert.Equal("+OK", _client.Text("BF.RESERVE", "smaller", "0.01", 50_000_000));
+        Assert.Contains("BF.SCANDUMP", _client.Call("DUMP", "smaller").Text, StringComparison.Ordinal);
         Assert.InRange(_client.Call("MEMORY", "USAGE", "seen", "SAMPLES", 0).Integer, 1, 2 << 20);
         RequireWithinMemory();
     }

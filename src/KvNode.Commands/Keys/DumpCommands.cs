@@ -57,9 +57,10 @@ internal static class DumpCommands
             return;
         }
 
-        // The bound is this node's own, so it must not decide what a script or a transaction costs.
-        var isAlone = !cx.IsInScript && cx.ScriptBudget is null;
-        if (isAlone && DataType.Of(info.Kind).Rdb?.RefusalOfLength(cx.Db, cx.Args[1], cx.Reply.BytesMax) is { } tooLong)
+        // The bound is this node's own, so it must not decide what a script or a transaction costs. A first attempt has a lower one,
+        // and the read runs again when it exceeds that.
+        var hasClientsBound = !cx.IsInScript && cx.ScriptBudget is null && cx.Reply.BytesMax > CommandLimits.PromptBytesMax;
+        if (hasClientsBound && DataType.Of(info.Kind).Rdb?.RefusalOfLength(cx.Db, cx.Args[1], cx.Reply.BytesMax) is { } tooLong)
         {
             cx.Reply.Error(Encoding.ASCII.GetBytes(tooLong));
             return;
