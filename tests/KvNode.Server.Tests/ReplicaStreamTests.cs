@@ -313,7 +313,7 @@ public sealed class ReplicaStreamTests : IDisposable
     private static void Apply(MachineNode node, ulong index, long clockMs, params string[] commands) =>
         node.Machine.Apply([Entry(index, clockMs, commands)], "x"u8);
 
-    private static CommittedEntry Entry(ulong index, long clockMs, params string[] commands) => Entry(index, clockMs, ClusterLevel.First, commands);
+    internal static CommittedEntry Entry(ulong index, long clockMs, params string[] commands) => Entry(index, clockMs, ClusterLevel.First, commands);
 
     /// <param name="commands">A tab is a blank within a word.</param>
     private static CommittedEntry Entry(ulong index, long clockMs, int level, string[] commands)

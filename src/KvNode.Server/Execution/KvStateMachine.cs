@@ -155,6 +155,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var (load, bufferedBytes) = (executor.Load, view.BufferedBytes);
         view.Meter.HeldBytesPeak = 0;
         var hasWritten = false;
+        var wantsExpired = executor.Channels.Events.WantsExpired;
         byte[]? scrubStart = null;
         foreach (ref readonly var entry in entries)
         {
@@ -191,6 +192,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
                 }
             }
 
+            wantsExpired = wantsExpired || TryWatchExpiryAtOnce(view);
             executor.Watches.EndEntry(view, entry.Stamp.Level);
             _term = entry.Id.Term;
         }
@@ -317,6 +319,20 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     {
         executor.Channels.Events.HasTimedFields = store.HoldsItemTimes;
         store.WatchExpiry(executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Sink is not null);
+    }
+
+    /// <summary>A node that lags may apply the CONFIG SET of the events and a later expiry in one batch. It would miss that key if it began to watch behind the batch.</summary>
+    /// <returns>False: nobody wants the events yet.</returns>
+    private bool TryWatchExpiryAtOnce(WriteView view)
+    {
+        if (!executor.Channels.Events.WantsExpired)
+        {
+            return false;
+        }
+
+        WatchExpiry();
+        view.BeginExpiryWatch();
+        return true;
     }
 
     private void NoteLookups(ClusterSettings settings)

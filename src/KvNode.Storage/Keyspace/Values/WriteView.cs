@@ -154,6 +154,9 @@ public sealed class WriteView : KeyspaceView
     /// <param name="most">So many at most; the next call finds the rest.</param>
     public void TakeExpired(List<ExpiredKey> expired, int most) => _notes.DueKeys.Take(this, expired, most);
 
+    /// <summary>Lets a <see cref="Store.WatchExpiry"/> count from the present clock on, and not from that of the next batch.</summary>
+    public void BeginExpiryWatch() => _notes.DueKeys.BeginBatch(this);
+
     /// <summary>False: no key <see cref="IsExpiryPending"/>.</summary>
     public bool HasPendingExpiry => _notes.DueKeys.HasPending(this);
 
