@@ -86,6 +86,8 @@ unlink_sources() ( # directory
 copy_package_page() { # page directory
     local version
     install -D -m 644 "$root/$1" "$2/$1" || return
+    # The site cannot show a picture that the package lacks.
+    sed -i '/^!\[[^]]*\]([^):]*)$/d' "$2/$1"
     if [ -z "$repository_url" ]; then
         unlink_sources "$2"
         return
