@@ -64,13 +64,15 @@ async function replies(page) {
 
 async function waits(page) {
   const blocking = await send('COMMAND', 'LIST', 'FILTERBY', 'ACLCAT', 'blocking');
-  for (const name of blocking.filter((each) => !/^(xread|wait)/.test(each))) {
+  for (const name of blocking.filter((each) => !/^(xread|wait|ts\.read)/.test(each))) {
     await expect(page, [`${name} list 0`, /blocks, and the console does not wait/]);
   }
   await expect(
     page,
     ['BLPOP list 0', /Use LPOP/],
     ['XREAD block 0 STREAMS s $', /blocks with BLOCK/],
+    ['TS.READ s $ block 0 1', /blocks with BLOCK/],
+    ['TS.READ block 0', '(empty array)'],
     ['XREAD STREAMS block 0', '(nil)'],
     ['XREADGROUP GROUP block block STREAMS s >', /NOGROUP/],
     ['subscribe news', /SUBSCRIBE never ends/],

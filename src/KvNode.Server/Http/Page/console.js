@@ -28,7 +28,8 @@ function objectionTo([name, ...words]) {
     if (BLOCKING.has(name)) {
         return `${name} blocks, and the console does not wait. Use ${name.slice(1)}, or redis-cli.`;
     }
-    if ((name === "XREAD" || name === "XREADGROUP") && hasBlockOption(words)) {
+    const isStreamRead = name === "XREAD" || name === "XREADGROUP";
+    if ((isStreamRead && hasBlockOption(words)) || (name === "TS.READ" && words.includes("BLOCK", 2))) {
         return `${name} blocks with BLOCK, and the console does not wait. Leave it out, or use redis-cli.`;
     }
     return "";
