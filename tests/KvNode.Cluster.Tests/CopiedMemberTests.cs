@@ -177,6 +177,25 @@ public sealed class CopiedMemberTests : IDisposable
         RequireKeys(production, production.Nodes[0], "key");
     }
 
+    /// <summary>A witness's call takes several round trips. A busy machine with TLS delays it as a distance does.</summary>
+    [Fact]
+    public void AMemberKeepsItsSeatThoughACallToItTakesSeconds()
+    {
+        var (production, _) = Start();
+        var far = production.SomeFollower(production.WaitForLeader());
+        far.Kill9();
+        Write(production, "key");
+        foreach (var other in production.Nodes.Where(node => node != far))
+        {
+            production.Links[other.Index, far.Index].DelayMilliseconds = 550;
+            production.Links[far.Index, other.Index].DelayMilliseconds = 550;
+        }
+
+        Relocate(far);
+        far.Start();
+        production.WaitUntil(() => far.TryInfo() is { Leader.Length: > 0 }, "the member gets no seat");
+    }
+
     private static void Write(Harness.Cluster cluster, string key)
     {
         cluster.WaitUntil(() => Ask(cluster.WaitForLeader(), "SET", key, "1") == "+OK", $"{key} is not written");

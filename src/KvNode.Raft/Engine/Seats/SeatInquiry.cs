@@ -8,28 +8,32 @@ namespace KvNode.Raft.Engine;
 /// <param name="ask">Asks the node at an address. Null: no node of this cluster has answered.</param>
 internal sealed class SeatInquiry(Claimant me, Func<string, Task<SeatReport?>> ask)
 {
+    // Enough to go on asking while calls to a dead machine time out. Each question costs two handshakes, so more of them would only delay a busy witness.
+    private const int OpenQuestionsMax = 14;
+
     /// <summary>Ends when each address has answered its first question or failed to, or as soon as the node may keep its seat.</summary>
     /// <param name="pause">Completes when the members are to be asked again. Null: they are asked once.</param>
     /// <returns>The last report from each address.</returns>
     public async Task<List<SeatReport>> RunAsync(IEnumerable<string> addresses, Func<Task>? pause)
     {
-        List<Task<SeatReport?>> first = [.. addresses.Select(ask)];
-        List<Task<SeatReport?>> open = [.. first];
+        List<Question> first = [.. addresses.Select(Ask)];
+        List<Question> open = [.. first];
         List<SeatReport> reports = [];
         var pauseEnd = pause?.Invoke() ?? new TaskCompletionSource().Task;
         while (first.Exists(open.Contains))
         {
-            var answered = Task.WhenAny(open);
+            var answered = Task.WhenAny(open.Select(static question => question.Answer));
             if (await Task.WhenAny(answered, pauseEnd) == pauseEnd)
             {
                 await pauseEnd;
-                open.AddRange(OtherSeats().Select(ask));
+                var willing = OtherSeats().Where(address => open.Count(question => question.Address == address) < OpenQuestionsMax).ToList();
+                open.AddRange(willing.Select(Ask));
                 pauseEnd = pause!();
                 continue;
             }
 
             var answer = await answered;
-            _ = open.Remove(answer);
+            open.RemoveAt(open.FindIndex(question => question.Answer == answer));
             if (await answer is not { } report)
             {
                 continue;
@@ -47,6 +51,10 @@ internal sealed class SeatInquiry(Claimant me, Func<string, Task<SeatReport?>> a
         return reports;
     }
 
+    private Question Ask(string address) => new(address, ask(address));
+
     private IEnumerable<string> OtherSeats() =>
         me.Members.Addresses.Keys.Where(member => member != me.Node).Select(member => me.State.SeatOf(member, me.Members)!.Value.Address);
+
+    private sealed record Question(string Address, Task<SeatReport?> Answer);
 }

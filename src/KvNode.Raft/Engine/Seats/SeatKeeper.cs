@@ -13,8 +13,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 {
     private const int AddressesMax = 128;
 
-    // A witness may need four seconds to find the holder.
-    private static readonly TimeSpan AskTimeout = TimeSpan.FromSeconds(6);
+    // The call to a witness, its own call to the holder, and its wait for pings. The transport gives up earlier on a witness that is down or frozen.
+    private static readonly TimeSpan AskTimeout = TimeSpan.FromSeconds(22);
     private static readonly TimeSpan RoundPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan RoundPauseMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan StorePause = TimeSpan.FromSeconds(2);

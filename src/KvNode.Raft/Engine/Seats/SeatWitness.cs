@@ -12,7 +12,9 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
 {
     private const int CopiesRememberedMax = 256;
 
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+    // Longer than the transport allows for connecting and its handshake. So a probe gets through wherever a member's connection does, however slow
+    // the link or the machine is. With less time, such a member would never get its seat after a reboot.
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(10);
 
     // Longer than a connection counts as heard after its last ping.
     private static readonly TimeSpan PingWait = TimeSpan.FromSeconds(2);
