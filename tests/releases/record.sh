@@ -194,8 +194,27 @@ fourth_level_reads() {
         'SELECT 16' 'KEYS * WITHVALUES' 'SELECT 300' 'HGETALL far' 'PEXPIRETIME far' 'SELECT 399' DBSIZE 'SELECT 0'
 }
 
+# The forms of cluster level 5: filters, series with a rule's open bucket, and positions and blocks of a text index.
+fifth_level_writes() {
+    echo "BF.INSERT scaled CAPACITY 20 ERROR 0.01 ITEMS $(seq -s ' ' 100)"
+    echo "BF.INSERT wide CAPACITY 20000 NONSCALING ITEMS $(seq -s ' ' 100)"
+    printf '%s\n' 'TS.CREATE means LABELS room a' 'TS.CREATE gauge DUPLICATE_POLICY LAST RETENTION 2500 LABELS room a kind heat'
+    echo 'TS.CREATERULE gauge means AGGREGATION avg 700'
+    echo "EVAL \"for i = 1, 3000 do redis.call('TS.ADD', 'gauge', i, i % 5 == 0 and i / 7 or 20 + i % 8 / 4) end\" 0"
+    printf '%s\n' 'TS.MADD gauge 1000 -1 gauge 3001 nan' 'TS.ADD plain 1 1e300 ENCODING UNCOMPRESSED LABELS room b'
+    echo 'FT.CREATE texts PREFIX 1 t: SCHEMA t TEXT'
+    echo "EVAL \"for i = 1, 1100 do redis.call('HSET', 't:' .. i, 't', 'common word w' .. i % 50 .. ' n' .. i) end\" 0"
+}
+
+fifth_level_reads() {
+    printf '%s\n' "BF.MEXISTS scaled $(seq -s ' ' 90 400)" 'BF.INFO scaled' 'BF.MEXISTS wide 1 100 101' 'BF.CARD wide' 'TS.RANGE gauge - +' \
+        'TS.RANGE means - + LATEST' 'TS.MGET WITHLABELS FILTER room=(a,b)' \
+        'FT.SEARCH texts "\"word w7\"" LIMIT 0 0' 'FT.SEARCH texts "\"word common\"" NOCONTENT' 'FT.SEARCH texts "common word" LIMIT 0 0'
+}
+
 # An export as commands does not have this state.
 state_reads() {
+    ! is_since 1.4.0 || echo 'CONFIG GET redis-version'
     printf '%s\n' 'CONFIG GET databases' 'CONFIG GET collection-order' 'ACL GETUSER reader' \
         "EVAL_RO \"return redis.pcall('XREAD', 'STREAMS', KEYS[1], '1').err:sub(1, 7)\" 1 ended"
 }
@@ -218,6 +237,13 @@ write_fourth_level() {
     await shows '^postponed_writes:[1-9]' 1 INFO everything
 }
 
+# After the step that makes the blocks, one text changes and one goes.
+write_fifth_level() {
+    write fifth_level_writes
+    await grep -rqa dtexts "${directories[1]}"{,-log}/wal
+    write printf '%s\n' 'HSET t:7 t "word common"' 'DEL t:57' 'CONFIG SET redis-version 8.8'
+}
+
 later_writes() {
     second_writes
     ! is_since 1.2.0 || third_level_writes
@@ -227,6 +253,7 @@ later_writes() {
 
 write_later() {
     ! is_since 1.3.0 || write_fourth_level
+    ! is_since 1.4.0 || write_fifth_level
     write later_writes
 }
 
@@ -264,6 +291,10 @@ record_cluster() {
     write first_writes && write filler
     start 3 node3 "${slow[@]}" --join "127.27.0.1:$port"
     await has_voters 2
+    if is_since 1.4.0; then
+        write echo 'RAFT SCRUB 100'
+        await shows '^scrub_last_pass_members:3' 1 INFO persistence
+    fi
     write echo 'SET user:3 value-3'
     stop 3 TERM
     write_later
@@ -299,10 +330,23 @@ record_swap() {
     stop 1 KILL
 }
 
+# The node's clock has stepped ahead, so its stored deadline differs from the one that clients see.
+record_step() {
+    gcc -shared -fPIC -o "$work/kvfault.so" "$here/../faults/kvfault.c" -ldl
+    echo clock=+0 >"$work/faults"
+    LD_PRELOAD=$work/kvfault.so KVFAULT=$work/faults KVFAULT_DIR=$PWD start 1 stepped
+    write echo 'SET timed 1 PXAT 32503680000000'
+    echo clock=+20 >"$work/faults"
+    await shows '^raft_clock_offset_ms:-[0-9]\{5\}' 1 INFO raft
+    cli 1 PEXPIRETIME timed >stepped-expected
+    stop 1 TERM
+}
+
 shard_writes() {
     for i in $(seq 300); do
         printf '%s\n' "SET user:$i $(repeat v 1000)$i" "HSETEX hash:$i PXAT 32503680000000 FIELDS 1 f $i"
         ! is_since 1.3.0 || echo "HSET hash:$i z 1 a 2"
+        ! is_since 1.4.0 || printf '%s\n' "BF.ADD filter:$i $i" "TS.ADD series:$i $i 0.5 LABELS number $i"
     done
 }
 
@@ -310,6 +354,7 @@ shard_reads() {
     for i in $(seq 300); do
         printf '%s\n' "GETREV user:$i" "HPEXPIRETIME hash:$i FIELDS 1 f"
         ! is_since 1.3.0 || echo "HKEYS hash:$i"
+        ! is_since 1.4.0 || printf '%s\n' "BF.EXISTS filter:$i $i" "TS.GET series:$i"
     done
 }
 
@@ -336,6 +381,7 @@ record_shards() {
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
+    ! is_since 1.4.0 || fifth_level_reads
     ! is_since 1.3.0 || fourth_level_reads
     ! is_since 1.2.0 || third_level_reads
     ! is_since 1.1.0 || second_level_reads
@@ -352,6 +398,7 @@ if is_since 1.2.0; then
     record_archive "$work/encrypting" encrypted --backup-key-file backup.key
 fi
 ! is_since 1.3.0 || record_swap
+! is_since 1.4.0 || record_step
 find . -name lock.mdb -delete
 # Their random bytes only hold disk space, and do not compress.
 find . -name move.reserve -exec shred --iterations=0 --zero --exact {} +

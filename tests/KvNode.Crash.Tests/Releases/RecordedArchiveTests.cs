@@ -10,6 +10,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -21,6 +22,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void UpgradedNodeGoesOnInItsHistoryAndEarlierMomentsStay(string version)
     {
         using var release = new RecordedRelease(version);
@@ -47,6 +49,7 @@ public sealed class RecordedArchiveTests
     [Theory]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void EncryptedArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -59,6 +62,7 @@ public sealed class RecordedArchiveTests
 
     [Theory]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ArchiveEndsWithACleanShutdown(string version)
     {
         using var release = new RecordedRelease(version);

@@ -14,6 +14,7 @@ public sealed class RecordedClusterTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);

@@ -27,6 +27,10 @@ public sealed class RecordedNodeTests
     [InlineData(Fifth, "killed")]
     [InlineData(Fifth, "unflushed")]
     [InlineData(Fifth, "apart")]
+    [InlineData(Sixth, "stopped")]
+    [InlineData(Sixth, "killed")]
+    [InlineData(Sixth, "unflushed")]
+    [InlineData(Sixth, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -53,6 +57,7 @@ public sealed class RecordedNodeTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -70,6 +75,7 @@ public sealed class RecordedNodeTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -86,6 +92,7 @@ public sealed class RecordedNodeTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -104,6 +111,7 @@ public sealed class RecordedNodeTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);
@@ -118,6 +126,7 @@ public sealed class RecordedNodeTests
 
     [Theory]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void NodeKnowsTheRedisFileThatItHasLoaded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -130,6 +139,16 @@ public sealed class RecordedNodeTests
         File.AppendAllText(release["swapped/dump.rdb"], "changed");
         var refusal = Assert.Throws<NodeStartException>(() => release.Start("swapped").Dispose());
         Assert.Contains("dump.rdb' has changed", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(Sixth)]
+    public void NodeKeepsTheOffsetOfItsClock(string version)
+    {
+        using var release = new RecordedRelease(version);
+        using var node = release.Start("stepped");
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal(File.ReadAllText(release["stepped-expected"]).Trim(), $"{client.Call("PEXPIRETIME", "timed").Integer}");
     }
 
     [Fact]

@@ -11,6 +11,7 @@ internal sealed class RecordedRelease : IDisposable
     public const string Third = "1.1.0";
     public const string Fourth = "1.2.0";
     public const string Fifth = "1.3.0";
+    public const string Sixth = "1.4.0";
 
     // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
     private const int MemberPort = 14927;

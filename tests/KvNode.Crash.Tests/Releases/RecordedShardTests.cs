@@ -10,6 +10,7 @@ public sealed class RecordedShardTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
     {
         using var release = new RecordedRelease(version);

@@ -1,6 +1,7 @@
 using KvNode.Archive.Writing;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Replies;
+using KvNode.Search.Aggregates;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
@@ -41,6 +42,13 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(MemberStanding.Question, "home", "1.4.0", 0, 0),
         new(MirrorCalls.Question, "mirror.called ", "1.4.0", 0, Any),
         new(MemberCompaction.Question, "compaction", "1.4.0", 0, 0),
+        new(CursorPages.Question, "ft.cursor", "1.4.0", 22, Any),
+        new(EventExchange.Question, "cluster-events ", "1.4.0", 0, Any),
+        new(MemberHealth.Question, "store health", "1.4.0", 0, 0),
+        new(MemberHealth.SnapshotQuestion, "repair", "1.4.0", 8, 8),
+        new(HashedRanges.KeysQuestion, "scrub keys", "1.4.0", 16, 16),
+        new(Scrubber.Question, "scrub pass", "1.4.0", 16, 16),
+        new(StepAnswer.Question, "scrub step", "1.4.0", 8, 8),
     ];
 
     private readonly TempDirectory _directory = new("questions");

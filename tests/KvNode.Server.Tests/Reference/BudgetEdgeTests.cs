@@ -39,6 +39,7 @@ public sealed class BudgetEdgeTests : IDisposable
     [InlineData(ClusterLevel.Second)]
     [InlineData(ClusterLevel.Third)]
     [InlineData(ClusterLevel.Fourth)]
+    [InlineData(ClusterLevel.Fifth)]
     public void AReleasedLevelAcceptsAndRefusesTheSame(int level)
     {
         _node.Level = level;
@@ -101,6 +102,12 @@ public sealed class BudgetEdgeTests : IDisposable
         if (level >= ClusterLevel.Fourth)
         {
             Require("CONFIG SET collection-order redis", $"HSET ordered {Numbers}", "CONFIG SET collection-order bytes");
+        }
+
+        if (level >= ClusterLevel.Fifth)
+        {
+            Require($"BF.INSERT filter CAPACITY 140 ITEMS {Numbers}", "TS.CREATE sums", "TS.CREATE series DUPLICATE_POLICY LAST LABELS room a");
+            Require("TS.CREATERULE series sums AGGREGATION sum 50", $"TS.MADD {string.Join(' ', Enumerable.Range(1, 140).Select(static time => $"series {time} 0.5"))}");
         }
     }
 

@@ -122,6 +122,13 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     {
         _clockMs += long.Parse(words[1], CultureInfo.InvariantCulture);
         Database = int.Parse(words[2], CultureInfo.InvariantCulture);
+        if (words[0] == "offset")
+        {
+            var offsetMs = long.Parse(words[3], CultureInfo.InvariantCulture);
+            _node.StepClock(new EntryId(1, ++_index), _clockMs - offsetMs, offsetMs);
+            return $"replicas {Show(TakeStream())}";
+        }
+
         var commands = CommandsOf(string.Join(' ', words[3..]));
         if (words[0] == "foreign")
         {
