@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The loads of applications: the server's CPU time as a ratio to Valkey with appendfsync always. bench/apps.sh [load...]
 #
-# The loads: list stream sidekiq bullmq connect tls handshake set_1mb get_1mb cache. bench/README.md has the method.
+# The loads: list stream bullmq connect tls set_1mb cache. bench/README.md has the method.
 #
 #   KVNODE=...                the program; without it, that of ./build.sh release
 #   BASELINE=...              another program of KvNode, for a column of its own
-#   SERVERS="kvnode valkey"   and baseline, if BASELINE is set. "cluster" adds the leader of three, but not with TLS
+#   SERVERS="kvnode cluster valkey"   and baseline, if BASELINE is set. "cluster" is the leader of three, and has no row with TLS
 #   REPS=3                    repetitions, after one that does not count; the table has the mean
 #   PERCENT=100               of each load's requests
 #   PROFILES=...              a directory that gets perf's profile of each load and server
@@ -17,7 +17,7 @@ COLLECTIONS=0
 . bench/stores.sh
 . bench/workloads.sh
 
-SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline }valkey}
+SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline }cluster valkey}
 PERCENT=${PERCENT:-100}
 PROFILES=${PROFILES:-}
 baseline_files=baseline
@@ -29,23 +29,20 @@ export KVNODE_SCRUB_INTERVAL=0
 # The servers may have different builds of OpenSSL. The machine's settings could choose a dearer key exchange for only one of them.
 export OPENSSL_CONF=/dev/null
 
-# name, requests or jobs, title
+# name, requests or jobs, and two cells of the table
 table="
-list      20000 LPUSH and a waiting BRPOP
-stream    15000 XADD, a waiting XREADGROUP, XACK
-sidekiq    5000 a Sidekiq job
-bullmq     3000 a BullMQ job
-connect    8000 connect, AUTH, GET, close
-tls      100000 GET over TLS
-handshake   500 a TLS handshake and a GET
-set_1mb     600 SET of 1 MB
-get_1mb    1000 GET of 1 MB
-cache    300000 SET in a full cache
+list      20000 \`LPUSH\` and a waiting \`BRPOP\` | 4 producers, 16 workers
+stream    15000 \`XADD\`, a waiting \`XREADGROUP\`, \`XACK\` | 4 producers, 16 workers
+bullmq     3000 an empty BullMQ job | 1 producer, 10 workers
+connect    8000 connect, \`AUTH\`, \`GET\`, close | 8
+tls       60000 \`GET\` over TLS | 50
+set_1mb     300 \`SET\` of 1 MB | 4
+cache    200000 \`SET\` of 300 B in a full cache of 10 MB | 1, in pipelines of 100
 "
 all_loads=$(awk 'NF {print $1}' <<<"$table" | xargs)
 loads=${*:-$all_loads}
 
-uses_tls() { has "tls handshake" "$1"; } # load
+uses_tls() { [ "$1" = tls ]; } # load
 
 make_certificate() {
     require openssl openssl
@@ -73,7 +70,6 @@ prepare() { # load server
     case $1 in
         stream) ask "$leader" xgroup create events workers 0 mkstream ;;
         connect) ask "$leader" acl setuser app on '>password' '~*' +@all ;;
-        get_1mb) redis_load "${port[$leader]}" 200 -c 4 -r 20 -d 1000000 -t set ;;
         cache) ask "$leader" config set maxmemory 10mb maxmemory-policy allkeys-lru ;;
     esac >/dev/null
     flush "$2"
@@ -83,19 +79,11 @@ prepare() { # load server
 run_load() { # load port requests turn
     case $1 in
         list | stream | connect) "$work/appload" "$1" "$2" "$3" ;;
-        sidekiq) PORT=$2 JOBS=$3 sidekiq --require ./bench/sidekiq.rb --concurrency 10 ;;
-        bullmq) node bench/bullmq.js "$2" "$3" ;;
+        bullmq) "$node_js" bench/bullmq.js "$2" "$3" ;;
         tls) redis_load "$2" "$3" --tls --insecure -c 50 -r "$KEYS" GET key:__rand_int__ ;;
-        handshake) redis_load "$2" "$3" --tls --insecure -c 4 -k 0 -r "$KEYS" GET key:__rand_int__ ;;
-        set_1mb | get_1mb) redis_load "$2" "$3" -c 4 -r 20 -d 1000000 -t "${1%_1mb}" ;;
+        set_1mb) redis_load "$2" "$3" -c 4 -r 20 -d 1000000 -t set ;;
         cache) [[ $("$work/cacheload" set "$2" 300 $(($3 * $4)) "$3") = *" 0" ]] ;;
     esac >/dev/null
-}
-
-# Prints the nanoseconds of CPU time of a process, and how often its present threads have gone to sleep.
-counters() { # pid
-    "$work/threadtime" "$1" | awk 'NR == 1 {printf "%s ", $2}'
-    cat "/proc/$1"/task/*/status 2>/dev/null | awk '/^voluntary_ctxt_switches:/ {sum += $2} END {print sum}'
 }
 
 # A load that writes pays for its flush.
@@ -103,12 +91,12 @@ measure_load() { # load server requests turn
     local before after
     aim_at "$2"
     start_perf "$leader" "$2-$1"
-    read -ra before < <(counters "${pid[$leader]}")
+    before=$("$work/threadtime" "${pid[$leader]}")
     run_load "$1" "${port[$leader]}" "$3" "$4" || give_up "the load $1 failed at $2"
     uses_tls "$1" || flush "$2"
-    read -ra after < <(counters "${pid[$leader]}")
+    after=$("$work/threadtime" "${pid[$leader]}")
     stop_perf
-    [ "$4" = 0 ] || echo "$2,$1,$3,$((after[0] - before[0])),$((after[1] - before[1]))" >>"$results"
+    [ "$4" = 0 ] || echo "$2,$1,$((after - before))" >>"$results"
 }
 
 measure_in_turns() { # load
@@ -125,24 +113,26 @@ measure_in_turns() { # load
 }
 
 print_table() {
-    echo "| load | server | CPU µs | ratio to Valkey | context switches |"
-    echo "| --- | --- | --- | --- | --- |"
-    awk -F, -v loads="$loads" -v servers="$SERVERS" '
+    awk -F, -v loads="$loads" -v servers="${SERVERS/valkey/}" '
         NR == FNR { split($0, words, " "); sub(/^[^ ]+ +[^ ]+ /, ""); title[words[1]] = $0; next }
-        { requests[$1, $2] += $3; ns[$1, $2] += $4; sleeps[$1, $2] += $5 }
-        END { load_count = split(loads, load_names, " "); server_count = split(servers, names, " ")
-              for (l = 1; l <= load_count; l++) for (s = 1; s <= server_count; s++) {
-                  key = names[s] SUBSEP load_names[l]
-                  if (requests[key]) printf "| %s | %s | %.1f | %.2f | %.2f |\n", title[load_names[l]], names[s],
-                      ns[key] / requests[key] / 1000, ns[key] / ns["valkey", load_names[l]], sleeps[key] / requests[key] } }' - "$results" <<<"$table"
+        { ns[$1, $2] += $3 }
+        END { load_count = split(loads, load_names, " "); columns = split(servers, names, " ")
+              heading["kvnode"] = "one node"; heading["baseline"] = "one node, baseline"; heading["cluster"] = "three nodes"
+              printf "| load | clients |"; for (s = 1; s <= columns; s++) printf " %s |", heading[names[s]]
+              printf "\n| --- | --- |"; for (s = 1; s <= columns; s++) printf " --- |"; print ""
+              for (l = 1; l <= load_count; l++) {
+                  printf "| %s |", title[load_names[l]]
+                  for (s = 1; s <= columns; s++) {
+                      spent = ns[names[s], load_names[l]]
+                      printf " %s |", spent ? sprintf("%.1f", spent / ns["valkey", load_names[l]]) : "" }
+                  print "" } }' - "$results" <<<"$table"
 }
 
 check_words "$all_loads" "$loads"
 check_words "kvnode baseline cluster valkey" "$SERVERS"
 has "$SERVERS" valkey || { say "bench: SERVERS must have valkey"; exit 64; }
 require redis-benchmark redis-tools
-! has "$loads" sidekiq || require sidekiq ruby-sidekiq
-! has "$loads" bullmq || [ -d "$NODE_PATH/bullmq" ] || tests/clients.sh >&2
+! has "$loads" bullmq || need_node_js
 [ -z "$PROFILES" ] || mkdir -p "$PROFILES"
 need_release_program
 program+=([kvnode]=$KVNODE [cluster]=$KVNODE)
@@ -151,5 +141,5 @@ make_certificate
 for name in $loads; do measure_in_turns "$name"; done
 say "took $SECONDS s"
 
-printf '## CPU time of the server for one request or job, mean of %s\n\n' "$REPS"
+printf '## CPU time of the server for one request or job, as a ratio to Valkey; mean of %s\n\n' "$REPS"
 print_table

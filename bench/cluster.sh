@@ -58,11 +58,9 @@ workload() { # label leader|follower set|get connections requests
 
 all_workloads() {
     workload "SET -c 50" leader set 50 60000
-    workload "SET -c 200" leader set 200 80000
     workload "SET -c 1" leader set 1 5000
     workload "SET -c 50 through a follower" follower set 50 40000
     workload "GET -c 50" leader get 50 80000
-    workload "GET -c 200" leader get 200 80000
     workload "GET -c 1" leader get 1 12000
     workload "GET -c 50 at a follower" follower get 50 60000
 }

@@ -29,6 +29,12 @@ require() { # command package
     command -v "$1" >/dev/null || { say "bench: '$1' is missing: apt-get install $2"; exit 69; }
 }
 
+# Sets node_js, and installs the client libraries of the tests.
+need_node_js() {
+    node_js=$(bash -c '. tests/tools.sh && { need_node && need_npm_packages; } >&2 && command -v node') ||
+        { say "bench: the client needs Node.js 20.19 or later, and its libraries"; exit 69; }
+}
+
 cleanup() {
     local name
     for name in "${!pid[@]}"; do kill -CONT "${pid[$name]}" 2>/dev/null && kill "${pid[$name]}" 2>/dev/null || true; done
@@ -153,7 +159,7 @@ redis_load() { # port requests args...
 publish_load() { # port requests connections pipeline PUBLISH channel value
     local subscribers ready began line pipe=$work/subscribers.ready
     rm -f "$pipe" && mkfifo "$pipe"
-    "$work/subscribers" "$1" "${6//[!0-9]/}" "$6" "$2" $VALUE_BYTES >"$pipe" &
+    timeout 120 "$work/subscribers" "$1" "${6//[!0-9]/}" "$6" "$2" $VALUE_BYTES >"$pipe" &
     subscribers=$!
     read -r ready <"$pipe"
     [ "$ready" = ready ] || return 1

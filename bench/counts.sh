@@ -30,7 +30,7 @@ CLIENTS=${CLIENTS:-50}
 REQUESTS=${REQUESTS:-8000}
 PROFILES=${PROFILES:-}
 loads=${*:-get-1 set-1 get-16 set-16 zadd-16 zrange-16 evalsha-16}
-rows+=$further_rows$counted_rows
+rows+=$counted_rows
 perf_events=instructions:u,raw_syscalls:sys_enter
 export LOCKSTEP=$work/lockstep
 

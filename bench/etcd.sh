@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three nodes of etcd for cluster.sh and feed.sh, and their client. Sourced after stores.sh.
+# Three nodes of etcd for cluster.sh, and their client. Sourced after stores.sh.
 set -euo pipefail
 
 ETCD=${ETCD:-etcd}

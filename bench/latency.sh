@@ -110,7 +110,7 @@ row() { # part [job...]
 
 # The rows of all runs together.
 summary() {
-    printf '\n| %s runs | requests above 20 ms, of a million | median p50 ms | median p99.9 ms | p99.9 of each run | worst ms | flushes |\n' "$RUNS"
+    printf '\n| %s keys, %s runs | requests above 20 ms, of a million | median p50 ms | median p99.9 ms | p99.9 of each run | worst ms | flushes |\n' "$KEYS" "$RUNS"
     echo "| --- | --- | --- | --- | --- | --- | --- |"
     awk -F ' *[|] *' -v rate="$RATE" '
         { if (!n[$2]++) names[++count] = $2; seconds[$2] += $3; slow[$2] += $6; p50[$2, n[$2]] = $7; tail[$2, n[$2]] = $9

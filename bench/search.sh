@@ -1,31 +1,29 @@
 #!/usr/bin/env bash
 # JSON and search on one node, beside Kvrocks where it has the command: bench/search.sh [part...]
 #
-#   json      processor time for JSON.SET and JSON.GET of 3 KB, beside SET and GET
-#   index     processor time for a write with and without an index, and for a query; a backfill
-#   vectors   KNN among 100,000 vectors and among VECTORS, with its recall
-#   large     queries on DOCUMENTS, in memory and with memory for a fifth of the store
+#   json      CPU time for JSON.SET and JSON.GET of 3 KB
+#   index     CPU time for a write with and without an index, and for a query; a backfill
+#   vectors   KNN among VECTORS, with its recall
 #   (none)    all parts
 #
 #   SERVERS="kvnode kvrocks"   only json and index use Kvrocks
 #   KVNODE= KVROCKS=kvrocks    the programs; without KVNODE, that of ./build.sh release
-#   VECTORS=1000000 CLUSTERS=1000 QUERIES=50 DOCUMENTS=5000000
+#   VECTORS=200000 CLUSTERS=1000 QUERIES=50
 set -euo pipefail
+# shellcheck source=bench/common.sh
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 KEYS=50000
 COLLECTIONS=0
 . bench/stores.sh
 . bench/workloads.sh
 
-all_parts="json index vectors large"
+all_parts="json index vectors"
 parts=${*:-$all_parts}
 SERVERS=${SERVERS:-kvnode kvrocks}
-VECTORS=${VECTORS:-1000000}
+VECTORS=${VECTORS:-200000}
 QUERIES=${QUERIES:-50}
-DOCUMENTS=${DOCUMENTS:-5000000}
-declare -A schema=([small]="owner TAG color TAG price NUMERIC created NUMERIC" [text]="text TEXT"
+declare -A schema=([small]="owner TAG color TAG price NUMERIC created NUMERIC"
     [vector]="v VECTOR HNSW 6 TYPE FLOAT32 DIM 768 DISTANCE_METRIC COSINE")
-schema[article]="${schema[small]} ${schema[text]}"
 by_owner='@owner:{u__rand_int__}'
 
 record() { # row figure
@@ -62,10 +60,8 @@ measure_json() {
     local text
     text="[$(seq -s , -f '{"id":%g,"name":"a name of some length","active":true,"tags":["one","two"],"price":12.5}' 34)]"
     start_empty
-    repeat "SET of 3 KB" 50000 5000 set text:__rand_int__ "$text"
-    repeat "JSON.SET of 3 KB" 50000 5000 json.set json:__rand_int__ '$' "$text"
-    repeat "GET of 3 KB" 200000 5000 get text:__rand_int__
-    repeat "JSON.GET of 3 KB" 200000 5000 json.get json:__rand_int__
+    repeat "JSON.SET of 3 KB" 25600 1000 json.set json:__rand_int__ '$' "$text"
+    repeat "JSON.GET of 3 KB" 51200 1000 json.get json:__rand_int__
 }
 
 measure_writes() { # kind title
@@ -76,29 +72,12 @@ measure_writes() { # kind title
     cost "HSET of $2, with an index" $KEYS add "$1" 0 $KEYS
 }
 
-# All documents have shoes, and only the ten of one owner have sandals. So both queries have the same results.
-measure_ranking() {
-    local owner='@owner:{u7}'
-    start_empty
-    create article
-    awk 'BEGIN {for (i = 0; i < 40000; i++) printf "hset doc:%d owner u%d text shoes,%s,word%d\r\n", i, i % 4000, i % 4000 == 7 ? "sandals" : "boots", i}' |
-        ask "$server" --pipe --pipe-timeout 0 >/dev/null
-    flush "$server"
-    expect_total 10 "$owner sandal"
-    repeat "FT.SEARCH for one owner's 10 of 40000 documents, ranked by a rare word" 8192 1 ft.search docs "$owner sandal"
-    repeat "FT.SEARCH for one owner's 10 of 40000 documents, ranked by a word that all have" 8192 1 ft.search docs "$owner shoe"
-}
-
 measure_index() {
     local began load
     measure_writes small "two tags and two numbers"
     expect_total 10 '@owner:{u000000000007}'
     repeat "FT.SEARCH for a tag that 10 documents have" "$(is_kvnode "$server" && echo 20000 || echo 128)" $((KEYS / 10)) ft.search docs "$by_owner"
     is_kvnode "$server" || return 0
-    measure_writes text "100 distinct words"
-    repeat "FT.SEARCH for a word that 1 % of the documents have" 2048 1 ft.search docs word1200
-    measure_ranking
-    measure_writes vector "768 floats"
     start_empty
     add small 0 $((10 * KEYS))
     flush "$server"
@@ -112,66 +91,26 @@ measure_index() {
 }
 
 measure_vectors() {
-    local total loaded=0 began
+    local began row="FT.SEARCH for the 10 nearest of $VECTORS vectors"
     start_empty
     create vector
     "$work/documents" knn 0 "$QUERIES" >"$work/queries"
-    for total in 100000 "$VECTORS"; do
-        add vector $loaded $((total - loaded))
-        loaded=$total
-        flush "$server"
-        hold_stores
-        ask "$server" <"$work/queries" >/dev/null
-        began=$EPOCHREALTIME
-        ask "$server" <"$work/queries" | awk '/^doc:/ {print query, $0; next} {query++}' >"$work/found"
-        record "FT.SEARCH for the 10 nearest of $total vectors: mean latency, ms" "$(awk -v s="$(seconds_since "$began")" -v n="$QUERIES" 'BEGIN {printf "%.0f", 1000 * s / n}')"
-        record "FT.SEARCH for the 10 nearest of $total vectors: recall" "$("$work/documents" truth "$QUERIES" "$total" | awk 'NR == FNR {found[$0]; next} $0 in found {hits++} END {printf "%.3f", hits / FNR}' "$work/found" -)"
-        release_stores
-    done
-}
-
-# Records the median and the p99 of one client.
-latency() { # row requests command...
-    record "$1: p50 and p99 latency, ms" "$(redis-benchmark -p "${port[$server]}" -n "$2" -c 1 -r $((DOCUMENTS / 10)) --csv "${@:3}" | awk -F '"' 'END {printf "%.2f, %.2f", $10, $14}')"
-}
-
-query_large() { # setting
-    latency "$1, FT.SEARCH for a tag that 10 documents have" 5000 ft.search docs "$by_owner"
-    latency "$1, FT.SEARCH for that tag and a wide range" 2000 ft.search docs "$by_owner @price:[0 5000]"
-    latency "$1, FT.SEARCH for a word that 1 % have" 100 ft.search docs word48
-    latency "$1, HINCRBY of an indexed number" 2000 -r "$DOCUMENTS" hincrby doc:__rand_int__ price 1
-}
-
-measure_large() {
-    local began=$EPOCHREALTIME store_mb
-    start_empty
-    create article
-    add article 0 "$DOCUMENTS"
+    add vector 0 "$VECTORS"
     flush "$server"
-    store_mb=$(du -m "$(directory "$server")/lmdb/data.mdb" | cut -f1)
-    record "large store of $DOCUMENTS documents: seconds to load, and MiB on disk" "$(seconds_since "$began"), $store_mb"
-    expect_total "$DOCUMENTS" '*'
-    hold_stores
-    repeat "large store, FT.SEARCH for a tag in pipelines" 50000 $((DOCUMENTS / 10)) ft.search docs "$by_owner"
-    query_large "large store, all cached"
-    release_stores
-    stop "$server" KILL
-    evict "$data"
-    hold_memory $((store_mb / 5))
+    hold_stores "$server"
+    ask "$server" <"$work/queries" >/dev/null
     began=$EPOCHREALTIME
-    start_server "$server"
-    expect_total 10 '@owner:{u000000000007}'
-    record "large store, a fifth cached: seconds from a start to the first result" "$(seconds_since "$began")"
-    redis_load "${port[$server]}" 15000 -c 16 -r $((DOCUMENTS / 10)) ft.search docs "$by_owner" >/dev/null
-    query_large "large store, a fifth cached"
-    stop holder TERM
+    ask "$server" <"$work/queries" | awk '/^doc:/ {print query, $0; next} {query++}' >"$work/found"
+    record "$row: mean latency, ms" "$(awk -v s="$(seconds_since "$began")" -v n="$QUERIES" 'BEGIN {printf "%.0f", 1000 * s / n}')"
+    record "$row: recall" "$("$work/documents" truth "$QUERIES" "$VECTORS" | awk 'NR == FNR {found[$0]; next} $0 in found {hits++} END {printf "%.3f", hits / FNR}' "$work/found" -)"
+    release_stores
 }
 
 check_words "$all_parts" "$parts"
 check_words "kvnode kvrocks" "$SERVERS"
 need_release_program
 program[kvnode]=$KVNODE
-set_up documents paced holdcache holdmem
+set_up documents paced holdcache
 for part in $parts; do
     for server in $SERVERS; do
         if is_kvnode "$server" || has "json index" "$part"; then "measure_$part"; fi

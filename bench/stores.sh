@@ -11,7 +11,10 @@ kvrocks_settings=()
 rewrite_flags=(--auto-aof-rewrite-percentage 0) # of Redis and Valkey
 group[cluster]="cluster-1 cluster-2 cluster-3" # the server kvnode is one node
 declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-}
-    [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks})
+    [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks} [garnet]=${GARNET:-garnet-server})
+
+# Only the device FileStream syncs. A connection that waits for a commit blocks a thread, and the pool would grow too slowly for 50.
+GARNET_FLAGS=${GARNET_FLAGS:---aof --aof-commit-wait --device-type FileStream --minthreads 64 --lua --lua-transaction-mode}
 
 # By name: a function that gets the command, and execs it.
 declare -A launcher
@@ -24,7 +27,7 @@ launch() { # name command...
 
 has() { [[ " $1 " = *" $2 "* ]]; } # list word
 
-is_kvnode() { ! has "redis valkey kvrocks" "$1"; }
+is_kvnode() { ! has "redis valkey kvrocks garnet" "$1"; }
 
 is_cluster() { [ -n "${group[$1]:-}" ]; } # server
 
@@ -99,6 +102,7 @@ start_nodes() { # server
         case $1 in
             redis | valkey) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --dir "$dir" --save "" \
                 --appendonly yes --appendfsync always "${rewrite_flags[@]}" ;;
+            garnet) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --checkpointdir "$dir" $GARNET_FLAGS ;;
             kvrocks)
                 # Without the two last settings it keeps 16 GB of old logs for replicas.
                 printf '%s\n' "bind 127.0.0.1" "port ${port[$node]}" "dir $dir" "log-dir stdout" "workers 8" \

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Queries among texts of 100 words: CPU time beside Lucene.Net, and beside a SINTERCARD of Valkey on two sets with a member for each text.
+# Queries among texts of 100 words: CPU time beside Lucene.Net.
 #
 #   KVNODE=... BASELINE=...   the programs; without KVNODE, that of ./build.sh release
-#   SERVERS="kvnode valkey"   and baseline, if BASELINE is set
 #   LUCENE=...                the program of bench/LucenePeer, which the script builds otherwise; "no" leaves it out
 #   TEXTS=16000 REPS=3        the queries take so many turns; the table has the mean
 #   PROFILES=...              a directory that gets perf's profile of each row and server
@@ -14,7 +13,7 @@ COLLECTIONS=0
 . bench/stores.sh
 . bench/workloads.sh
 
-SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline }valkey}
+SERVERS="kvnode ${BASELINE:+baseline}"
 LUCENE=${LUCENE:-}
 PROFILES=${PROFILES:-}
 baseline_files=baseline
@@ -22,18 +21,14 @@ export KVNODE_SCRUB_INTERVAL=0
 
 table="
 write   HSET of a text, a tag and a number
-edit    HSET that replaces the text and the number
-delete  DEL
 both    two common words
 phrase  the same as a phrase
 newest  the newest ten of all
 tag     the newest ten of a tag that half have
-old     the newest ten of a tag that only the oldest quarter has
 any     any of three common words
-sets    SINTERCARD of two sets
 "
 
-cpu_ns() { "$work/threadtime" "${pid[$server]}" | awk 'NR == 1 {print $2}'; }
+cpu_ns() { "$work/threadtime" "${pid[$server]}"; }
 
 # The command sets "requests".
 measure() { # row matches command...
@@ -70,35 +65,16 @@ query() { measure "$1" "$(ask "$server" "${@:2}" | sed -n 1p)" repeat "${@:2}"; 
 
 add_data() {
     start_server "$server"
-    if is_kvnode "$server"; then
-        ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
-        measure write "$KEYS" write "$work/documents" post 0 "$KEYS"
-    else
-        awk -v n="$KEYS" 'BEGIN {for (i = 0; i < n; i++) printf "sadd a doc:%d\r\nsadd b doc:%d\r\n", i, i}' | ask "$server" --pipe >/dev/null
-    fi
+    ask "$server" ft.create docs on hash prefix 1 doc: schema text TEXT color TAG created NUMERIC >/dev/null
+    measure write "$KEYS" write "$work/documents" post 0 "$KEYS"
 }
 
 take_turn() {
-    if is_kvnode "$server"; then
-        query newest ft.search docs '*' sortby created desc nocontent
-        query tag ft.search docs '@color:{c1}' sortby created desc nocontent
-        query both ft.search docs 'word1 word2' nocontent
-        query phrase ft.search docs '"word1 word2"' nocontent
-        query any ft.search docs 'word1|word2|word3' nocontent
-    else
-        query sets sintercard 2 a b
-    fi
-}
-
-for_keys() { awk -v n="$1" -v format="$2" 'BEGIN {for (i = 0; i < n; i++) printf format "\r\n", i}'; } # count format
-
-other_texts() { "$work/documents" post 1000000000 "$KEYS" | sed 's/^doc:001/doc:000/'; }
-
-change_data() {
-    write for_keys $((KEYS / 4)) 'hset doc:%012d color old' >/dev/null
-    for _ in $(seq "$REPS"); do query old ft.search docs '@color:{old}' sortby created desc nocontent; done
-    measure edit "$KEYS" write other_texts
-    measure delete "$KEYS" write for_keys "$KEYS" 'del doc:%012d'
+    query newest ft.search docs '*' sortby created desc nocontent
+    query tag ft.search docs '@color:{c1}' sortby created desc nocontent
+    query both ft.search docs 'word1 word2' nocontent
+    query phrase ft.search docs '"word1 word2"' nocontent
+    query any ft.search docs 'word1|word2|word3' nocontent
 }
 
 # Each cell has the CPU time. A program that finds other matches than the first one ends the run.
@@ -119,7 +95,6 @@ print_table() {
               exit failed }' - "$results" <<<"$table"
 }
 
-check_words "kvnode baseline valkey" "$SERVERS"
 [ -z "$PROFILES" ] || mkdir -p "$PROFILES"
 if [ -z "$LUCENE" ]; then
     dotnet build bench/LucenePeer -c Release -nodeReuse:false -p:UseSharedCompilation=false >&2
@@ -135,7 +110,6 @@ for _ in $(seq "$REPS"); do
     for server in $SERVERS; do take_turn; done
 done
 release_stores
-for server in $SERVERS; do ! is_kvnode "$server" || change_data; done
 for server in $SERVERS; do stop_server "$server"; done
 rm -rf "${data:?}"/*
 [ "$LUCENE" = no ] || "$work/documents" post 0 "$KEYS" | "$LUCENE" "$data/lucene" | sed 's/^/lucene /' >>"$results"

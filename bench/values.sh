@@ -1,27 +1,32 @@
 #!/usr/bin/env bash
-# Strings, collections and a script on one node and on three, beside the faster of Redis and Valkey; bench/run.sh says what can be set.
+# Strings, collections and a script on one node and on three, beside Redis, Valkey and Garnet; bench/run.sh says what can be set.
 set -euo pipefail
 GATE_SECONDS=${GATE_SECONDS:-60}
+# shellcheck source=bench/common.sh
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 KEYS=${KEYS:-1000000}
 COLLECTIONS=${COLLECTIONS:-100000}
 . bench/stores.sh
 . bench/workloads.sh
+. bench/garnet.sh
 
-SERVERS=${SERVERS:-kvnode cluster redis valkey}
+SERVERS=${SERVERS:-kvnode cluster redis valkey garnet}
 baseline_files=baseline
+notes=$work/notes.csv
 
-rows+="$further_rows
-ZRANGE_random 200000 16 $KEYS ZRANGE large
-SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
+rows+="SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
 GET_-c_1      15000  1 $KEYS -c 1 GET key:__rand_int__
 "
-known="set get hset hgetall zadd zrange zrevrank lpush evalsha mget xadd scan publish"
+known="set get hset hgetall zadd zrange zrevrank lpush evalsha xadd scan publish"
 OPERATIONS=${OPERATIONS:-$known}
 
-random_pages() { # server requests pipeline members command key
-    aim_at "$1"
-    "$work/pages" "${port[$leader]}" "$2" 50 "${@:3}"
+row_load() { # server connections requests pipeline keys command...
+    if [[ $6 = PUBLISH && $7 = *[0-9] ]]; then
+        aim_at "$1"
+        publish_load "${port[$leader]}" "$3" "$2" "$4" "${@:6}"
+    else
+        checked_load "$1" "$3" -c "$2" -P "$4" -r "$5" "${@:6}"
+    fi
 }
 
 # Some virtual machines evict the pages that were idle during the other rows. A short load would then measure the disk.
@@ -31,44 +36,43 @@ warm_strings() {
 }
 
 workload() { # name requests pipeline keys command...
-    local server
+    local server requests label="${1//_/ } -P $3"
+    ! has "$SERVERS" garnet || prepare_garnet "$label" $(($2 / scale)) "${@:3}"
     [[ $* != *"GET key:"* ]] || warm_strings
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
-            if [[ $1 = *_random ]]; then
-                measure "$server" "${1//_/ } -P $3" random_pages "$server" $(($2 / scale)) "${@:3}"
-            elif [[ $1 = PUBLISH_to_* ]]; then
-                aim_at "$server"
-                measure "$server" "${1//_/ } -P $3" publish_load "${port[$leader]}" $(($2 / scale)) 50 "$3" "${@:5}"
-            else
-                measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
-            fi
+            requests=$(($2 / scale))
+            [ "$server" != garnet ] || requests=$garnet_requests
+            [ -z "$requests" ] || measure "$server" "$label" row_load "$server" 50 "$requests" "${@:3}"
         done
     done
     say "  $1 -P $3 done"
 }
 
 table() {
-    awk -F, -v servers="$SERVERS" "$awk_results"'
+    awk -F, -v servers="$SERVERS" -v garnet="${garnet_title:-}" -v notes="$notes" "$awk_results"'
         END {
             m = split(servers, list, " ")
             title["kvnode"] = "one node"; title["baseline"] = "one node, baseline"; title["cluster"] = "three nodes"; title["redis"] = "Redis"; title["valkey"] = "Valkey"
+            title["garnet"] = garnet
+            while ((getline <notes) > 0) note["garnet", $1] = $2
             printf "| workload |"; for (i = 1; i <= m; i++) printf " %s |", title[list[i]]; print " one node / peer | three nodes / peer |"
             printf "|---|"; for (i = 1; i <= m; i++) printf "---|"; print "---|---|"
             for (l = 1; l <= count; l++) {
                 redis = "redis" SUBSEP labels[l]; valkey = "valkey" SUBSEP labels[l]
                 peer = median(rps, valkey) + 0 > median(rps, redis) + 0 ? valkey : redis
                 printf "| %s |", labels[l]
-                for (i = 1; i <= m; i++) printf " %s |", cell(list[i] SUBSEP labels[l])
+                for (i = 1; i <= m; i++) printf " %s |", cell(list[i] SUBSEP labels[l]) note[list[i], labels[l]]
                 printf " %s | %s |\n", bold(ratio("kvnode" SUBSEP labels[l], peer)), bold(ratio("cluster" SUBSEP labels[l], peer)) } }
         function bold(r) { return r == "" ? "" : sprintf("**%.2f**", r) }' "$results"
 }
 
-check_words "kvnode baseline cluster redis valkey" "$SERVERS"
+check_words "kvnode baseline cluster redis valkey garnet" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up subscribers pages
+set_up subscribers
 c_tools
+! has "$SERVERS" garnet || trace_garnet
 for server in $SERVERS; do
     start_loaded "$server"
     load_large_set
@@ -85,4 +89,5 @@ done <<<"$rows"
 echo "## $KEYS strings of $VALUE_BYTES B or $COLLECTIONS small collections, -c 50, median of $REPS (req/s, p99, server CPU seconds per million)"
 echo
 table
+! has "$SERVERS" garnet || printf '\n%s\n' "$garnet_verdict"
 say "took $SECONDS s, $gate_spent of them for the gate; $failures loads failed"

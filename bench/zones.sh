@@ -70,8 +70,7 @@ program+=([kvnode]=${KVNODE:-artifacts/release/kvnode} [etcd]=${ETCD:-etcd})
 ! has "$SERVERS" etcd || require "${ETCD:-etcd}" etcd-server
 # shellcheck disable=SC2119
 set_up
-node_js=$(bash -c '. tests/tools.sh && { need_node && need_npm_packages; } >&2 && command -v node') ||
-    { say "bench: the client needs Node.js 20.19 or later, and its libraries"; exit 69; }
+need_node_js
 awk -v command=SET -v bytes=1000 -v keys=$KEYS -v phase=fresh -f bench/orders.awk | grep '^{' >"$ORDERS"
 touch "$results"
 bench/network.sh up "$NETWORK"

@@ -25,6 +25,14 @@ need_oracle() {
     export "$1=$folder/bin/${4:-$2}"
 }
 
+# Unless GARNET names a server, it gets Microsoft's .NET tool, installed once for all checkouts. Only the benchmarks use it.
+need_garnet() { # version
+    local folder=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/garnet-server-$1
+    [ -z "${GARNET:-}" ] || return 0
+    [ -x "$folder/garnet-server" ] || (mkdir -p "$folder" && cd "$folder" && quietly dotnet tool install garnet-server --version "$1" --tool-path .) || return
+    export GARNET=$folder/garnet-server
+}
+
 need_helm() { need_oracle HELM kubernetes-helm 4.2 helm; }
 
 # For the tests of deploy/. Without these they fail in continuous integration, and are skipped elsewhere.

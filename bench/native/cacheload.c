@@ -1,15 +1,13 @@
-// The clients of a cache, for cache.sh. Keys are cache: and 32 hexadecimal digits in no order; values are random bytes.
+// The clients of a cache, for apps.sh and cache.sh. Keys are cache: and 32 hexadecimal digits in no order; values are random bytes.
 //
 //   cacheload set PORT VALUE_BYTES FIRST COUNT                   pipelined SETs of new keys
 //       prints: SETs a second, p99.9 of a pipeline in ms, refused SETs
-//   cacheload zipf PORT VALUE_BYTES KEYS REQUESTS READ_PORT...   GETs at the read ports in turn, and a SET after each miss
-//       prints, of the second half: percent of hits, the same for an exact LRU with as many keys, keys, refused SETs
-//   cacheload soak PORT VALUE_BYTES KEYS SECONDS READ_PORT...    the same with TTLs of one to 600 seconds
+//   cacheload soak PORT VALUE_BYTES KEYS SECONDS READ_PORT...    GETs at the read ports in turn; a SET with a TTL of one to 600 seconds follows each miss
 //       prints: requests, percent of hits, refused SETs
 #include "load.h"
 #include <math.h>
 
-enum { PIPELINE = 100, READ_PORTS_MAX = 8, COUNTS = 20, TTL_SECONDS_MAX = 600 };
+enum { PIPELINE = 100, READ_PORTS_MAX = 8, TTL_SECONDS_MAX = 600 };
 static const double EXPONENT = 0.9;
 
 static struct connection *writer, *readers[READ_PORTS_MAX];
@@ -79,9 +77,10 @@ static uint32_t draw_rank(size_t keys) {
 }
 
 // One pipeline of GETs, and one of SETs for its misses. Returns the hits.
-static size_t read_through(uint32_t *ranks, size_t keys, int has_ttl) {
+static size_t read_through(size_t keys) {
     static size_t turn;
     struct connection *reader = readers[turn++ % reader_count];
+    uint32_t ranks[PIPELINE];
     long lengths[PIPELINE];
     for (size_t i = 0; i < PIPELINE; i++) {
         put(reader, "*2\r\n$3\r\nGET\r\n");
@@ -91,58 +90,22 @@ static size_t read_through(uint32_t *ranks, size_t keys, int has_ttl) {
     size_t misses = 0;
     for (size_t i = 0; i < PIPELINE; i++) {
         if (lengths[i] >= 0) continue;
-        put_set(ranks[i], has_ttl ? 1 + draw() % TTL_SECONDS_MAX : 0);
+        put_set(ranks[i], 1 + draw() % TTL_SECONDS_MAX);
         misses++;
     }
     refused += exchange(writer, misses, lengths);
     return PIPELINE - misses;
 }
 
-// The hits from a request on. As at the server, a pipeline's GETs come before its SETs.
-static size_t hits_of_exact_lru(const uint32_t *ranks, size_t requests, size_t from, size_t keys, size_t capacity) {
-    uint32_t *used_until = calloc(keys, sizeof *used_until); // 0: not cached
-    size_t hits = 0, cached = 0, oldest = 0;
-    for (size_t first = 0; first < requests; first += PIPELINE) {
-        for (size_t i = first; i < first + PIPELINE; i++) hits += i >= from && used_until[ranks[i]];
-        for (size_t i = first; i < first + PIPELINE; i++) {
-            cached += !used_until[ranks[i]];
-            used_until[ranks[i]] = i + 1;
-        }
-        for (; cached > capacity; oldest++) {
-            if (used_until[ranks[oldest]] != oldest + 1) continue;
-            used_until[ranks[oldest]] = 0;
-            cached--;
-        }
-    }
-    return hits;
-}
-
-static void measure_hits(size_t keys, size_t requests) {
-    size_t pipelines = requests / PIPELINE / (2 * COUNTS) * (2 * COUNTS), half = pipelines / 2, hits = 0, cached = 0;
-    if (!pipelines || requests > UINT32_MAX) fail("the requests must be between 4,000 and 2^32");
-    uint32_t *ranks = malloc(pipelines * PIPELINE * sizeof *ranks);
-    for (size_t p = 0; p < pipelines; p++) {
-        size_t found = read_through(ranks + p * PIPELINE, keys, 0);
-        hits += p >= half ? found : 0;
-        if (p < half || p % (half / COUNTS)) continue;
-        long count;
-        put(writer, "DBSIZE\r\n");
-        if (exchange(writer, 1, &count)) fail("DBSIZE failed");
-        cached += count;
-    }
-    size_t exact = hits_of_exact_lru(ranks, pipelines * PIPELINE, half * PIPELINE, keys, cached / COUNTS);
-    printf("%.2f %.2f %zu %zu\n", 100.0 * hits / (half * PIPELINE), 100.0 * exact / (half * PIPELINE), cached / COUNTS, refused);
-}
-
 static void soak(size_t keys, double seconds) {
     size_t requests = 0, hits = 0;
-    for (double end = now() + seconds; now() < end; requests += PIPELINE) hits += read_through((uint32_t[PIPELINE]){0}, keys, 1);
+    for (double end = now() + seconds; now() < end; requests += PIPELINE) hits += read_through(keys);
     printf("%zu %.2f %zu\n", requests, 100.0 * hits / requests, refused);
 }
 
 int main(int argc, char **argv) {
     int is_set = argc == 6 && !strcmp(argv[1], "set");
-    if (!is_set && (argc < 7 || argc > 6 + READ_PORTS_MAX || (strcmp(argv[1], "zipf") && strcmp(argv[1], "soak"))))
+    if (!is_set && (argc < 7 || argc > 6 + READ_PORTS_MAX || strcmp(argv[1], "soak")))
         fail("the first lines of cacheload.c list the arguments");
     if ((value_bytes = atol(argv[3])) > BUFFER_BYTES / PIPELINE - 2 * FRAME_BYTES) fail("a pipeline of such values is too long");
     if (atol(argv[5]) < 1 || atol(argv[4]) < !is_set) fail("the keys, requests and seconds must be positive");
@@ -151,6 +114,5 @@ int main(int argc, char **argv) {
     writer = connect_all(atoi(argv[2]), 1, poller);
     for (int i = 6; i < argc; i++) readers[reader_count++] = connect_all(atoi(argv[i]), 1, poller);
     if (is_set) set_new_keys(atol(argv[4]), atol(argv[5]));
-    else if (!strcmp(argv[1], "zipf")) measure_hits(atol(argv[4]), atol(argv[5]));
     else soak(atol(argv[4]), atol(argv[5]));
 }

@@ -1,6 +1,6 @@
 // Documents and queries for search.sh and texts.sh. A document follows from its number, so every server gets the same ones.
 //
-//   documents KIND FIRST COUNT   HSETs for redis-cli --pipe. KIND is small, article, text, post or vector
+//   documents KIND FIRST COUNT   HSETs for redis-cli --pipe. KIND is small, post or vector
 //   documents knn 0 COUNT        KNN queries for ten keys, one in a line, for redis-cli
 //   documents truth COUNT TOTAL  "query key" for the ten nearest of each of these queries among TOTAL vectors, by cosine
 //
@@ -58,19 +58,18 @@ static void print_document(char kind, long number) {
     char text[2048];
     float vector[DIMENSIONS];
     seed(number);
-    printf("*%d\r\n", kind == 's' ? 10 : kind == 'a' ? 14 : kind == 'p' ? 8 : 4);
+    printf("*%d\r\n", kind == 's' ? 10 : kind == 'p' ? 8 : 4);
     print_pair("HSET", text, sprintf(text, "doc:%012ld", number));
     if (kind == 'v') {
         make_vector(vector, number);
         print_pair("v", vector, sizeof vector);
     }
-    if (strchr("tap", kind)) print_pair("text", text, make_words(text, number, kind == 'a' ? 5 : 100));
     if (kind == 'p') {
+        print_pair("text", text, make_words(text, number, 100));
         print_pair("color", text, sprintf(text, "c%d", (int)(draw() % 2)));
         print_pair("created", text, sprintf(text, "%ld", number));
     }
-    if (kind == 'a') print_pair("body", text, make_words(text, number, 30));
-    if (kind == 's' || kind == 'a') {
+    if (kind == 's') {
         // Ten documents, 5,000 apart, have the same owner.
         print_pair("owner", text, sprintf(text, "u%012ld", number / 50000 * 5000 + number % 5000));
         print_pair("color", text, sprintf(text, "c%d", (int)(draw() % 20)));
@@ -111,7 +110,7 @@ static void print_truth(long queries, long total) {
 }
 
 int main(int count, char **args) {
-    if (count != 4) fail("usage: documents small|article|text|post|vector|knn FIRST COUNT, or documents truth COUNT TOTAL");
+    if (count != 4) fail("usage: documents small|post|vector|knn FIRST COUNT, or documents truth COUNT TOTAL");
     clusters = getenv("CLUSTERS") ? atol(getenv("CLUSTERS")) : 1000;
     centers = calloc(clusters, sizeof *centers);
     for (long i = 0; i < clusters; i++) {

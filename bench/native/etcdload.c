@@ -2,14 +2,11 @@
 // random keys named as redis-benchmark names them. Its own CPU time is a few percent of etcd's, so that what is measured
 // is etcd, also where all share two processors.
 //
-//   etcdload load|put|range|watch PORT,PORT,... leader|follower CALLERS SECONDS KEYS VALUE-BYTES
+//   etcdload load|put|range PORT,PORT,... leader|follower CALLERS SECONDS KEYS VALUE-BYTES
 //
 // load puts every key once, 100 in a transaction, and prints nothing. put and range warm up for half of SECONDS, count
 // for SECONDS and print "calls a second,p99 ms,calls with the warm-up,own CPU seconds per million calls". Everything goes
 // to one server: the leader, or one that is not. Any error ends the program with a message and code 1.
-//
-// watch is feeddelay.c for etcd: it watches the keys at that server, and sends one Put at a time to the leader. It prints
-// the ms from each Put to its event, one a line.
 //
 // gRPC by hand: HTTP/2 without TLS and without an upgrade (RFC 9113), headers by HPACK (RFC 7541), one message is
 // u8 0 | u32 length | protobuf. What comes back is not HPACK-decoded: etcd answers a call that failed with headers alone,
@@ -39,7 +36,6 @@ enum {
     BUCKET_US = 10,
     BUCKETS = 100000,
     FRAME_HEADER_BYTES = 9,
-    WATCH_PAUSE_US = 2000,
 };
 
 enum frame_type { DATA = 0, HEADERS = 1, RST_STREAM = 3, SETTINGS = 4, PING = 6, GOAWAY = 7, WINDOW_UPDATE = 8 };
@@ -76,8 +72,6 @@ static unsigned char last_answer[4096]; // start of the last DATA frame's payloa
 static size_t last_answer_bytes;
 static long calls_all, calls_measured, under_way, buckets[BUCKETS];
 static double measure_from, measure_until;
-static struct connection *watcher; // its one call stays open; each message that it waits for counts as under way
-static double watcher_heard;
 
 __attribute__((noreturn, format(printf, 1, 2))) static void die(const char *format, ...) {
     va_list arguments;
@@ -220,7 +214,7 @@ static void begin_call(struct connection *c, const struct bytes *message) {
     c->window -= (long)message->count + 5;
     if (c->window < 0) die("etcd takes nothing more"); // it never lets this few calls come to that
     put_headers(c, call->stream);
-    put_frame_header(&c->out, message->count + 5, DATA, c == watcher ? 0 : END_STREAM, call->stream);
+    put_frame_header(&c->out, message->count + 5, DATA, END_STREAM, call->stream);
     put_byte(&c->out, 0);
     put_u32(&c->out, (uint32_t)message->count);
     put_bytes(&c->out, message->at, message->count);
@@ -229,7 +223,6 @@ static void begin_call(struct connection *c, const struct bytes *message) {
 static void begin_next(struct connection *c) {
     static struct bytes message;
     message.count = 0;
-    if (verb == 'w') return;
     if (verb == 'l') {
         if (key_next >= keys) return;
         int last = key_next + KEYS_PER_TRANSACTION < keys ? key_next + KEYS_PER_TRANSACTION : keys;
@@ -266,10 +259,6 @@ static void take_data(struct connection *c, struct call *call, const unsigned ch
     last_answer_bytes = length < sizeof last_answer ? length : sizeof last_answer;
     memcpy(last_answer, payload, last_answer_bytes);
     call->answered += length;
-    if (c == watcher) {
-        watcher_heard = now();
-        under_way--;
-    }
     c->received += (long)length;
     if (c->received > 1 << 29) {
         put_frame_header(&c->out, 4, WINDOW_UPDATE, 0, 0);
@@ -408,33 +397,6 @@ static int find_server(const char *ports, int leader) {
     die("no server has the role asked for");
 }
 
-static void watch(int writer_port, int watcher_port, double seconds) {
-    static struct bytes range, message;
-    verb = 'w';
-    connect_all(writer_port, 1);
-    open_connection(watcher = &connections[connection_count++], watcher_port);
-    put_field(&range, 1, "key:", 4);               // WatchCreateRequest: key = 1
-    put_field(&range, 2, "key;", 4);               // range_end = 2
-    put_field(&message, 1, range.at, range.count); // WatchRequest: create_request = 1
-    method = "/etcdserverpb.Watch/Watch";
-    begin_call(watcher, &message);
-    run(0);
-
-    method = "/etcdserverpb.KV/Put";
-    message.count = 0;
-    put_put(&message, 1);
-    for (double end = now() + seconds; now() < end;) {
-        usleep(WATCH_PAUSE_US);
-        double began = now();
-        watcher->calls[0].answered = 0;
-        begin_call(connections, &message);
-        under_way++;
-        run(0);
-        if (watcher->calls[0].answered < message.count) die("the watch got no event");
-        printf("%.3f\n", (watcher_heard - began) * 1e3);
-    }
-}
-
 static double cpu_seconds(void) {
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);
@@ -450,7 +412,7 @@ static double p99_ms(void) {
 }
 
 int main(int count, char **arguments) {
-    if (count != 8) die("arguments: load|put|range|watch PORT,... leader|follower CALLERS SECONDS KEYS VALUE-BYTES");
+    if (count != 8) die("arguments: load|put|range PORT,... leader|follower CALLERS SECONDS KEYS VALUE-BYTES");
     int callers = atoi(arguments[4]);
     double seconds = atof(arguments[5]);
     keys = atoi(arguments[6]);
@@ -458,11 +420,6 @@ int main(int count, char **arguments) {
     if (callers < 1 || callers > STREAMS_MAX || keys < 1 || value_bytes > VALUE_BYTES_MAX) die("a number is out of range");
 
     int port = find_server(arguments[2], !strcmp(arguments[3], "leader"));
-    if (!strcmp(arguments[1], "watch")) {
-        watch(find_server(arguments[2], 1), port, seconds);
-        return 0;
-    }
-
     int wanted = callers / CALLERS_PER_CONNECTION;
     verb = arguments[1][0];
     method = verb == 'l' ? "/etcdserverpb.KV/Txn" : verb == 'p' ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range";

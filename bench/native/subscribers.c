@@ -24,7 +24,7 @@ int main(int argc, char **argv) {
         sockets[i].fd = socket(AF_INET, SOCK_STREAM, 0);
         sockets[i].events = POLLIN;
         if (connect(sockets[i].fd, (struct sockaddr *)&server, sizeof server) != 0) return 69;
-        dprintf(sockets[i].fd, "SUBSCRIBE %s\r\n", channel);
+        dprintf(sockets[i].fd, "*2\r\n$9\r\nSUBSCRIBE\r\n$%zu\r\n%s\r\n", strlen(channel), channel);
         long reply = snprintf(buffer, sizeof buffer, "*3\r\n$9\r\nsubscribe\r\n$%zu\r\n%s\r\n:1\r\n", strlen(channel), channel);
         for (long got = 0; got < reply;) {
             long more = read(sockets[i].fd, buffer, reply - got);
