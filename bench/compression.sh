@@ -53,9 +53,7 @@ read_rows() { # servers command bytes
     local few=$((READS * 2000 / $3))
     if [ "$2" = SET ]; then
         measure_reads "$1" "GET of $3 B" $few GET order:__rand_int__
-        measure_reads "$1" "GETRANGE in the middle of $3 B" "$READS" GETRANGE order:__rand_int__ $(($3 / 2)) $(($3 / 2 + 15))
     else
-        measure_reads "$1" "JSON.GET of the first member of $3 B" "$READS" JSON.GET order:__rand_int__ .id
         measure_reads "$1" "JSON.GET of the last member of $3 B" $few JSON.GET order:__rand_int__ .total
     fi
 }

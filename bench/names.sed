@@ -18,5 +18,4 @@ s/ -P 1\b//g
 s/([0-9])000000 (keys|vectors)/\1 million \2/
 s/([0-9])000 (keys|vectors|texts)/\1,000 \2/
 
-/^[|] (GETRANGE in the middle|JSON.GET of the first member)/d
 /^[|] (a follower does not hear|the leader does not hear|MB.s after SETs|round trips: ten pipelined)/d
