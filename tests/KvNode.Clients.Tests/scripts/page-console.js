@@ -39,6 +39,7 @@ const quoting = (page) => expect(
   [String.raw`ECHO 'a\'`, /^\(error\) Invalid argument/],
   ['SET/slashed/1', /unknown command/],
   ['0 SET slashed 1', /unknown command/],
+  ['help', /COMMAND DOCS/],
   ['EXISTS slashed', '(integer) 0']);
 
 async function replies(page) {

@@ -132,13 +132,19 @@ async function indexes(page) {
 
 async function seriesAndFilters(page) {
   await repeat(3000, "'TS.ADD', 'heat', i * 1000, 20 + i % 1500");
-  await showValue(page, 'heat', 'Averages from');
+  await showValue(page, 'heat', 'Averages of');
+  assert.deepEqual(await page.locator('#value svg text').allTextContents(), ['25.5', '765.5', '1,505.5', '1000', '2990103']);
   assert.match(await page.locator('#value').textContent(), /3,000\ssamples/);
 
   // Two teeth of a saw: the line rises but for one fall.
   const heights = (await page.locator('#value polyline').getAttribute('points')).split(' ').map((point) => Number(point.split(',')[1]));
   assert.equal(heights.length, 300);
   assert.ok(heights[140] < heights[0] && heights[160] > heights[140] && heights[290] < heights[160]);
+
+  // A link opens at the plot, and not in the middle of the samples.
+  await page.reload();
+  await page.locator('#value polyline').waitFor();
+  await page.waitForFunction(() => scrollY > 0 && Math.abs(document.querySelector('#value').getBoundingClientRect().top) < 100);
   await send('BF.MADD', 'seen', 'a', 'b');
   await showValue(page, 'seen', 'Capacity');
   assert.match(await page.locator('#value').textContent(), /2\sitems/);

@@ -22,6 +22,9 @@ function objectionTo([name, ...words]) {
     if (!/^[\w.:-]+$/.test(name) || /^\d+$/.test(name)) {
         return `ERR unknown command '${shorten(name)}'`;
     }
+    if (name === "HELP") {
+        return "Type a command as in redis-cli. COMMAND DOCS NAME describes one, and CLEAR empties the console.";
+    }
     if (SUBSCRIBING.has(name)) {
         return `${name} never ends, and the console shows one reply. Use redis-cli.`;
     }
@@ -95,11 +98,15 @@ async function runLine(line, entry) {
 
 // A long reply is shown from its beginning.
 function showLastEntry() {
-    element("transcript").scrollTop = element("transcript").lastChild.offsetTop;
+    element("transcript").scrollTop = element("transcript").lastChild?.offsetTop ?? 0;
 }
 
 function enter(line) {
     const transcript = element("transcript");
+    if (line.trim().toUpperCase() === "CLEAR") {
+        transcript.replaceChildren();
+        return;
+    }
     const entry = transcript.appendChild(make("div", make("div", shorten(line, 1000), { className: "typed" })));
     if (transcript.childElementCount > ENTRIES_MAX) {
         transcript.firstChild.remove();

@@ -19,9 +19,10 @@ function bytes(number) {
     return `${number >= 100 || unit === 0 ? Math.round(number) : number.toFixed(1)} ${units[unit]}`;
 }
 
+// A larger unit begins at two, because "1 hour" would stand for up to 119 minutes.
 function span(ms) {
     const units = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000], ["second", 1000]];
-    const [name, length] = units.find(([, length]) => ms >= length) ?? ["ms", 1];
+    const [name, length] = units.find(([name, length]) => ms >= (name === "second" ? length : 2 * length)) ?? ["ms", 1];
     return name === "ms" ? `${Math.round(ms)} ms` : count(Math.floor(ms / length), name);
 }
 

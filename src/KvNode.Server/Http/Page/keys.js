@@ -56,7 +56,7 @@ function noKeysText(text, isPrefix) {
     if (text === "") {
         return "There are no keys.";
     }
-    return isPrefix ? "No key begins so." : "No key matches this pattern.";
+    return isPrefix ? "No key has this prefix." : "No key matches this pattern.";
 }
 
 // Both generators yield batches of keys, and return the last one. KEYS is in the ACL category @dangerous, so many users have only SCAN.

@@ -53,12 +53,11 @@ function diskOf(member) {
     }
     const [used, free, size] = [member.disk_used, member.disk_free, member.disk_size].map(Number);
     const full = 1 - free / size;
-    const fullText = `${Math.round(100 * full)} % full`;
     const isNearlyFull = full > .9;
 
     // Other files may fill most of the disk. So the bar has only the two numbers beside it: the node's files, and the room that is left for them.
-    const parts = [bar([["", used / (used + free)]]), phrases(`uses ${bytes(used)}`, `${bytes(free)} free`, isNearlyFull && `disk ${fullText}`)];
-    return make("td", make("div", parts, { className: `gauge ${isNearlyFull ? "bad" : "first"}`, title: `The disk has ${bytes(size)}. With all other files it is ${fullText}.` }));
+    const parts = [bar([["", used / (used + free)]]), phrases(`uses ${bytes(used)}`, `${bytes(free)} free`, isNearlyFull && `disk ${Math.round(100 * full)} % full`)];
+    return make("td", make("div", parts, { className: `gauge ${isNearlyFull ? "bad" : "first"}`, title: `The bar shows how much of the space that the node can have is in use. The whole disk has ${bytes(size)}.` }));
 }
 
 function showMembers(info, members) {

@@ -28,10 +28,11 @@ function backupFacts(info, members) {
         ["Archive", info.archive_error ? `${state}; ${info.archive_error}` : state, info.archive_error ? "bad" : isLate ? "warn" : ""]];
 }
 
-function scrubFacts(info) {
-    const others = info.scrub_last_pass_members > 1 ? `, compared among ${info.scrub_last_pass_members} members` : "";
+function scrubFacts(info, members) {
+    const others = members.length > 1 ? `, on ${info.scrub_last_pass_members} of ${members.length} members` : "";
+    const isPartial = info.scrub_last_pass_time > 0 && info.scrub_last_pass_members < members.length;
     const last = info.scrub_last_pass_time > 0 ? ago(info, info.scrub_last_pass_time * 1000) + others : "none yet";
-    const facts = [["Last scrub", info.scrub_in_progress === "1" ? `${last}; a pass is running` : last]];
+    const facts = [["Last scrub", info.scrub_in_progress === "1" ? `${last}; a pass is running` : last, isPartial ? "warn" : ""]];
     if (info.store_health !== "ok") facts.push(["Store", `${info.store_health}: ${info.store_finding}`, "bad"]);
     if (info.store_last_repair_time > 0) facts.push(["Last repair", ago(info, info.store_last_repair_time * 1000), "warn"]);
     return facts;
@@ -52,7 +53,7 @@ function showFacts(info, members) {
         ["Memory", bytes(info.used_memory_rss)],
         ["On disk", `${bytes(info.store_file_bytes)} of data, ${bytes(info.raft_log_bytes)} of log`],
         ...backupFacts(info, members),
-        ...scrubFacts(info),
+        ...scrubFacts(info, members),
         ...certificateFacts(info),
         ["A sync takes", `${duration(info.raft_log_sync_usec_avg)} on average, ${duration(info.raft_log_sync_usec_max)} at most`],
         ["Log", `term ${info.raft_term}, entry ${Number(info.raft_applied_index).toLocaleString("en")}`],

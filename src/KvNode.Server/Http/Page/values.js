@@ -2,7 +2,6 @@
 
 const PAGE_ITEMS = 50;
 const TEXT_BYTES = 16384;
-const PLOT_POINTS = 300;
 
 // Each type has the command for its size, and a generator for showPages. That gets a panel, a function that runs a command on the key, and the size.
 const types = {
@@ -22,8 +21,8 @@ const typeName = name => types[name]?.name ?? name;
 async function showValue(database, key) {
     const panel = newPanel(element("value"), make("h3", shorten(nameOf(key), 1000)));
     await showPages(panel, "this value", valuePages(panel, database, key));
-    const { top, bottom } = panel.getBoundingClientRect();
-    if (top > innerHeight || bottom < 0) {
+    const { top } = panel.getBoundingClientRect();
+    if (top > innerHeight / 2 || top < 0) {
         panel.scrollIntoView({ block: "start" });
     }
 }
@@ -127,39 +126,6 @@ async function readStream(read, from = "-") {
 }
 
 const factRow = ([name, value]) => [name, value ?? "none"];
-
-// The plot has the averages of equal buckets, so the length of its reply does not depend on the series.
-async function* seriesPages(panel, read) {
-    const [first] = await read("TS.RANGE", "-", "+", "COUNT", 1);
-    const [last] = await read("TS.GET");
-    if (first && last > first[0]) {
-        const bucket = Math.ceil((last - first[0]) / PLOT_POINTS);
-        const means = await read("TS.RANGE", first[0], "+", "ALIGN", "start", "AGGREGATION", "avg", bucket);
-        panel.append(...plot(means.map(([time, value]) => [time, Number(decode(value))]).filter(([, value]) => Number.isFinite(value))));
-    }
-    yield* tablePages(readSamples)(panel, read);
-}
-
-function plot(points) {
-    const [times, values] = [0, 1].map(part => points.map(point => point[part]));
-    const share = (number, all) => (number - Math.min(...all)) / (Math.max(...all) - Math.min(...all) || 1);
-    const shape = (tag, attributes) => {
-        const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
-        Object.entries(attributes).forEach(([name, value]) => made.setAttribute(name, value));
-        return made;
-    };
-    const range = `Averages from ${Math.min(...values)} to ${Math.max(...values)}, oldest first`;
-    const picture = shape("svg", { viewBox: "0 -2 100 104", preserveAspectRatio: "none", width: "100%", height: 160, role: "img", "aria-label": range });
-    picture.append(shape("polyline", {
-        points: points.map(([time, value]) => `${100 * share(time, times)},${100 - 100 * share(value, values)}`).join(" "),
-        fill: "none", stroke: "currentColor", "vector-effect": "non-scaling-stroke" }));
-    return [picture, make("p", soft(range))];
-}
-
-async function readSamples(read, to = "+") {
-    const samples = await read("TS.REVRANGE", "-", to, "COUNT", PAGE_ITEMS + 1);
-    return pageOf(samples, samples.at(-1)?.[0]);
-}
 
 function scanned(command, rowsOf) {
     return async (read, cursor = "0") => {

@@ -61,4 +61,4 @@ async function watch() {
 // The sections above the keys grow with the first look, and would push a linked key out of sight.
 showKeys();
 const opening = openLink();
-Promise.all([opening, watch()]).then(() => readLink() && element("value").scrollIntoView({ block: "center" }));
+Promise.all([opening, watch()]).then(() => readLink() && element("value").scrollIntoView({ block: "start" }));
