@@ -272,10 +272,12 @@ public sealed class LifecycleTests : IDisposable
         Assert.True(said.Length - before < 4000, said);
     }
 
-    [Fact]
-    public void AHangUpEndsNothing()
+    [Theory]
+    [InlineData("env")]
+    [InlineData("nohup")]
+    public void AHangUpIsHeardAndEndsNothing(string launcher)
     {
-        using var node = NodeProcess.Start(Data);
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = Data, Launcher = [launcher] });
         using var client = node.Connect();
         node.Process.Signal(Posix.SignalHangUp);
         _ = node.LogWith("SIGHUP");

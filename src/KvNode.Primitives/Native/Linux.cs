@@ -37,6 +37,7 @@ public static class Linux
     public const int F_SETLEASE = 1024;
     public const int F_WRLCK = 1;
     public const int F_UNLCK = 2;
+    public const int SIGHUP = 1;
     public const int SIGURG = 23;
     public const int SIGSYS = 31;
     public const int __WALL = 0x40000000;

@@ -36,6 +36,16 @@ public static unsafe class OwnProgram
         }
     }
 
+    /// <summary>A process inherits an ignored SIGHUP from nohup, and .NET installs no handler for an ignored signal. Only Linux does that.</summary>
+    public static void StopIgnoringHangUp()
+    {
+        const nint DefaultAction = 0;
+        if (!Platform.IsPortable)
+        {
+            _ = ((delegate* unmanaged<int, nint, nint>)Libc.Export("signal"))(Linux.SIGHUP, DefaultAction);
+        }
+    }
+
     /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, and without <see cref="CanRestart"/>.</summary>
     public static void TryRestart()
     {

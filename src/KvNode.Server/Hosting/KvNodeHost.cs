@@ -33,6 +33,7 @@ internal static class KvNodeHost
         using var service = new ServiceNotifier(log);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
+        OwnProgram.StopIgnoringHangUp();
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
         var running = runner.RunAsync(OnListening);
         await (standIn?.AnnounceAsync(runner, running) ?? Task.CompletedTask);
