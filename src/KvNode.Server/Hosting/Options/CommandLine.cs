@@ -142,7 +142,8 @@ internal sealed class CommandLine
 
         if (result.Errors.Count > 0)
         {
-            return new Invocation.Refuse(WithoutPasswords(_spelling.FindWrongSwitch(arguments, result) ?? result.Errors[0].Message, arguments));
+            var cause = _spelling.FindWrongSwitch(arguments, result) ?? FlagAsOperand(result) ?? result.Errors[0].Message;
+            return new Invocation.Refuse(WithoutPasswords(cause, arguments));
         }
 
         if ((MisplacedLogin(result) ?? EmptyOperand(result)) is { } wrongOperand)
@@ -169,6 +170,13 @@ internal sealed class CommandLine
     /// <summary>The parser quotes an argument that it does not know.</summary>
     private static string WithoutPasswords(string message, string[] arguments) =>
         arguments.Aggregate(message, static (text, argument) => text.Replace($"'{argument}'", $"'{Passwords.Hide(argument)}'", StringComparison.Ordinal));
+
+    /// <summary>The parser takes an unknown flag, such as redis-cli's <c>-a</c>, for an operand. It then blames the real operand that is left over.</summary>
+    private static string? FlagAsOperand(ParseResult result) => result.CommandResult.Children.OfType<ArgumentResult>()
+        .SelectMany(static found => found.Tokens)
+        .Where(static token => token.Value is ['-', _, ..])
+        .Select(token => $"{result.CommandResult.Command.Name} has no flag '{token.Value.Split('=')[0]}'")
+        .FirstOrDefault();
 
     /// <summary>A script's variable that is not set must not pass for the working directory, or for some server.</summary>
     private static string? EmptyOperand(ParseResult result) => result.CommandResult.Children.OfType<ArgumentResult>()

@@ -102,7 +102,8 @@ internal static class BackupTool
             }
             catch (IOException e)
             {
-                throw new IOException($"{server} has sent no whole backup: {e.Message}", e);
+                var advice = e.Message.StartsWith("NOAUTH", StringComparison.Ordinal) ? " Set REDISCLI_AUTH." : "";
+                throw new IOException($"{server} has sent no whole backup: {e.Message}{advice}", e);
             }
         }
     }
