@@ -75,6 +75,7 @@ async function main() {
   await send('CONFIG', 'SET', 'slowlog-log-slower-than', 200_000);
   await send('SLOWLOG', 'RESET');
   await send('SAVE');
+  await send('RAFT', 'SCRUB', 100);
 
   // The load goes on while the picture is taken.
   const loads = Array.from({ length: CLIENTS }, () => load(first));
