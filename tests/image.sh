@@ -57,7 +57,7 @@ make_images() {
     mkdir "$work/package"
     tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work/package" --strip-components=1
     quietly buildah build "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
-    quietly buildah build --pull-never --tag kvnode-redis --target redis "$work/package/image"
+    quietly buildah build --pull-never --tag kvnode-redis --target redis "$work/package"
 }
 
 pull=--pull-never archive=

@@ -194,22 +194,33 @@ try_lmdb_of_tool() { # directory
     quietly "$root/artifacts/release/kvnode" check "$work/data" || die 1 "the native program cannot read the tool's store (see above)"
 }
 
+# The top of the tarball gives an image the same files as artifacts/release/image does.
+expect_context() { # directory
+    local file
+    expect "the context of the tarball's Compose file" "build: .." "$(grep -o 'build: .*' "$1/deploy/compose.yaml")"
+    expect "the scripts of the tarball's image" 'COPY deploy/*.sh deploy/*.conf /usr/lib/kvnode/' "$(grep -F '*.sh' "$1/Dockerfile")"
+    for file in "$root"/artifacts/release/image/*.{sh,conf}; do
+        cmp "$file" "$1/deploy/${file##*/}" || die 1 "the tarball's image would have another ${file##*/}"
+        expect "the mode of ${file##*/} in the tarball" "$(stat --format=%a "$file")" "$(stat --format=%a "$1/deploy/${file##*/}")"
+    done
+}
+
 try_tarball() {
     local archive
     archive=$(compgen -G "$root/artifacts/release/kvnode-*.tar.gz")
     gzip --decompress <"$archive" | expect_program_once "the tarball"
     tar --extract --file "$archive" --to-stdout "$(basename "$archive" .tar.gz)/kvnode" | cmp - "$root/artifacts/release/kvnode" ||
         die 1 "the tarball's program cannot be extracted alone"
-    mkdir "$work/tarball"
-    tar --extract --file "$archive" --directory "$work/tarball" --strip-components=1
-    expect "the context of the tarball's image" "" "$(diff -r --no-dereference "$root/artifacts/release/image" "$work/tarball/image" 2>&1)"
+    expect "the links in the tarball" "" "$(tar --list --verbose --file "$archive" | grep -v '^[-d]')"
+    (cd "$work" && tar --extract --file "$archive" --one-top-level=tarball --strip-components=1) || die 1 "the tarball cannot be extracted under another name"
+    expect_context "$work/tarball"
     expect_manual_page "the tarball" "$(env -u MANPATH PATH="$work/tarball:$PATH" man --where kvnode)"
     expect "the tarball's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tarball/kvnode" --version)"
     expect_manual "the tarball" "$work/tarball"
     expect_no_dead_link "the tarball" "$work/tarball"
     expect_lmdb "the tarball" "$work/tarball/kvnode"
     expect_licenses "the tarball" "$work/tarball/LICENSE"
-    expect_licenses "the context of the image" "$work/tarball/image/LICENSE"
+    expect_licenses "the context of the image" "$root/artifacts/release/image/LICENSE"
     expect_openssl "$work/tarball/kvnode"
 }
 

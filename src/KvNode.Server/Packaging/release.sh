@@ -6,7 +6,7 @@
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET; it has LMDB for Linux, Windows and macOS on x86-64 and arm64
 #   KvNode.Embedded.VERSION.nupkg       the library, with the same LMDB
 #   LICENSE                             the licences of all parts, which each package and image has too
-#   image/                              the context for "docker build"; the tarball and the .deb have it too
+#   image/                              the context for "docker build"; the .deb has it too, and the top of the tarball is one
 # "./build.sh release" runs this file, and takes no time when nothing has changed. "./build.sh native" and "./build.sh library" make one part.
 # KVNODE_REPOSITORY_URL names the project on GitHub, for the links of the NuGet packages. A workflow there needs no such variable.
 set -euo pipefail
@@ -172,9 +172,9 @@ copy_pages() { # directory
 }
 
 # A file .env has the password of somebody's Compose project.
-copy_deploy() { # directory, and the parent of image/ as seen from the copy
+copy_deploy() { # directory, and the context of the image as seen from the copy
     tar --create --directory "$root" --exclude='.env' --mode='u=rwX,go=rX' deploy | tar --extract --directory "$1" --no-same-owner --same-permissions
-    sed -i "s|\.\./artifacts/release|$2|" "$1/deploy/compose.yaml"
+    sed -i "s|\.\./artifacts/release/image|$2|" "$1/deploy/compose.yaml"
 }
 
 # Docker 20.10 takes files from one directory only, and follows no symbolic link out of it. A hard link costs no space.
@@ -182,6 +182,12 @@ make_image_context() { # directory program
     install -D -m 644 --target-directory "$1" "$root"/deploy/{Dockerfile,*.conf} "$new/LICENSE"
     install -m 755 --target-directory "$1" "$root"/deploy/*.sh
     ln "$2" "$1/kvnode"
+}
+
+# The top of the tarball is the context, because "tar --one-top-level" cannot extract a hard link. A node may keep its data there, which Docker must not read.
+make_top_a_context() { # directory
+    sed -e 's|^COPY \*\.sh \*\.conf |COPY deploy/*.sh deploy/*.conf |' -e '1s|\. .*|. In this directory:|' "$root/deploy/Dockerfile" | install -m 644 /dev/stdin "$1/Dockerfile"
+    printf '%s\n' '*' '!kvnode' '!LICENSE' '!deploy/*.sh' '!deploy/*.conf' | install -m 644 /dev/stdin "$1/.dockerignore"
 }
 
 # The template differs only in its paths: kvnode@NAME has /etc/default/kvnode-NAME, /var/lib/kvnode-NAME and /run/kvnode-NAME.
@@ -202,7 +208,7 @@ write_manual_page() { # the directory of all manual pages
 }
 
 make_tarball() { # version
-    local name tree others
+    local name tree
     name=kvnode-$1-linux-$(uname -m)
     tree=$new/$name
     mkdir "$tree"
@@ -210,14 +216,12 @@ make_tarball() { # version
     copy_units "$tree"
     write_completions "$tree"/completions/{bash,zsh,fish}
     write_manual_page "$tree/man"
-    make_image_context "$tree/image" "$tree/kvnode"
+    make_top_a_context "$tree"
     copy_pages "$tree"
     copy_deploy "$tree" ..
     cp "$new/LICENSE" "$tree/LICENSE"
     unlink_sources "$tree"
-    # tar stores a file under its first name, and the others as hard links. The program comes before image/kvnode, so that it can be extracted alone.
-    mapfile -t others < <(cd "$new" && find "$name" -mindepth 1 ! -path "$name/kvnode" | LC_ALL=C sort)
-    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --owner=0 --group=0 --no-recursion "$name" "$name/kvnode" "${others[@]}"
+    tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --owner=0 --group=0 --sort=name "$name"
     rm -r "$tree"
 }
 
@@ -246,7 +250,7 @@ make_deb() { # version
     make_image_context "$tree/usr/lib/kvnode/image" "$tree/usr/bin/kvnode"
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"
-    copy_deploy "$tree/usr/share/doc/kvnode" /usr/lib/kvnode
+    copy_deploy "$tree/usr/share/doc/kvnode" /usr/lib/kvnode/image
     write_changelog "$1" "$tree/usr/share/doc/kvnode/changelog.gz"
     write_copyright "$tree/usr/share/doc/kvnode/copyright"
     ln -s copyright "$tree/usr/share/doc/kvnode/LICENSE"
