@@ -12,7 +12,7 @@ public sealed partial class TroubleshootingTests
     private static readonly string[] OtherWords =
     [
         "ADDSLOTS", "ALTER", "DIALECT", "EXEC", "FAILOVER", "FILE", "FLUSHDB", "GET", "JSON", "KVNCRYPT", "LMDB", "LOAD", "MULTI", "NOSORT",
-        "OPTIN", "PDEL", "POSIX", "PREFIX", "REPLICAOF", "RESP", "SEARCH", "STORE", "UPDATE", "VSIM", "WITHCURSOR", "XNACK",
+        "OBJECT", "OPTIN", "PDEL", "POSIX", "PREFIX", "REPLICAOF", "RESP", "SEARCH", "SLEEP", "STORE", "UPDATE", "VSIM", "WITHCURSOR", "XNACK",
     ];
 
     [Fact]

@@ -380,6 +380,14 @@ public sealed class SupervisionTests : IAsyncLifetime
         Assert.Equal("+OK", client.Text("DEBUG", "SLEEP", "0"));
     }
 
+    /// <summary>The error for an unknown subcommand sends the user there.</summary>
+    [Fact]
+    public void DebugHasAHelp()
+    {
+        using var client = Connect();
+        Assert.Matches("^.*DEBUG <subcommand>.*OBJECT key.*SLEEP seconds.*HELP", client.Text("DEBUG", "help").ReplaceLineEndings(" "));
+    }
+
     private ClientInfo InfoOf(RespClient client)
     {
         var id = client.Call("CLIENT", "ID").Integer;

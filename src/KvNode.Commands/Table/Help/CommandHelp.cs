@@ -14,17 +14,21 @@ internal static class CommandHelp
             Level = level,
         };
 
-    /// <summary>Redis's form: an array of lines, a head, then per subcommand its syntax and, indented, its summary.</summary>
     public static void Write(RespWriter reply, string container)
     {
         CommandTable.Default.TryFind(Encoding.ASCII.GetBytes(container), out var spec);
-        var subcommands = spec!.Subcommands;
+        Write(reply, spec!.Name, Array.ConvertAll(spec.Subcommands, static row => ($"{CommandNames.KeyOf(row)} {row.Syntax}".TrimEnd(), row.Summary)));
+    }
+
+    /// <summary>Redis's form: an array of lines, a head, then per subcommand its syntax and, indented, its summary.</summary>
+    public static void Write(RespWriter reply, string command, (string Syntax, string Summary)[] subcommands)
+    {
         reply.ArrayHeader(1 + (2 * subcommands.Length));
-        Line(reply, $"{spec.Name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
-        foreach (var subcommand in subcommands)
+        Line(reply, $"{command} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+        foreach (var (syntax, summary) in subcommands)
         {
-            Line(reply, $"{CommandNames.KeyOf(subcommand)} {subcommand.Syntax}".TrimEnd());
-            Line(reply, $"    {subcommand.Summary}");
+            Line(reply, syntax);
+            Line(reply, $"    {summary}");
         }
     }
 

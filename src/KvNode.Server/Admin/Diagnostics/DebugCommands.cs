@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
@@ -62,6 +63,15 @@ internal static class DebugCommands
         else if (Ascii.EqualsIgnoreCase(name, "OBJECT"u8) && cx.Args.Length == 3)
         {
             await DescribeAsync(cx, cx.Args[2]);
+        }
+        else if (Ascii.EqualsIgnoreCase(name, "HELP"u8) && cx.Args.Length == 2)
+        {
+            CommandHelp.Write(cx.Reply, "DEBUG",
+            [
+                ("OBJECT key", "Shows the encoding and the serialized length of a value."),
+                ("SLEEP seconds", "Answers after that time. Other clients do not wait."),
+                ("HELP", "Prints this help."),
+            ]);
         }
         else
         {
