@@ -17,7 +17,7 @@ public sealed class HttpCallerTests
     [Fact]
     public async Task ALongBodyDoesNotWaitForASessionThatHasEnded()
     {
-        var caller = new HttpCaller(new HttpMemory(long.MaxValue));
+        var caller = new HttpCaller(new HttpMemory(static () => long.MaxValue));
         caller.Add(new byte[Limits.HttpPipeBytesMax]);
         var sending = caller.TrySendAsync().AsTask();
         Assert.False(sending.IsCompleted);
@@ -71,7 +71,7 @@ public sealed class HttpCallerTests
     public async Task ATrustedPageLearnsWithoutALoginThatItMaySendOne(string origin, int status)
     {
         var context = new DefaultHttpContext();
-        context.Features.Set(new HttpCaller(new HttpMemory(long.MaxValue)));
+        context.Features.Set(new HttpCaller(new HttpMemory(static () => long.MaxValue)));
         context.Request.Method = "OPTIONS";
         context.Request.Headers.Origin = origin;
         context.Request.Headers.AccessControlRequestMethod = "POST";

@@ -11,7 +11,7 @@ namespace KvNode.Commands.Settings;
 /// <remarks>A default is a part of the log's meaning: another one needs a new cluster level. PERSISTED, in
 /// <see cref="KeyspaceView.SystemDatabase"/>:
 /// <code>
-/// 'c'  -> for each setting that has not its default: name, blank, value, line feed
+/// 'c'  -> for each setting that has not its default, and each of Idle: name, blank, value, line feed
 /// </code></remarks>
 internal sealed record ClusterSettings
 {
@@ -348,7 +348,8 @@ internal sealed record ClusterSettings
     /// <inheritdoc cref="IdleSeconds"/>
     public long? KeepAliveSeconds { get; private init; }
 
-    /// <summary>The <see cref="IdleSettings"/> that clients have changed, by name.</summary>
+    /// <summary>The <see cref="IdleSettings"/> that clients have set, by name. From cluster level 5 on it also has those that got their defaults,
+    /// because a node's file may have other values, which CONFIG REWRITE must replace.</summary>
     public ImmutableDictionary<string, string> Idle { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     private ClassLimits? ChosenOutputLimits { get; init; }
@@ -398,6 +399,10 @@ internal sealed record ClusterSettings
     /// <param name="text">Made by <see cref="ToText"/>.</param>
     public ClusterSettings WithShared(ReadOnlySpan<byte> text) => Parse(text) with { SyncPairs = SyncPairs, SyncOrders = SyncOrders };
 
+    /// <summary>The settings as a cluster below level 5 stores them.</summary>
+    public ClusterSettings WithoutIdleDefaults() =>
+        this with { Idle = Idle.RemoveRange(IdleSettings.Rows.Where(row => row.TextOf(this) == row.TextOf(Default)).Select(static row => row.Name)) };
+
     public void Save(WriteView view)
     {
         using var system = new SystemDatabase(view);
@@ -410,7 +415,7 @@ internal sealed record ClusterSettings
         var text = new StringBuilder();
         foreach (var row in StoredRows)
         {
-            if (!row.IsAlias && row.TextOf(this) is var value && value != row.TextOf(Default))
+            if (!row.IsAlias && row.TextOf(this) is var value && (value != row.TextOf(Default) || Idle.ContainsKey(row.Name)))
             {
                 _ = text.Append(row.Name).Append(' ').Append(value).Append('\n');
             }

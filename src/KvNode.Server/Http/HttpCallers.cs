@@ -8,7 +8,7 @@ namespace KvNode.Server.Http;
 /// <param name="clients">Registers the sessions, as it does for connections that speak RESP.</param>
 internal sealed class HttpCallers(SessionServices services, RespConnection clients, ClientList list, ILogger log)
 {
-    private readonly HttpMemory _memory = new(services.Options.OutputBufferBytesMax);
+    private readonly HttpMemory _memory = new(() => services.Options.OutputBufferBytesMax);
 
     /// <summary>The longest body of a request.</summary>
     public long RequestBytesMax { get; init; } = services.RespLimits.CommandBytesMax;

@@ -6,7 +6,7 @@ namespace KvNode.Server.Http;
 /// </summary>
 /// <remarks>Any thread.</remarks>
 /// <param name="largest">A longer reply is refused, also when it is alone.</param>
-internal sealed class HttpMemory(long largest)
+internal sealed class HttpMemory(Func<long> largest)
 {
     private long _bytes;
 
@@ -24,7 +24,7 @@ internal sealed class HttpMemory(long largest)
         var all = Interlocked.Add(ref _bytes, bytes - held);
         var isMore = bytes > held;
         held = bytes;
-        if (isMore && (bytes > largest || (all > Limits.HttpLongBytesMax && all > bytes)))
+        if (isMore && (bytes > largest() || (all > Limits.HttpLongBytesMax && all > bytes)))
         {
             throw new BadHttpRequestException("too many long requests at one time", StatusCodes.Status503ServiceUnavailable);
         }

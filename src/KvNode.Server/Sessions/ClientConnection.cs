@@ -42,7 +42,10 @@ internal sealed class ClientConnection : IDisposable
         {
             abort(reason);
             Leave();
-        });
+        })
+        {
+            Settings = services.Options,
+        };
         Replies = new ReplyQueue(Output);
         Timer = new RequestTimer(services.Stats);
         Info = info;

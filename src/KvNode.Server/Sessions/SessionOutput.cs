@@ -23,6 +23,9 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     private bool _completed;
     private long _heldBytes;
 
+    /// <summary>CONFIG SET may raise their limit above the one with which the connection began; null: nobody can.</summary>
+    public SessionSettings? Settings { get; init; }
+
     /// <summary>The client is gone: nothing more can be sent.</summary>
     public bool Closed { get; private set; }
 
@@ -89,7 +92,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             }
 
             _heldBytes += bytes;
-            CheckLimit(bytesMax);
+            CheckOwnLimit();
             return !Closed;
         }
     }
@@ -158,7 +161,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             _ = stats.NetOutputBytes.Add(bytes.Length);
             _ = stats.NetWrites.Add();
             UnsentBytes += bytes.Length;
-            CheckLimit(bytesMax);
+            CheckOwnLimit();
             if (Closed)
             {
                 return;
@@ -183,6 +186,15 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             {
                 StartFlush(writer.UnflushedBytes);
             }
+        }
+    }
+
+    // Under the lock.
+    private void CheckOwnLimit()
+    {
+        if (UnsentBytes + _heldBytes > bytesMax)
+        {
+            CheckLimit(Settings?.OutputBufferBytesMax ?? bytesMax);
         }
     }
 

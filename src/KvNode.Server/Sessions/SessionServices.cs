@@ -72,6 +72,9 @@ internal sealed record SessionSettings(
     /// <inheritdoc cref="ClientsMax"/>
     public bool IsProtected { get; set; } = IsProtected;
 
+    /// <summary>CONFIG SET raises it with the longest value.</summary>
+    public long OutputBufferBytesMax { get; set; } = OutputBufferBytesMax;
+
     /// <summary>So many socket loops share the connections: <c>--threads</c>.</summary>
     public int Loops { get; init; } = 1;
 

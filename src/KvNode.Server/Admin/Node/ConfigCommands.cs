@@ -60,7 +60,7 @@ internal static class ConfigCommands
             Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => OwnConfigCommands.NamesOwnSetting(args)
-                || (NamesNoImmutable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
+                || (NamesOnlyChangeable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
             Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null },
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
@@ -151,6 +151,7 @@ internal static class ConfigCommands
                 return;
             }
 
+            changed = cx.Level < ClusterLevel.Fifth ? changed.WithoutIdleDefaults() : changed;
             changed.Save(cx.Db);
             cx.State.TakeSettings(changed, cx.Db, cx.Channels, cx.Stats);
             if (cx.Level < ClusterLevel.Second)
@@ -163,14 +164,21 @@ internal static class ConfigCommands
         }
     }
 
-    /// <summary>Only the gate asks this, so a node can still give such a setting to the log.</summary>
-    private static bool NamesNoImmutable(CommandArgs args, RespWriter reply)
+    /// <summary>Only the gate asks this, so a node can still give an immutable setting to the log.</summary>
+    private static bool NamesOnlyChangeable(CommandArgs args, RespWriter reply)
     {
         for (var i = 2; i < args.Count; i += 2)
         {
-            if (ClusterSettings.Find(args[i]) is { IsImmutable: true } row)
+            var row = ClusterSettings.Find(args[i]);
+            if (row is { IsImmutable: true })
             {
                 RespError.SettingRefused(reply, row.Name, ClusterSetting.Immutable);
+                return false;
+            }
+
+            if (row is null && RedisNames.All.FirstOrDefault(Encoding.Latin1.GetString(args[i]).ToLowerInvariant().Equals) is { } name)
+            {
+                RespError.SettingRefused(reply, name, RedisNames.RefusalOf(name));
                 return false;
             }
         }

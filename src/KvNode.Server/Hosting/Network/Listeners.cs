@@ -71,6 +71,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         _services.Options.IsProtected = changed.Security.IsProtected;
         _services.RespLimits.ValueBytesMax = changed.MaxValueBytes;
         _services.RespLimits.CommandBytesMax = changed.QueryBufferBytes;
+        _services.Options.OutputBufferBytesMax = changed.OutputBufferBytes;
         _gates.ForEach(gate => gate.IsProtected = changed.Security.IsProtected);
         _tls.ForEach(tls => tls.MustShowCertificate = changed.Security.MustClientsShowCertificate);
         clients.HeldBytesMax = changed.AllClientsBytes;

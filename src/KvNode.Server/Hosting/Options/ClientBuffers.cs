@@ -1,5 +1,7 @@
 using System.Globalization;
+using KvNode.Commands;
 using KvNode.Commands.Settings;
+using KvNode.Protocol;
 
 namespace KvNode.Server.Hosting;
 
@@ -37,8 +39,8 @@ internal static class ClientBuffers
             warnings.Add($"{ClassLimits.Name} asks for more than --client-output-buffer, so the limit is {ValueParsers.SizeText(output)}");
         }
 
-        var writeBytes = memory.WriteMiB * 1024L * 1024 / 2;
-        var ofMemory = $"With {memory.Limit.Bytes >> 20} MiB of memory ({memory.Limit.Source})";
+        var writeBytes = WriteBytesOf(memory);
+        var ofMemory = $"With {Describe(memory)}";
         if ((isSet("--max-value") && options.MaxValueBytes > writeBytes) || query > memory.BufferBytesMax)
         {
             warnings.Add($"{ofMemory} a write may be {writeBytes >> 20} MiB long, whatever --max-value and --query-buffer allow");
@@ -53,8 +55,35 @@ internal static class ClientBuffers
         {
             QueryBufferBytes = query,
             OutputBufferBytes = output,
+            FitsQueryBuffer = !isSet("--query-buffer"),
+            FitsOutputBuffer = !isSet("--client-output-buffer"),
             AllClientsBytes = WithinMemory(options.AllClientsBytes, memory),
             Warnings = [.. warnings],
         };
     }
+
+    /// <summary>Changes the longest value of a running node. The buffers that nobody has set grow with it, as they do at a start.</summary>
+    /// <exception cref="FormatException">The node has too little memory for such a value.</exception>
+    public static NodeOptions WithValueBytes(NodeOptions options, int bytes)
+    {
+        // A tool may set the default, or the value that CONFIG GET has shown.
+        var bytesMax = Math.Max(WriteBytesOf(options.Memory), Math.Max(options.MaxValueBytes, CommandLimits.ValueBytes.Default));
+        if (bytes > bytesMax)
+        {
+            throw new FormatException(
+                $"with {Describe(options.Memory)} the node cannot take such a value: set at most {ValueParsers.SizeText(bytesMax)}, or give the node more memory");
+        }
+
+        var needed = Math.Min(ProtocolLimits.CommandBytesAroundValue + bytes, options.Memory.BufferBytesMax);
+        return options with
+        {
+            MaxValueBytes = bytes,
+            QueryBufferBytes = options.FitsQueryBuffer ? Math.Max(options.QueryBufferBytes, needed) : options.QueryBufferBytes,
+            OutputBufferBytes = options.FitsOutputBuffer ? Math.Max(options.OutputBufferBytes, needed) : options.OutputBufferBytes,
+        };
+    }
+
+    private static long WriteBytesOf(MemoryPlan memory) => memory.WriteMiB * 1024L * 1024 / 2;
+
+    private static string Describe(MemoryPlan memory) => $"{memory.Limit.Bytes >> 20} MiB of memory ({memory.Limit.Source})";
 }

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using KvNode.Archive.Writing;
 using KvNode.Native;
 using KvNode.Protocol;
@@ -192,6 +193,15 @@ internal sealed record NodeOptions
     /// <summary><c>--client-output-buffer</c>.</summary>
     public required int OutputBufferBytes { get; init; }
 
+    /// <summary>Nobody has set <see cref="QueryBufferBytes"/>. It follows the longest value, as far as the memory allows.</summary>
+    public bool FitsQueryBuffer { get; init; }
+
+    /// <summary>The same for <see cref="OutputBufferBytes"/>.</summary>
+    public bool FitsOutputBuffer { get; init; }
+
+    /// <summary>The settings of Redis that CONFIG SET has taken because the node behaves so anyway, by name.</summary>
+    public ImmutableDictionary<string, string> HoldingSettings { get; init; } = ImmutableDictionary<string, string>.Empty;
+
     /// <summary>The most bytes in the buffers of all clients: <c>maxmemory-clients</c>, or the share of the memory.</summary>
     public long AllClientsBytes { get; init; }
 
@@ -299,12 +309,12 @@ internal sealed record NodeOptions
     {
         Limits.Check();
         var commandBytes = (long)ProtocolLimits.CommandBytesAroundValue + MaxValueBytes;
-        if (QueryBufferBytes < commandBytes)
+        if (!FitsQueryBuffer && QueryBufferBytes < commandBytes)
         {
             return $"--query-buffer must be at least --max-value and 1mb more ({commandBytes} bytes)";
         }
 
-        if (OutputBufferBytes < commandBytes)
+        if (!FitsOutputBuffer && OutputBufferBytes < commandBytes)
         {
             return $"--client-output-buffer must be at least --max-value and 1mb more ({commandBytes} bytes)";
         }

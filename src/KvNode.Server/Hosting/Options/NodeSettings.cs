@@ -8,6 +8,9 @@ namespace KvNode.Server.Hosting;
 internal static class NodeSettings
 {
     public static IReadOnlyList<KeyValuePair<string, string>> Of(NodeOptions options) =>
+        [.. OfFlags(options), .. options.HoldingSettings.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
+
+    private static KeyValuePair<string, string>[] OfFlags(NodeOptions options) =>
     [
         // Tools ask for it to learn how durable the server is.
         Setting("appendfsync", options.Durability switch

@@ -52,9 +52,9 @@ internal sealed class ConfigRewrite
             // Redis's names of the TLS files count only beside tls-port.
             var name = setting.IsTlsFile && old is [.., var last] ? last.Name : setting.Name;
 
-            // Only Valkey has a zone, and Redis 7.0 lacks the level nothing.
+            // Redis 7.0 lacks the level nothing.
             var value = (name, shown[setting.Name]) is ("loglevel", "nothing") && old is [] ? "warning" : shown[setting.Name];
-            if (old is not [] || name != "availability-zone")
+            if (old is not [] || setting.IsOfRedis7)
             {
                 _text.Replace(old, $"{name} {ConfigText.Quote(Encoding.UTF8.GetBytes(value))}");
             }

@@ -12,6 +12,8 @@ namespace KvNode.Server.Hosting;
 /// <param name="Change">Throws a <see cref="FormatException"/> with the reason, in Redis's words where Redis has some.</param>
 internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, NodeOptions> Change)
 {
+    private const string ReplicasName = "min-replicas-to-write";
+
     // Redis allows no less for a value or a query buffer.
     private const int BufferBytesMin = 1024 * 1024;
 
@@ -20,22 +22,47 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
         new(["maxclients", "max-clients"], static (options, text) => options with { MaxClients = ClientsOf(text, options) }),
         new(["maxmemory-clients"], static (options, text) =>
             options with { AllClientsText = ClientBuffers.Normalize(text) ?? throw new FormatException(ClientBuffers.NoSizeOrShare) }),
-        new(["proto-max-bulk-len", "max-value"], static (options, text) => options with { MaxValueBytes = SizeOf(text, CommandLimits.ValueBytes.Max) }),
-        new(["client-query-buffer-limit", "query-buffer"], static (options, text) => options with { QueryBufferBytes = SizeOf(text, Limits.QueryBufferBytes.Max) }),
+        new(["proto-max-bulk-len", "max-value"], static (options, text) => ClientBuffers.WithValueBytes(options, SizeOf(text, CommandLimits.ValueBytes.Max))),
+        new(["client-query-buffer-limit", "query-buffer"], static (options, text) =>
+            options with { QueryBufferBytes = SizeOf(text, Limits.QueryBufferBytes.Max), FitsQueryBuffer = false }),
         new(["loglevel", "log-level"], WithLogLevel),
         new(["protected-mode"], static (options, text) => options with { Security = options.Security with { IsProtected = IsYes(text) } }),
         new(["appendfsync"], RequireDurability),
         new(["replica-priority", "slave-priority"], static (options, text) => options with { ReplicaPriority = NumberOf(text, Limits.ReplicaPriority) }),
         new(["availability-zone"], static (options, text) =>
-            options with { Zone = ValueParsers.Zone(text, out var zone) is { } problem ? throw new FormatException(problem) : zone }),
+            options with { Zone = ValueParsers.Zone(text, out var zone) is { } problem ? throw new FormatException(problem) : zone }) { IsOfRedis7 = false },
         new(["tls-cert-file", "tls-cert"], static (options, text) => options with { Security = options.Security with { CertificateFile = TlsFileOf(text, options) } }),
         new(["tls-key-file", "tls-key"], static (options, text) => options with { Security = options.Security with { KeyFile = TlsFileOf(text, options) } }),
         new(["tls-ca-cert-file", "tls-ca"], static (options, text) => options with { Security = options.Security with { AuthorityFile = TlsFileOf(text, options) } }),
         new(["tls-auth-clients", "tls-require-client-cert"], static (options, text) =>
             options with { Security = options.Security with { MustClientsShowCertificate = WordOf(text, "no", "yes", "optional") == "yes" } }),
+
+        // RequireReplicas checks the number. The replicas that acknowledge a write have no lag.
+        Holding([ReplicasName, "min-slaves-to-write"], Count),
+        Holding(["min-replicas-max-lag", "min-slaves-max-lag"], Count),
+        Holding(["replica-read-only", "slave-read-only"], static text =>
+            OnlyYes(text, "a replica has no keys of its own: write to the leader, or end the replication from a Redis with REPLICAOF NO ONE")),
+        Holding(["replica-serve-stale-data", "slave-serve-stale-data"], static text =>
+            OnlyYes(text, "a cluster serves reads while its link to a Redis is down: let clients check master_link_status in INFO")),
+        .. Array.ConvertAll<LiveSetting, LiveSetting>(
+        [
+            Holding(["repl-compression"], static text => text.ToLowerInvariant() is "0" or "no" ? text.ToLowerInvariant()
+                : throw new FormatException("the stream to a Redis is never compressed: --peer-compression compresses the links between nodes")),
+            Holding(["repl-compression-max-latency"], Count),
+
+            // These choose how Redis keeps hashes in its memory.
+            Holding(["hash-min-template-entries"], Count),
+            Holding(["hash-max-template-entries"], Count),
+            Holding(["hash-rdb-load-min-template-entries"], Count),
+            Holding(["hash-rdb-load-max-template-entries"], Count),
+            Holding(["hash-rdb-load-template-disassembly-threshold"], Count),
+        ], static row => row with { IsOfRedis7 = false }),
     ];
 
     public string Name => Names[0];
+
+    /// <summary>Otherwise CONFIG REWRITE adds no line for it.</summary>
+    public bool IsOfRedis7 { get; private init; } = true;
 
     public bool IsTlsFile => Name.EndsWith("-file", StringComparison.Ordinal);
 
@@ -47,13 +74,13 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
     public static void RequireSound(NodeOptions options, string name)
     {
         var commandBytes = (long)ProtocolLimits.CommandBytesAroundValue + options.MaxValueBytes;
-        if (options.OutputBufferBytes < commandBytes)
+        if (!options.FitsOutputBuffer && options.OutputBufferBytes < commandBytes)
         {
             var size = ValueParsers.SizeText(options.OutputBufferBytes);
-            throw new SettingRefusedException(name, $"such a value would not fit into the {size} of --client-output-buffer: restart the node with this setting");
+            throw new SettingRefusedException(name, $"such a value would not fit into the {size} of --client-output-buffer: restart the node with a larger one");
         }
 
-        if (options.QueryBufferBytes < commandBytes)
+        if (!options.FitsQueryBuffer && options.QueryBufferBytes < commandBytes)
         {
             throw new SettingRefusedException(name, "client-query-buffer-limit must be at least proto-max-bulk-len and 1mb more: set both in one command");
         }
@@ -63,6 +90,28 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
             throw new SettingRefusedException(name, problem);
         }
     }
+
+    /// <summary>A write needs a majority of the voters, so it is at half of them beside the leader. No setting changes that.</summary>
+    /// <exception cref="SettingRefusedException">This is <c>min-replicas-to-write</c>, and it asks for more.</exception>
+    public void RequireReplicas(NodeOptions options, int voters)
+    {
+        if (Name == ReplicasName && long.Parse(options.HoldingSettings[Name], CultureInfo.InvariantCulture) is var wanted && wanted > voters / 2)
+        {
+            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {2 * wanted} voters");
+        }
+    }
+
+    /// <summary>A setting of Redis that changes nothing. The node takes only values that describe what it does anyway.</summary>
+    /// <param name="check">Returns the value as CONFIG GET shows it.</param>
+    private static LiveSetting Holding(string[] names, Func<string, string> check) => new(names, (options, text) =>
+    {
+        var value = check(text);
+        return options with { HoldingSettings = options.HoldingSettings.SetItems(names.Select(name => KeyValuePair.Create(name, value))) };
+    });
+
+    private static string Count(string text) => $"{NumberOf(text, new Bounds(0, 0, int.MaxValue))}";
+
+    private static string OnlyYes(string text, string refusal) => IsYes(text) ? "yes" : throw new FormatException(refusal);
 
     private static int NumberOf(string text, Bounds bounds)
     {

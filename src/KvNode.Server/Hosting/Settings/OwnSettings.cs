@@ -85,6 +85,8 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
             {
                 throw new SettingRefusedException(name, wrong.Message);
             }
+
+            setting.RequireReplicas(next, voters: Control.Status.Members.Count(static member => member.Voter));
         }
 
         LiveSetting.RequireSound(next, changed[0].Key);

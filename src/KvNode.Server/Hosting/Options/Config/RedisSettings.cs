@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Protocol;
+using KvNode.Server.Admin;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,6 +1,6 @@
 using KvNode.Commands.Settings;
 
-namespace KvNode.Server.Hosting;
+namespace KvNode.Server.Admin;
 
 /// <summary>The names of settings that Redis or Valkey has and a node does not use. The list tells them from mistyped names.</summary>
 internal static class RedisNames
@@ -56,6 +56,16 @@ internal static class RedisNames
     public static IEnumerable<string> All => Names;
 
     public static bool Contains(string name) => Names.Contains(name) || Array.Exists(ModulePrefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal));
+
+    /// <summary>Says why CONFIG SET refuses one of these names with any value.</summary>
+    public static string RefusalOf(string name) => name switch
+    {
+        "preload-file" => "a running node loads no file: copy its keys with kvnode sync",
+        "backup-sealed-ttl" or "backupdirname" => "KvNode has backups of its own: start the node with --backup-to and --backup-keep-days",
+        "cluster-bus-port-protected-mode" => "nodes have no bus port: --cluster-secret or --tls-ca protects their links",
+        "tls-expected-peer-name" => "a node checks that the certificate of another one names the host that it has called",
+        _ => "KvNode does not use this setting of Redis, so leave it out. CONFIG GET * lists those that it has",
+    };
 
     public static bool HasSeveralValues(string name) =>
         name is "save" or "oom-score-adj-values" or "shutdown-on-sigint" or "shutdown-on-sigterm" or "rdma-bind";
