@@ -53,6 +53,15 @@ public sealed class PortableTests : IDisposable
         Assert.Equal(100, view.Count);
     }
 
+    /// <summary>A crash during the deletion of a store leaves such a folder.</summary>
+    [Fact]
+    public void AFolderWithoutAStoreNeedsNoFileCurrent()
+    {
+        _ = Directory.CreateDirectory(Path.Combine(Root, "store-00000000"));
+        using var store = Open();
+        Assert.False(store.HasKeys());
+    }
+
     /// <summary>A backup holds such a view, and so does a member that sends a snapshot.</summary>
     [Fact]
     public void FlushesGrowTheFileBesideAnOldViewAndBothStatesAreWhole()

@@ -10,8 +10,28 @@ public static class ToolOutput
 
     /// <summary>The path exists and is no regular file: a directory, a device, a pipe or a symbolic link.</summary>
     public static bool IsSpecial(string path) => Platform.IsPortable
-        ? Directory.Exists(path) || new FileInfo(path).LinkTarget is not null || IsDevice(Path.GetFullPath(path))
+        ? Directory.Exists(path) || new FileInfo(path).LinkTarget is not null || IsDevice(Path.GetFullPath(path)) || IsPipe(path)
         : FileStatus.Of(path, followsLink: false) is { IsRegular: false };
 
     private static bool IsDevice(string fullPath) => fullPath.StartsWith(OperatingSystem.IsWindows() ? @"\\.\" : "/dev/", StringComparison.Ordinal);
+
+    /// <summary>.NET shows a named pipe or a socket as an empty file. A pipe opens without waiting if it is opened for both directions.</summary>
+    private static bool IsPipe(string path)
+    {
+        if (new FileInfo(path) is not { Exists: true, Length: 0 })
+        {
+            return false;
+        }
+
+        try
+        {
+            using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+            return !file.CanSeek;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // No socket opens. A file of another user does not either, and is not ours to replace.
+            return true;
+        }
+    }
 }

@@ -98,6 +98,22 @@ public sealed class ScrubTests
         }
     }
 
+    /// <summary>On Windows and macOS, a crash during the deletion of the repair's folder may leave this file without its store.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void TheRemainsOfARepairDoNotStopTheStart(bool isDone)
+    {
+        using var directory = new Testing.TempDirectory("remains");
+        var files = new RepairFiles(directory.Path);
+        _ = files.Order(RepairCause.Damage, "finding");
+        files.Advance(RepairStage.Due, isDone ? RepairStage.Done : RepairStage.Due);
+        var folder = Directory.CreateDirectory(Storage.Store.FolderIn(files.NewStoreDirectory)).FullName;
+        File.WriteAllText(Path.Combine(folder, "current"), "store-00000000\n");
+        Assert.False(files.FinishRepair());
+        Assert.False(Directory.Exists(files.NewStoreDirectory));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -79,18 +79,19 @@ internal sealed class RepairFiles(string dataDirectory)
         }
 
         using var held = DirectoryLock.Acquire(dataDirectory);
-        var (received, place) = (Store.DataFileIn(NewStoreDirectory), Store.DataFileIn(dataDirectory));
+        var place = Store.DataFileIn(dataDirectory);
         var mark = ReadMark();
-        var isReceived = mark is { Stage: RepairStage.Done } && File.Exists(received);
-        if (isReceived)
+        var received = mark is { Stage: RepairStage.Done } ? FindReceived() : null;
+        if (received is not null)
         {
             KeepIfDiffering(mark!, place);
             Rename.File(received, place, overwrite: true);
             Libc.SyncDirectory(Store.FolderIn(dataDirectory));
         }
 
+        Store.Delete(NewStoreDirectory);
         Directory.Delete(NewStoreDirectory, recursive: true);
-        return isReceived;
+        return received is not null;
     }
 
     /// <summary>The node starts on its own store again.</summary>
@@ -102,6 +103,16 @@ internal sealed class RepairFiles(string dataDirectory)
         GiveUp();
         new StateNote(dataDirectory).Delete();
         new UsersNote(dataDirectory).Delete();
+    }
+
+    /// <returns>The data file of the new store; null: it has already taken the old one's place.</returns>
+    private string? FindReceived()
+    {
+        // A deletion that was cut short may have left a file "current" without its folder, for which the store's own search throws.
+        var name = Path.GetFileName(Store.DataFileIn(dataDirectory));
+        return Directory.GetFiles(NewStoreDirectory, name, SearchOption.AllDirectories).Length > 0 && Store.DataFileIn(NewStoreDirectory) is var file && File.Exists(file)
+            ? file
+            : null;
     }
 
     private void Write(RepairMark mark) => DurableFile.Replace(dataDirectory, MarkName, Encoding.UTF8.GetBytes(mark.ToString()));

@@ -47,7 +47,7 @@ internal static class StoreFolder
             return IsStoreName(name) && Directory.Exists(Path.Combine(root, name)) ? Path.Combine(root, name) : throw Unknown(current, "names no folder of a store");
         }
 
-        return File.Exists(first) || FoldersIn(root).Length == 0 ? root : throw Unknown(current, "is missing");
+        return File.Exists(first) || !Array.Exists(FoldersIn(root), HasDataFile) ? root : throw Unknown(current, "is missing");
     }
 
     /// <summary>A folder for a store that is to be built. It does not exist yet.</summary>
@@ -100,9 +100,30 @@ internal static class StoreFolder
         }
     }
 
+    /// <summary>Deletes the stores and the file that names one. After a crash between two steps, <see cref="Find"/> gives the present store or none.</summary>
+    public static void DeleteAll(string root)
+    {
+        var (folders, current) = (FoldersIn(root), Path.Combine(root, CurrentFile));
+        if (File.Exists(current))
+        {
+            foreach (var folder in (string[])[root, .. folders])
+            {
+                File.Delete(Path.Combine(folder, DataFile));
+                Libc.SyncDirectory(folder);
+            }
+
+            File.Delete(current);
+            Libc.SyncDirectory(root);
+        }
+
+        Array.ForEach(folders, DeleteFiles);
+    }
+
     /// <summary>The folders that <see cref="NewIn"/> has named.</summary>
-    public static string[] FoldersIn(string root) =>
+    private static string[] FoldersIn(string root) =>
         Directory.Exists(root) ? Array.FindAll(Directory.GetDirectories(root), static folder => IsStoreName(Path.GetFileName(folder))) : [];
+
+    private static bool HasDataFile(string folder) => File.Exists(Path.Combine(folder, DataFile));
 
     private static bool IsStoreName(string name) =>
         name.Length == Prefix.Length + IdDigits && name.StartsWith(Prefix, StringComparison.Ordinal)

@@ -70,13 +70,14 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
     public static void DeleteFiles(string directory)
     {
         var root = FolderIn(directory);
-        Array.ForEach(StoreFolder.FoldersIn(root), DeleteIfThere);
+        StoreFolder.DeleteAll(root);
         Array.ForEach(Directory.Exists(root) ? Directory.GetFiles(root) : [], File.Delete);
     }
 
     /// <inheritdoc cref="Store.Delete"/>
     public static void Delete(string directory)
     {
+        StoreFolder.DeleteAll(FolderIn(directory));
         DeleteIfThere(FolderIn(directory));
         Libc.SyncDirectory(directory);
     }
