@@ -299,7 +299,7 @@ internal static partial class Log
     [LoggerMessage(1184, LogLevel.Information, "Replaying the log. Clients get -LOADING meanwhile")]
     public static partial void Replaying(ILogger logger);
 
-    [LoggerMessage(5999, LogLevel.Information, "No client has ever written to this node, so it begins anew with '{Path}'")]
+    [LoggerMessage(5999, LogLevel.Information, "This node has no keys, so it begins anew with '{Path}'. It keeps the settings of CONFIG SET, unless that load fails")]
     public static partial void UnusedStateDropped(ILogger logger, string path);
 
     [LoggerMessage(5900, LogLevel.Information, "Loading the keys of a Redis from '{Path}'. Clients get -LOADING meanwhile")]

@@ -47,23 +47,74 @@ public sealed class RedisVolumeEdgeTests : IDisposable
     }
 
     [Theory]
-    [InlineData("SET key 1; DEL key")]
+    [InlineData("CONFIG SET slowlog-max-len 7")]
+    [InlineData("CONFIG SET slowlog-max-len 7; SET old 1; EVAL return 0; FLUSHALL")]
+    public void ANodeWithoutKeysLoadsALaterDumpAndKeepsItsSettings(string commands)
+    {
+        var first = NodeProcess.Start(_volume.Path, "--maxmemory", "100mb");
+        Run(first.Port, commands);
+        Stop(first);
+        Stop(NodeProcess.Start(_volume.Path, "--maxmemory", "200mb"));
+        Write([], "SET key 1", "SAVE");
+        using var node = NodeProcess.Start(_volume.Path);
+        using var client = node.Connect(Patience);
+        Assert.Equal(["key"], client.Call("KEYS", "*").Texts());
+        Assert.Equal(["maxmemory", "0", "slowlog-max-len", "7"], client.Call("CONFIG", "GET", "maxmemory", "slowlog-max-len").Texts());
+    }
+
+    /// <summary>The new state would lack a password that no flag has.</summary>
+    [Theory]
+    [InlineData("slowlog-max-len 7", "first", ":1")]
+    [InlineData("requirepass second", "second", ":0")]
+    public void ADumpThatComesWhileTheNodeRunsOpensItToNobody(string setting, string password, string keys)
+    {
+        using var line = new RedisLine(isRedis: false);
+        string[] flags = ["--dir", _volume.Path, "--requirepass", "first"];
+        using (var first = line.Start(flags))
+        {
+            Run(line.Port, $"AUTH first; CONFIG SET {setting}");
+            Write([], "SET key 1", "SAVE");
+            first.Signal(Posix.SignalTerminate);
+            Assert.Equal(0, first.WaitForExit(Patience));
+        }
+
+        using var node = line.Start(flags);
+        using var client = new RespClient(line.Port, Patience);
+        Assert.StartsWith("-NOAUTH", client.Text("DBSIZE"), StringComparison.Ordinal);
+        Assert.Equal(("+OK", keys), (client.Text("AUTH", password), client.Text("DBSIZE")));
+    }
+
+    /// <summary>The dump may be a backup of the deleted keys.</summary>
+    [Fact]
+    public void ADumpThatWasThereBeforeTheDeletionBringsNoKeyBack()
+    {
+        var first = NodeProcess.Start(_volume.Path);
+        Run(first.Port, "SET key 1");
+        Write([], "SET key 1", "SAVE");
+        Run(first.Port, "FLUSHALL");
+        Stop(first);
+        Stop(NodeProcess.Start(_volume.Path));
+        using var node = NodeProcess.Start(_volume.Path);
+        _ = node.LogWith("may be older than the deletion");
+        using var client = node.Connect(Patience);
+        Assert.Equal(":0", client.Text("DBSIZE"));
+    }
+
+    [Theory]
+    [InlineData("SET own 1")]
     [InlineData("ACL SETUSER ada on")]
+    [InlineData("FT.CREATE index SCHEMA n NUMERIC")]
     public void ANodeWithWritesKeepsItsState(string commands)
     {
         var first = NodeProcess.Start(_volume.Path, "--maxmemory", "100mb");
-        using (var writer = first.Connect(Patience))
-        {
-            Assert.All(commands.Split("; "), command => Assert.False(ThresholdLoad.Call(writer, command.Split(' ')).IsError));
-        }
-
+        Run(first.Port, commands);
         Stop(first);
         Stop(NodeProcess.Start(_volume.Path, "--maxmemory", "200mb"));
         Write([], "SET key 1", "SAVE");
         using var node = NodeProcess.Start(_volume.Path);
         _ = node.LogWith("the node has its own data");
         using var client = node.Connect(Patience);
-        Assert.Equal(":0", client.Text("DBSIZE"));
+        Assert.Equal(":0", client.Text("EXISTS", "key"));
     }
 
     [Fact]

@@ -3,6 +3,7 @@ using System.Runtime.ExceptionServices;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -35,6 +36,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly CertificateWatch? _certificates;
     private readonly ClientList _clients;
     private readonly FileWatch _files;
+    private readonly RedisVolume _volume;
     private readonly DirectoryLock? _logLock;
     private readonly StoreRepair _repair;
 
@@ -66,12 +68,13 @@ internal sealed class Node : IAsyncDisposable
     private ExpiryAlarm? _alarm;
 
     /// <param name="opened">Gets the parts that the caller must close if this throws.</param>
-    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, NodeOwner owner, Stack<IDisposable?> opened)
+    private Node(NodeOptions options, TransportSecurity security, FirstUsers firstUsers, RedisVolume volume, NodeOwner owner, Stack<IDisposable?> opened)
     {
         var log = owner.Log;
         _options = options;
         _log = log;
         _security = security;
+        _volume = volume;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, options, log) : null;
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
         _files = new FileWatch(options.DataDirectory, owner.Fatal, log);
@@ -101,7 +104,7 @@ internal sealed class Node : IAsyncDisposable
         _scrub = new Scrub(_engine, _store, _repair.Passes, _repair.Health, _repair, options.ScrubSharePercent, _engine.Fail, log);
         _periodic = new Periodic(
             options, _engine, _store, _executor, _clients, _answers, _files, _certificates, _features, _admission, _news, _probes, _compaction, _scrub, _repair,
-            _eventWatch, _eventExchange, log);
+            _eventWatch, _eventExchange, volume, log);
         ConnectChannels();
         ConnectEngine();
         _memory = new MemoryWatch(options.Memory, () => MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
@@ -151,7 +154,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, NodeOwner owner)
+    private static async Task<Node> PrepareAndStartAsync(NodeOptions options, NodeOwner owner, ClusterSettings? keptSettings = null)
     {
         var log = owner.Log;
 
@@ -159,7 +162,7 @@ internal sealed class Node : IAsyncDisposable
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
         options = await Preflight.RunAsync(options, log);
-        var volume = new RedisVolume(options, log);
+        var volume = new RedisVolume(options, log) { KeptSettings = keptSettings };
         if (volume.Choose() is var (path, isAppendOnly))
         {
             if (users.Objection is { } objection)
@@ -174,11 +177,11 @@ internal sealed class Node : IAsyncDisposable
         {
             return await StartAsync(options, security, users, volume, owner);
         }
-        catch (RedisFilesWaitException)
+        catch (RedisFilesWaitException waiting)
         {
             NodeScope.Current.ThrowIfFailed();
             StateFiles.Delete(options);
-            return await PrepareAndStartAsync(options with { NewNodeId = null }, owner);
+            return await PrepareAndStartAsync(options with { NewNodeId = null }, owner, waiting.Settings);
         }
         catch (UnusedClusterException unused)
         {
@@ -198,7 +201,7 @@ internal sealed class Node : IAsyncDisposable
     private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, RedisVolume volume, NodeOwner owner)
     {
         Node node = null!;
-        await NodeWork.BlockAsync(() => node = Open(options, security, users, owner));
+        await NodeWork.BlockAsync(() => node = Open(options, security, users, volume, owner));
         try
         {
             await using var loading = new ReplayListener(options, security.Tls, node._engine, owner.Log);
@@ -216,12 +219,12 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, NodeOwner owner)
+    private static Node Open(NodeOptions options, TransportSecurity security, FirstUsers users, RedisVolume volume, NodeOwner owner)
     {
         var opened = new Stack<IDisposable?>([security.Tls]);
         try
         {
-            return new Node(options, security, users, owner, opened);
+            return new Node(options, security, users, volume, owner, opened);
         }
         catch when (options.IsGuest)
         {
@@ -389,6 +392,7 @@ internal sealed class Node : IAsyncDisposable
         await steps.RunAsync(_engine);
         await _failing.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
+        await steps.RunBlockingAsync(() => UnlessFailed(() => _volume.NoteStop(_engine.Status)));
         await steps.RunBlockingAsync(() => UnlessFailed(_admission.OrderRejoinIfUnused), _machine.Dispose, _store.Dispose);
         await steps.RunBlockingAsync(LogEnd, () => UnlessFailed(() => _features.Close(_options.DataDirectory)));
         _dataLock?.Dispose();

@@ -30,7 +30,7 @@ internal sealed class Periodic : IAsyncDisposable
     public Periodic(
         NodeOptions options, RaftEngine engine, Store store, Executor executor, ClientList clients, ChunkedReplies replies, FileWatch files,
         CertificateWatch? certificates, NodeFeatures features, Admission admission, LeaderNews news, MemberProbes probes, AutoCompaction compaction,
-        Scrub scrub, StoreRepair repair, EventWatch events, EventExchange exchange, ILogger log)
+        Scrub scrub, StoreRepair repair, EventWatch events, EventExchange exchange, RedisVolume volume, ILogger log)
     {
         var stats = executor.Stats;
         var staleRoles = new StaleRoleWatch(clients);
@@ -74,6 +74,7 @@ internal sealed class Periodic : IAsyncDisposable
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
             new RemovedGuestWatch(options, admission.Stranded).Poll,
+            volume.Poll,
         ];
         _jobs = repair.IsRepairing ? withoutState : [.. withoutState, .. withState];
         _engine = engine;

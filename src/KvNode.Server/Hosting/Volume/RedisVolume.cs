@@ -21,6 +21,12 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     // A file beside the state of a node. Only the replay of its log shows whether that state is unused.
     private string? _beside;
 
+    // Null: the node does not run, or will load no later file.
+    private volatile UnusedState? _watched;
+
+    /// <summary>The settings of the state that the files replace; null: no client has set any.</summary>
+    public ClusterSettings? KeptSettings { get; init; }
+
     /// <summary>Deletes the remains of a load that has not ended.</summary>
     public void DropUnfinished()
     {
@@ -76,7 +82,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
         else
         {
-            Warn(found, $"Redis would start empty too, with appendonly {(isAppendOnly ? "yes" : "no")}");
+            Warn(found, StartsEmpty(isAppendOnly));
         }
 
         return null;
@@ -91,19 +97,44 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         var found = _beside;
         _beside = null;
         var isAlone = hasState && !options.HasJoin && options.Meet.Length == 0 && options.Wanted.Source is null && engine.Status.Members.Count == 1;
-        var state = new UnusedState(options.DataDirectory, store, engine.Status.ClusterId);
+        var state = new UnusedState(options, store, engine.Status.ClusterId);
         var isUnused = isAlone && state.IsUnused;
+        var reason = "the node has its own data";
 
         // The barrier applies the last entries of the log, which may be writes.
-        if (found is not null && isUnused && (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok && state.IsUnused
-            && options.RedisFiles.Choose(options.DataDirectory, out _) is { } path)
+        if (found is not null && isAlone && !store.HasKeys() && (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok && !store.HasKeys())
         {
-            Log.UnusedStateDropped(log, path);
-            throw new RedisFilesWaitException();
+            reason = ReplaceIfEmpty(state, store);
         }
 
-        Warn(found, "the node has its own data");
-        return isUnused ? () => NoteStart(state) : static () => { };
+        Warn(found, reason);
+        if (isAlone && _loaded.Read().Length == 0)
+        {
+            state.Begin();
+            _watched = state;
+        }
+
+        return isUnused ? () => Note(state.NoteStart) : static () => { };
+    }
+
+    /// <summary>A periodic job.</summary>
+    public void Poll(NodeStatus status)
+    {
+        if (status.Members.Count == 1)
+        {
+            _watched?.Poll();
+        }
+    }
+
+    /// <summary>After the last job and the last entry, and before the store closes.</summary>
+    public void NoteStop(NodeStatus status)
+    {
+        if (_watched is { } state && status.Members.Count == 1)
+        {
+            Note(state.NoteStop);
+        }
+
+        _watched = null;
     }
 
     /// <param name="stop">Completes when the process shall end.</param>
@@ -165,15 +196,42 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
     }
 
-    private void NoteStart(UnusedState state)
+    /// <summary>For a node that is alone, and has no keys.</summary>
+    /// <returns>The reason why it keeps its state.</returns>
+    /// <exception cref="RedisFilesWaitException">It does not.</exception>
+    private string ReplaceIfEmpty(UnusedState state, Store store)
+    {
+        var isUnused = state.IsUnused;
+        if (!isUnused && state.HasOtherRecords)
+        {
+            return "the node has its own data, such as users, functions or search indexes";
+        }
+
+        if (!isUnused && !state.IsOlderThanFiles)
+        {
+            return "the file may be older than the deletion of the node's keys. To load it, move it away, start and stop the node, and put it back";
+        }
+
+        if (options.RedisFiles.Choose(options.DataDirectory, out var isAppendOnly) is not { } path)
+        {
+            return StartsEmpty(isAppendOnly);
+        }
+
+        Log.UnusedStateDropped(log, path);
+        throw new RedisFilesWaitException(isUnused ? null : ClusterSettings.Of(store));
+    }
+
+    private static string StartsEmpty(bool isAppendOnly) => $"Redis would start empty too, with appendonly {(isAppendOnly ? "yes" : "no")}";
+
+    private void Note(Action write)
     {
         try
         {
-            state.NoteStart();
+            write();
         }
-        catch (IOException e)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            Log.SettingWarning(log, $"the node cannot note that it is unused, so it will not load a later dump.rdb: {e.Message}");
+            Log.SettingWarning(log, $"the node cannot note that it is empty, so it will not load a later dump.rdb: {e.Message}");
         }
     }
 
@@ -203,7 +261,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     /// <summary>The settings on which the loaded values depend. The node sets the others when it starts.</summary>
     private ClusterSettings FirstSettings(int level)
     {
-        var settings = ClusterSettings.Default with { HasRedisOrder = level >= ClusterLevel.Fourth };
+        var settings = (KeptSettings ?? ClusterSettings.Default) with { HasRedisOrder = level >= ClusterLevel.Fourth };
         foreach (var row in ClusterSettings.Rows.Where(row => row.Level <= level && row.Name is ClusterSettings.DatabasesName or ClusterSettings.CollectionOrderName))
         {
             settings = options.Wanted.Values.TryGetValue(row.Name, out var text) ? row.Change(settings, text).Changed! : settings;
@@ -220,7 +278,11 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         target.Begin();
         try
         {
-            SettingNotes.Forget(options.DataDirectory);
+            if (KeptSettings is null)
+            {
+                SettingNotes.Forget(options.DataDirectory);
+            }
+
             using var store = Store.Open(options.DataDirectory, PartOptions.OfLoadingStore(options, FatalExit.NewHandler()));
             TransferFeatures.LoadFiles(order, store);
             if (_loaded.FindChanged(lines) is { } changed)
@@ -252,6 +314,10 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     }
 }
 
-internal sealed class RedisFilesWaitException() : Exception("the files of a Redis replace an unused state");
+internal sealed class RedisFilesWaitException(ClusterSettings? settings) : Exception("the files of a Redis replace an empty state")
+{
+    /// <inheritdoc cref="RedisVolume.KeptSettings"/>
+    public ClusterSettings? Settings { get; } = settings;
+}
 
 internal sealed class LoadStoppedException() : Exception("stopped while it loaded Redis's files; the next start loads them again");
