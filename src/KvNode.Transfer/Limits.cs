@@ -47,7 +47,10 @@ internal static class TransferLimits
     /// <summary>A longer collection of a source is stored in pieces.</summary>
     public const int SourcePieceBytes = 64 * KiB;
 
-    /// <summary>A sync sends the entries of a longer stream as commands, and keeps them in a temporary file until then.</summary>
+    /// <summary>A longer value of a module, or longer groups of a stream, wait in a temporary file while they are imported.</summary>
+    public const int SourceWholeValueBytesMax = 4 * MiB;
+
+    /// <summary>A sync sends the entries of a longer stream as commands, and keeps them in a temporary file until then. So it does with pending entries.</summary>
     public const int SyncWholeStreamBytesMax = 8 * 1024 * KiB;
 
     /// <summary>A longer filter or series goes to the target of a sync as commands. So it passes the target's limit for an argument, and no log entry is long.</summary>

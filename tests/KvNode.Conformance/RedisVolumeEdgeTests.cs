@@ -1,3 +1,4 @@
+using KvNode.Conformance.Codis;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
 using static KvNode.Conformance.SampleKeys;
@@ -129,8 +130,10 @@ public sealed class RedisVolumeEdgeTests : IDisposable
         Assert.DoesNotContain('\e', text);
     }
 
-    [Fact]
-    public void AStreamOfManyPiecesIsWhatRedisHas()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AStreamOfManyPiecesIsWhatRedisHas(bool isFollowed)
     {
         var redis = StartRedis([]);
         using var writer = redis.Connect(Patience);
@@ -147,7 +150,7 @@ public sealed class RedisVolumeEdgeTests : IDisposable
             return redis.call('EXPIRE', 's', 100000)
             """, 0).IsError);
         _ = Do(redis, "SAVE");
-        using var node = NodeProcess.Start(_volume.Path);
+        using var node = isFollowed ? Follow(redis.Port) : NodeProcess.Start(_volume.Path);
         _ = Program(0, "compare", Address(redis), $"127.0.0.1:{node.Port}");
 
         // RESTORE reads the same stream whole.
@@ -157,7 +160,7 @@ public sealed class RedisVolumeEdgeTests : IDisposable
         Assert.Equal(client.Text("XINFO", "STREAM", "whole", "FULL"), client.Text("XINFO", "STREAM", "s", "FULL"));
         Assert.Equal(writer.Text("PEXPIRETIME", "s"), client.Text("PEXPIRETIME", "s"));
         Assert.Equal(0, node.Terminate());
-        _ = Program(0, "check", _volume.Path);
+        _ = Program(0, "check", isFollowed ? _volume.Sub("replica") : _volume.Path);
     }
 
     [Fact]
@@ -167,17 +170,13 @@ public sealed class RedisVolumeEdgeTests : IDisposable
         using var writer = redis.Connect(Patience);
         _ = writer.Call("EVAL", "local v = string.rep('v', 1000) for i = 1, 150000 do redis.call('XADD', 's', i, 'f', v) end", 0);
         _ = Do(redis, "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 3 STREAMS s >", "XDEL s 2", "EXPIRE s 100000", "SAVE");
-
-        // The runtime ends a process whose heap outgrows this limit of 128 MiB.
-        var options = new NodeOptions
-        {
-            DataDirectory = _volume.Path,
-            Arguments = ["--memory", "256mb"],
-            Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "8000000" },
-        };
-        using var node = NodeProcess.Start(options);
+        using var node = StartSmall(_volume.Path);
         using var client = node.Connect(Patience);
         Assert.Equal(":149999", client.Text("XLEN", "s"));
+
+        using var replica = Follow(redis.Port);
+        using var reader = replica.Connect(Patience);
+        Assert.Equal(client.Text("XINFO", "STREAM", "s", "FULL"), reader.Text("XINFO", "STREAM", "s", "FULL"));
 
         // The target refuses a RESTORE of this size.
         var target = _servers.Start(Oracle.Redis8, ["--proto-max-bulk-len", "10mb"]);
@@ -189,11 +188,111 @@ public sealed class RedisVolumeEdgeTests : IDisposable
         Assert.Equal(writer.Text("PEXPIRETIME", "s"), copy.Text("PEXPIRETIME", "s"));
     }
 
+    [Theory]
+    [InlineData(Oracle.Redis7)]
+    [InlineData(null)]
+    public void SyncBringsPendingEntriesThatAreLongerThanAnArgumentMayBe(Oracle? oracle)
+    {
+        var redis = StartRedis([]);
+        using var writer = redis.Connect(Patience);
+        Assert.False(writer.Call("EVAL", """
+            for i = 1, 220000 do redis.call('XADD', 's', i, 'f', i) end
+            redis.call('XGROUP', 'CREATE', 's', 'g', 0)
+            redis.call('XGROUP', 'CREATE', 's', 'other', 5)
+            redis.call('XREADGROUP', 'GROUP', 'other', 'c', 'COUNT', 3, 'STREAMS', 's', '>')
+            for i = 1, 2150 do redis.call('XREADGROUP', 'GROUP', 'g', 'c' .. i % 3, 'COUNT', 100, 'STREAMS', 's', '>') end
+            redis.call('XCLAIM', 's', 'g', 'c0', 0, 150, 'RETRYCOUNT', 70000)
+            redis.call('XTRIM', 's', 'MINID', 50)
+            redis.call('XDEL', 's', 77)
+            if ARGV[1] == 'new' then redis.call('XNACK', 's', 'g', 'FAIL', 'IDS', 2, 999, 60) end
+            return 1
+            """, 0, oracle is null ? "new" : "old").IsError);
+        _ = Do(redis, "SAVE");
+        using var node = oracle is null ? NodeProcess.Start(_volume.Sub("target"), "--max-value", "2mb", "--durability", "low") : null;
+        var port = node?.Port ?? _servers.Start(oracle!.Value, "--proto-max-bulk-len", "2mb").Port;
+        _ = Program(0, "sync", _volume.Sub("dump.rdb"), $"127.0.0.1:{port}");
+        using var copy = new RespClient(port, Patience);
+        Assert.Equal(Facts(writer), Facts(copy));
+
+        static string Facts(RespClient client)
+        {
+            string[] ofStream = ["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "recorded-first-entry-id", "entries"];
+            string[] ofGroup = ["name", "last-delivered-id", "entries-read", "pending"];
+            var stream = client.Call("XINFO", "STREAM", "s", "FULL", "COUNT", 0);
+            var groups = stream.Field("groups")!.Items!.SelectMany(group => ofGroup.Select(name => $"{group.Field(name)}"));
+            return string.Join('\n', ofStream.Select(name => $"{stream.Field(name)}").Concat(groups));
+        }
+    }
+
+    /// <summary>No package has the modules, so a node stands for a Redis with them.</summary>
+    [Fact]
+    public void AFilterAndASeriesNeedNotFitIntoTheMemory()
+    {
+        using var source = NodeProcess.Start(_volume.Sub("source"), "--durability", "low");
+        using var writer = source.Connect(Patience);
+        Run(source.Port, "BF.INSERT seen CAPACITY 2 EXPANSION 32768 ITEMS a b c; BF.RESERVE large 0.01 120000000; BF.MADD large a b; PEXPIRE large 9000000");
+        Run(source.Port, "TS.CREATE raw IGNORE 5 9 LABELS a b; TS.CREATE sums; TS.CREATERULE raw sums AGGREGATION sum 70000");
+        Assert.False(writer.Call("EVAL", "for i = 1, 30000 do redis.call('TS.ADD', 'raw', i * 7, i / 3) end", 0).IsError);
+        _ = Tool.RunOk("redis-cli", ["-p", $"{source.Port}", "--rdb", _volume.Sub("dump.rdb")]);
+        using var loaded = StartSmall(_volume.Path);
+
+        // A node would send these types to a replica as commands, and Redis has them in its file.
+        var dump = CodisVectors.Text(File.ReadAllBytes(_volume.Sub("dump.rdb")));
+        using var redis = new FakeTarget(command => command switch
+        {
+            ["PSYNC", ..] => $"+FULLRESYNC {new string('a', 40)} 0\r\n${dump.Length}\r\n{dump}",
+            ["REPLCONF", "ACK", ..] => "",
+            _ => "+PONG\r\n",
+        });
+        using var replica = Follow(redis.Start().Port);
+        NodeProcess[] nodes = [source, loaded, replica];
+        _ = Assert.Single(nodes.Select(Facts).Distinct(StringComparer.Ordinal));
+
+        static string Facts(NodeProcess node)
+        {
+            using var client = node.Connect(Patience);
+            string[] commands =
+            [
+                "TS.ADD raw 999999 1", "TS.RANGE sums - +", "TS.MRANGE - + WITHLABELS FILTER a=b", "DUMP seen", "BF.INFO large", "BF.MEXISTS large a b c", "PEXPIRETIME large",
+            ];
+            return string.Join('\n', commands.Select(command => $"{ThresholdLoad.Call(client, command.Split(' '))}"));
+        }
+    }
+
+    /// <summary>The runtime ends a process whose heap outgrows this limit of 128 MiB.</summary>
+    private static NodeProcess StartSmall(string directory) => NodeProcess.Start(new NodeOptions
+    {
+        DataDirectory = directory,
+        Arguments = ["--memory", "256mb"],
+        Environment = new Dictionary<string, string> { ["DOTNET_GCHeapHardLimit"] = "8000000" },
+    });
+
     private static void Stop(NodeProcess node)
     {
         using (node)
         {
             Assert.Equal(0, node.Terminate());
+        }
+    }
+
+    /// <summary>A node with little memory that has taken the keys of a source by REPLICAOF, and follows it no more.</summary>
+    private NodeProcess Follow(int port)
+    {
+        var node = StartSmall(_volume.Sub("replica"));
+        try
+        {
+            using var client = node.Connect(Patience);
+            Assert.Equal("+OK", client.Text("REPLICAOF", "127.0.0.1", port));
+            var info = "";
+            Until(() => (info = client.Call("INFO", "replication").Text).Contains("status:up", StringComparison.Ordinal) || info.Contains("_problem", StringComparison.Ordinal));
+            Assert.DoesNotContain("master_link_problem", info, StringComparison.Ordinal);
+            Assert.Equal("+OK", client.Text("REPLICAOF", "NO", "ONE"));
+            return node;
+        }
+        catch
+        {
+            node.Dispose();
+            throw;
         }
     }
 

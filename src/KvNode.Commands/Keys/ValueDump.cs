@@ -34,9 +34,10 @@ internal static class ValueDump
     /// <summary>Stores a value of any type. The key is absent, unless the bytes are a further piece of its value.</summary>
     /// <param name="bytes">The type byte and the value.</param>
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
-    public static bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, long expireAtMs, RdbRules rules)
+    public static bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, long expireAtMs, RdbRules rules, ValuePiece piece = ValuePiece.None)
     {
-        var isStored = DataType.CodecOf(bytes) is { } codec && codec.TryStore(db, key, bytes, rules);
+        var isStored = DataType.CodecOf(bytes) is { } codec
+            && (piece == ValuePiece.None ? codec.TryStore(db, key, bytes, rules) : codec.TryStorePiece(db, key, piece, bytes, rules));
 
         // A hash whose fields have all expired makes no key.
         _ = isStored && expireAtMs != 0 && db.SetExpiry(key, expireAtMs);

@@ -31,18 +31,24 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     private long _unitsLeft;
 
     // Null: no stream is being read in pieces.
-    private IEnumerator<StreamPiece>? _streamPieces;
+    private IEnumerator<ValuePiece>? _streamPieces;
 
     /// <summary>Values that this program does not have come as they are. Otherwise only their keys come, in bounded memory.</summary>
     public bool CopiesUnknown { get; init; }
 
-    /// <summary>Streams come as <see cref="StreamPiece"/>s, which are no payloads. Otherwise each stream comes whole.</summary>
+    /// <summary>Streams come as <see cref="ValuePiece"/>s, which are no payloads. Otherwise each stream comes whole.</summary>
     public bool SplitsStreams { get; init; }
 
     /// <summary>While it <see cref="RdbNodeSpool.HasNodes"/>, they are those of the stream in hand, and <see cref="Value"/> has none. The file disposes it.</summary>
     public RdbNodeSpool? Spool { get; init; }
 
-    public StreamPiece StreamPiece { get; private set; }
+    /// <summary>Gets a long value of a module, and a long stream that comes whole. Without it they are in memory. The file disposes it.</summary>
+    public RdbLongValue? LongValue { get; init; }
+
+    /// <summary>Only the type and the id of a module's value come, in bounded memory.</summary>
+    public bool SkipsModules { get; init; }
+
+    public ValuePiece Piece { get; private set; }
 
     /// <summary>A value or a piece that is longer in the file ends the reading with a <see cref="ReplyTooLargeException"/>.</summary>
     public int ValueBytesMax
@@ -63,7 +69,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     public ReadOnlySpan<byte> Key => _key.Written;
 
     /// <summary>Type and value as in a payload of DUMP, without its footer; for a library its source.</summary>
-    public ReadOnlySpan<byte> Value => _value.Written;
+    public ReadOnlySpan<byte> Value => LongValue is { Bytes: { IsEmpty: false } bytes } ? bytes : _value.Written;
 
     public bool IsLibrary { get; private set; }
 
@@ -77,7 +83,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     public bool IsFurtherPiece { get; private set; }
 
     /// <summary>Further elements of this key follow.</summary>
-    public bool HasFurtherPieces => _unitsLeft > 0 || StreamPiece is not (StreamPiece.None or StreamPiece.End);
+    public bool HasFurtherPieces => _unitsLeft > 0 || Piece is not (ValuePiece.None or ValuePiece.End);
 
     /// <summary>Milliseconds since 1970; 0: never.</summary>
     public long ExpireAtMs { get; private set; }
@@ -97,6 +103,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         _scratch.Dispose();
         _streamPieces?.Dispose();
         Spool?.Dispose();
+        LongValue?.Dispose();
     }
 
     /// <summary>Reads the beginning.</summary>
@@ -143,8 +150,9 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
 
         (ExpireAtMs, IsLibrary, UnknownType) = (0, false, null);
-        (StreamPiece, _streamPieces) = (StreamPiece.None, null);
+        (Piece, _streamPieces) = (ValuePiece.None, null);
         Spool?.Clear();
+        LongValue?.Dispose();
         while (true)
         {
             var part = input.ReadByte();
@@ -277,10 +285,12 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                 break;
             case RdbForm.Stream:
                 CopyStream();
+                LongValue?.End(_value);
                 break;
             case RdbForm.Module:
             case null when _type is RdbTypes.Module or RdbTypes.Array:
                 CopyUnknown();
+                LongValue?.End(_value);
                 break;
             default:
                 throw new RdbFormatException(_type == 6 ? "they hold values of a module in the form of a release candidate of Redis 4.0"
@@ -307,7 +317,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         if (_streamPieces is not null)
         {
             _ = _streamPieces.MoveNext();
-            StreamPiece = _streamPieces.Current;
+            Piece = _streamPieces.Current;
             return;
         }
 
@@ -394,6 +404,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             CopyOrSpoolNodes(Spool);
         }
 
+        Action spill = Spill;
+
         // Length and last id; since version 19 the first id, the greatest deleted one, and the entries ever added.
         CopyLengths(_type == RdbTypes.FirstStream ? 3 : 8);
         for (var groups = CopyLength(_value); groups > 0; groups--)
@@ -402,7 +414,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             CopyLengths(_type == RdbTypes.FirstStream ? 2 : 3);
             for (var pending = CopyLength(_value); pending > 0; pending--)
             {
-                input.CopyTo(_value, 24);
+                input.CopyTo(_value, 24, spill);
                 _ = CopyLength(_value);
             }
 
@@ -410,12 +422,12 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             {
                 CopyString(_value);
                 input.CopyTo(_value, _type >= RdbTypes.StreamWithActiveTimes ? 2 * sizeof(long) : sizeof(long));
-                input.CopyTo(_value, 16 * CopyLength(_value));
+                input.CopyTo(_value, 16 * CopyLength(_value), spill);
             }
 
             if (_type == RdbTypes.StreamWithReleasedEntries)
             {
-                input.CopyTo(_value, 16 * CopyLength(_value));
+                input.CopyTo(_value, 16 * CopyLength(_value), spill);
             }
         }
 
@@ -450,7 +462,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         UnknownType = _encoding is not { } known ? RdbNames.OfValue(_value.Written) : known.Fits(_value.Written) ? null : known.NameOf(_value.Written);
         if (_type == RdbTypes.Module)
         {
-            CopyModuleParts(CopiesUnknown || UnknownType is null);
+            CopyModuleParts(!SkipsModules && (CopiesUnknown || UnknownType is null));
         }
         else
         {
@@ -483,6 +495,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     /// <summary>Copies parts until the one that ends them. Each says of which kind it is.</summary>
     private void CopyModuleParts(bool keeps)
     {
+        Action step = keeps ? Spill : _body.Reset;
         while (TargetOfUnknown(keeps) is var target && CopyLength(target) is not 0 and var kind)
         {
             switch (kind)
@@ -494,7 +507,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                     input.CopyTo(target, kind == 3 ? sizeof(float) : sizeof(double));
                     break;
                 case 5:
-                    CopyString(target);
+                    CopyString(target, step);
                     break;
                 default:
                     throw new RdbFormatException("data of a module is damaged");
@@ -508,6 +521,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         _body.Reset();
         return keeps ? _value : _body;
     }
+
+    private void Spill() => LongValue?.TakeIfLong(_value);
 
     private void CopyLengths(int count)
     {
@@ -531,13 +546,14 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     }
 
     /// <summary>Copies a string in whatever form it has.</summary>
-    internal void CopyString(RespWriter target)
+    /// <inheritdoc cref="RdbInput.CopyTo" path="/param[@name='step']"/>
+    internal void CopyString(RespWriter target, Action? step = null)
     {
         input.Fill();
         var first = input.Buffered[0];
         if (first < 0xC0)
         {
-            input.CopyTo(target, CopyLength(target));
+            input.CopyTo(target, CopyLength(target), step);
             return;
         }
 
@@ -550,7 +566,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             case 0xC3:
                 var packed = CopyLength(target);
                 _ = CopyLength(target);
-                input.CopyTo(target, packed);
+                input.CopyTo(target, packed, step);
                 break;
             default:
                 throw new RdbFormatException("a string is in a form that is not known");

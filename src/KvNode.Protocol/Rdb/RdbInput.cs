@@ -82,7 +82,8 @@ internal sealed class RdbInput(ByteSource source)
     }
 
     /// <summary>Copies bytes as they are.</summary>
-    public void CopyTo(RespWriter target, long count)
+    /// <param name="step">Called after each few bytes. It may take them out of the writer.</param>
+    public void CopyTo(RespWriter target, long count, Action? step = null)
     {
         while (count > 0)
         {
@@ -91,6 +92,7 @@ internal sealed class RdbInput(ByteSource source)
             target.Raw(taken);
             Take(taken.Length);
             count -= taken.Length;
+            step?.Invoke();
         }
     }
 

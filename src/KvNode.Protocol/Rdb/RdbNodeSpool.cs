@@ -24,7 +24,7 @@ internal sealed class RdbNodeSpool(Func<Stream> createFile, int wholeBytesMax) :
         _file.Write(nodes);
     }
 
-    /// <summary>Each is a piece of the kind <see cref="StreamPiece.Nodes"/>.</summary>
+    /// <summary>Each is a piece of the kind <see cref="ValuePiece.Nodes"/>.</summary>
     public IEnumerable<byte[]> ReadPieces()
     {
         var length = new byte[sizeof(int)];

@@ -2,50 +2,6 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
 
-/// <summary>The content of one piece of a stream. A piece is the type byte, and then the bytes as the file has them.</summary>
-internal enum StreamPiece
-{
-    /// <summary>The value is whole, or no stream.</summary>
-    None,
-
-    /// <summary>A count, and so many nodes of entries.</summary>
-    Nodes,
-
-    /// <summary>The stream's length and ids.</summary>
-    Numbers,
-
-    /// <summary>A group's name and position. The pieces up to <see cref="GroupEnd"/> belong to it.</summary>
-    Group,
-
-    /// <summary>A count, and so many pending entries with their times and delivery counts.</summary>
-    Deliveries,
-
-    /// <summary>A consumer's name and times.</summary>
-    Consumer,
-
-    /// <summary>A count, and so many ids that are pending for the last consumer.</summary>
-    Owned,
-
-    /// <summary>A count, and so many ids that XNACK has released.</summary>
-    Released,
-
-    GroupEnd,
-
-    /// <summary>The two settings of IDMP.</summary>
-    ProducerSettings,
-
-    /// <summary>A producer's name.</summary>
-    Producer,
-
-    /// <summary>A count, and so many messages of the last producer.</summary>
-    Messages,
-
-    /// <summary>The two counters of IDMP.</summary>
-    ProducerCounters,
-
-    End,
-}
-
 /// <summary>Cuts the stream of a file into pieces, because each of its lists can be larger than the memory.</summary>
 /// <param name="value">Holds the type byte. Each piece replaces what stands behind that.</param>
 /// <param name="body">For the elements of a piece, whose count is known only at its end.</param>
@@ -55,17 +11,17 @@ internal sealed class RdbStreamPieces(RdbFile file, RdbInput input, RespWriter v
 
     private readonly byte _type = value.Written[0];
 
-    /// <summary>Each step reads one piece. The last one is <see cref="StreamPiece.End"/>.</summary>
-    public IEnumerable<StreamPiece> Read()
+    /// <summary>Each step reads one piece. The last one is <see cref="ValuePiece.End"/>.</summary>
+    public IEnumerable<ValuePiece> Read()
     {
-        foreach (var piece in ReadList(StreamPiece.Nodes))
+        foreach (var piece in ReadList(ValuePiece.Nodes, at: 1))
         {
             yield return piece;
         }
 
         value.Truncate(1);
         CopyNumbers(value, _type == RdbTypes.FirstStream ? 3 : 8);
-        yield return StreamPiece.Numbers;
+        yield return ValuePiece.Numbers;
         for (var groups = file.ReadLength(); groups > 0; groups--)
         {
             foreach (var piece in ReadGroup())
@@ -80,49 +36,47 @@ internal sealed class RdbStreamPieces(RdbFile file, RdbInput input, RespWriter v
         }
 
         value.Truncate(1);
-        yield return StreamPiece.End;
+        yield return ValuePiece.End;
     }
 
-    private IEnumerable<StreamPiece> ReadGroup()
+    private IEnumerable<ValuePiece> ReadGroup()
     {
-        BeginWithName();
+        var ofGroup = CopyName(at: 1);
         CopyNumbers(value, _type == RdbTypes.FirstStream ? 2 : 3);
-        yield return StreamPiece.Group;
-        foreach (var piece in ReadList(StreamPiece.Deliveries))
+        yield return ValuePiece.Group;
+        foreach (var piece in ReadList(ValuePiece.Deliveries, ofGroup))
         {
             yield return piece;
         }
 
         for (var consumers = file.ReadLength(); consumers > 0; consumers--)
         {
-            BeginWithName();
+            var ofConsumer = CopyName(ofGroup);
             input.CopyTo(value, _type >= RdbTypes.StreamWithActiveTimes ? 2 * sizeof(long) : sizeof(long));
-            yield return StreamPiece.Consumer;
-            foreach (var piece in ReadList(StreamPiece.Owned))
+            yield return ValuePiece.Consumer;
+            foreach (var piece in ReadList(ValuePiece.Owned, ofConsumer))
             {
                 yield return piece;
             }
         }
 
-        foreach (var piece in _type == RdbTypes.StreamWithReleasedEntries ? ReadList(StreamPiece.Released) : [])
+        foreach (var piece in _type == RdbTypes.StreamWithReleasedEntries ? ReadList(ValuePiece.Released, ofGroup) : [])
         {
             yield return piece;
         }
 
-        value.Truncate(1);
-        yield return StreamPiece.GroupEnd;
+        value.Truncate(ofGroup);
+        yield return ValuePiece.GroupEnd;
     }
 
-    private IEnumerable<StreamPiece> ReadProducers()
+    private IEnumerable<ValuePiece> ReadProducers()
     {
         value.Truncate(1);
         CopyNumbers(value, 2);
-        yield return StreamPiece.ProducerSettings;
+        yield return ValuePiece.ProducerSettings;
         for (var producers = file.ReadLength(); producers > 0; producers--)
         {
-            BeginWithName();
-            yield return StreamPiece.Producer;
-            foreach (var piece in ReadList(StreamPiece.Messages))
+            foreach (var piece in ReadList(ValuePiece.Messages, CopyName(at: 1)))
             {
                 yield return piece;
             }
@@ -130,10 +84,11 @@ internal sealed class RdbStreamPieces(RdbFile file, RdbInput input, RespWriter v
 
         value.Truncate(1);
         CopyNumbers(value, 2);
-        yield return StreamPiece.ProducerCounters;
+        yield return ValuePiece.ProducerCounters;
     }
 
-    private IEnumerable<StreamPiece> ReadList(StreamPiece kind)
+    /// <param name="at">So many bytes of the last piece stay: the type and the names.</param>
+    private IEnumerable<ValuePiece> ReadList(ValuePiece kind, int at)
     {
         var left = file.ReadLength();
         while (left > 0)
@@ -145,26 +100,26 @@ internal sealed class RdbStreamPieces(RdbFile file, RdbInput input, RespWriter v
                 CopyElement(kind);
             }
 
-            value.Truncate(1);
+            value.Truncate(at);
             RdbWriter.WriteLength(value, count);
             value.Raw(body.Written);
             yield return kind;
         }
     }
 
-    private void CopyElement(StreamPiece kind)
+    private void CopyElement(ValuePiece kind)
     {
         switch (kind)
         {
-            case StreamPiece.Nodes:
+            case ValuePiece.Nodes:
                 file.CopyString(body);
                 file.CopyString(body);
                 break;
-            case StreamPiece.Deliveries:
+            case ValuePiece.Deliveries:
                 input.CopyTo(body, IdBytes + sizeof(long));
                 CopyNumbers(body, 1);
                 break;
-            case StreamPiece.Messages:
+            case ValuePiece.Messages:
                 file.CopyString(body);
                 CopyNumbers(body, 2);
                 break;
@@ -174,10 +129,12 @@ internal sealed class RdbStreamPieces(RdbFile file, RdbInput input, RespWriter v
         }
     }
 
-    private void BeginWithName()
+    /// <returns>The offset behind the name.</returns>
+    private int CopyName(int at)
     {
-        value.Truncate(1);
+        value.Truncate(at);
         file.CopyString(value);
+        return value.Length;
     }
 
     private void CopyNumbers(RespWriter target, int count)

@@ -1,4 +1,3 @@
-using System.Buffers.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Values;
@@ -11,8 +10,9 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <summary>All keys of a source, on their way into the log. They replace the cluster's own when all are there.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the full sync.</param>
 /// <param name="level">The cluster's level.</param>
-/// <param name="valueBytesMax">A longer string or stream ends the full sync, and is never skipped.</param>
-internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax) : ISourceCopy
+/// <param name="valueBytesMax">A longer string ends the full sync, and is never skipped. So does a longer stream below cluster level 5.</param>
+/// <param name="directory">For what does not fit into memory.</param>
+internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax, string directory) : ISourceCopy
 {
     private readonly SourceFile _input = new(connection);
     private readonly List<byte[]> _libraries = [];
@@ -33,28 +33,30 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, EncodingOf) { ValueBytesMax = valueBytesMax };
+        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, EncodingOf)
+        {
+            ValueBytesMax = valueBytesMax,
+            SplitsStreams = level >= ClusterLevel.Fifth,
+            LongValue = level >= ClusterLevel.Fifth ? FilePieces.NewLongValue(directory) : null,
+        };
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
         log.Commit(position);
         while (MoveNext(file))
         {
-            if ((Problem(file) ?? (file.IsLibrary ? null : log.ProblemOf(file.Database))) is not { } problem)
+            if ((Problem(file) ?? (file.IsLibrary ? null : log.ProblemOf(file.Database)) ?? TryAdd(file)) is not { } problem)
             {
-                Add(file);
+                continue;
             }
-            else if (skipped is null)
+
+            if (skipped is null)
             {
                 throw new SourceException(problem);
             }
-            else if (!file.IsFurtherPiece)
+
+            if (!file.IsFurtherPiece)
             {
                 skipped.Add(problem, kind: file.UnknownType);
-            }
-
-            if (log.Bytes >= TransferLimits.SourceEntryBytes)
-            {
-                log.Send();
             }
         }
 
@@ -99,29 +101,49 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         return !isLossy ? value : throw new SourceException($"its stream '{SourceCommands.NameOf(file.Key)}' uses XNACK or IDMP, which need cluster level 2");
     }
 
-    private void Add(RdbFile file)
+    /// <returns>The problem, or null.</returns>
+    private string? TryAdd(RdbFile file)
     {
         if (file.IsLibrary)
         {
             _libraries.Add(file.Value.ToArray());
-            return;
+        }
+        else if (level < ClusterLevel.Second && RdbStreamDowngrade.IsNeeded(file.Value))
+        {
+            Add(file, ValuePiece.None, Downgrade(file), isFirst: true);
+        }
+        else if (!FilePieces.TryGive(file, (piece, bytes, isFirst) => Add(file, piece, bytes, isFirst)))
+        {
+            return SourceCommands.ProblemOf(file.Key, file.Value, new RdbRules(level));
         }
 
-        var value = level < ClusterLevel.Second && RdbStreamDowngrade.IsNeeded(file.Value) ? Downgrade(file) : file.Value;
-        Span<byte> time = stackalloc byte[20];
-        _ = Utf8Formatter.TryFormat(file.ExpireAtMs, time, out var timeBytes);
-        log.Begin(file.Database, words: file.IsFurtherPiece ? 5 : 4);
+        return null;
+    }
+
+    private void Add(RdbFile file, ValuePiece piece, ReadOnlySpan<byte> bytes, bool isFirst)
+    {
+        Span<byte> number = stackalloc byte[CommandNumbers.TextBytesMax];
+        var hasKind = piece != ValuePiece.None;
+        var hasPlace = hasKind || !isFirst;
+        log.Begin(file.Database, words: 4 + (hasPlace ? 1 : 0) + (hasKind ? 1 : 0));
         log.Word("LOAD"u8);
         log.Word(file.Key);
-        log.Word(time[..timeBytes]);
-        log.Word(value);
-        if (file.IsFurtherPiece)
+        log.Word(CommandNumbers.Text(file.ExpireAtMs, number));
+        log.Word(bytes);
+        if (hasPlace)
         {
-            log.Word("MORE"u8);
+            log.Word(isFirst ? "FIRST"u8 : "MORE"u8);
         }
-        else
+
+        if (hasKind)
         {
-            Keys++;
+            log.Word(CommandNumbers.Text((long)piece, number));
+        }
+
+        Keys += isFirst ? 1 : 0;
+        if (log.Bytes >= TransferLimits.SourceEntryBytes)
+        {
+            log.Send();
         }
     }
 }

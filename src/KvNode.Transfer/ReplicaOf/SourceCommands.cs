@@ -7,6 +7,7 @@ using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Transfer.Codis;
@@ -55,7 +56,7 @@ internal static class SourceCommands
         new WriteCommand("LOAD", -4, KeySpec.At(1), CommandFlags.NoScript, "server",
             "Stores a key as it stands in the source's file. With a further argument, these are more elements of its collection.", Load)
         {
-            Syntax = "key milliseconds value [MORE]",
+            Syntax = "key milliseconds value [MORE | <FIRST | MORE> piece]",
             HiddenFlags = CommandFlags.Write,
         },
     ];
@@ -134,18 +135,21 @@ internal static class SourceCommands
         cx.Reply.Integer(state.Current!.Revision);
     }
 
+    /// <summary>From level 5 on, the last of six words is the number of a <see cref="ValuePiece"/>.</summary>
     private static void Load(ref WriteContext cx)
     {
-        if (!CommandNumbers.TryParse(cx.Args[2], out var expireAtMs) || (expireAtMs != 0 && expireAtMs <= cx.WallMs))
-        {
-            // Nobody would see the key.
-            cx.Reply.Ok();
-            return;
-        }
+        var piece = cx.Level >= ClusterLevel.Fifth && cx.Args.Count == 6 && int.TryParse(cx.Args[5], out var number) ? (ValuePiece)number : ValuePiece.None;
+        var isFirst = cx.Args.Count == 4 || (piece != ValuePiece.None && cx.Args[4].SequenceEqual("FIRST"u8));
 
         // Clients see the keys when all are there.
         using var aside = new SelectedDatabase(cx.Db, KeyspaceView.AsideOf(cx.Db.Database));
-        if (TryLoad(cx.Db, cx.Args[1], cx.Args[3], isFirst: cx.Args.Count == 4, expireAtMs, cx.Level))
+        if (!CommandNumbers.TryParse(cx.Args[2], out var expireAtMs) || (expireAtMs != 0 && expireAtMs <= cx.WallMs))
+        {
+            // Nobody would see the key. Its earlier pieces are no sound value.
+            _ = piece != ValuePiece.None && cx.Db.Remove(cx.Args[1]);
+            cx.Reply.Ok();
+        }
+        else if (TryLoad(cx.Db, cx.Args[1], cx.Args[3], piece, isFirst, expireAtMs, cx.Level))
         {
             cx.Reply.Ok();
         }
@@ -156,7 +160,7 @@ internal static class SourceCommands
     }
 
     /// <returns>False: the value cannot be stored. Then nothing stays of its key, because a part of a collection would look like all.</returns>
-    public static bool TryLoad(WriteView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isFirst, long expireAtMs, int level)
+    public static bool TryLoad(WriteView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ValuePiece piece, bool isFirst, long expireAtMs, int level)
     {
         if (isFirst)
         {
@@ -169,7 +173,7 @@ internal static class SourceCommands
         }
 
         var isStored = ValueDump.TryStore(
-            view, key, value, isFirst ? view.ClockOffset.FromWall(expireAtMs) : 0, new RdbRules(level) { IsFromSource = true });
+            view, key, value, isFirst ? view.ClockOffset.FromWall(expireAtMs) : 0, new RdbRules(level) { IsFromSource = true }, piece);
         if (!isStored)
         {
             _ = view.Remove(key);

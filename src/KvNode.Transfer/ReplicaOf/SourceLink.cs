@@ -216,7 +216,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
 
     private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
     {
-        var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax);
+        var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax, _directory);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);

@@ -123,10 +123,9 @@ internal sealed class SyncCopy(
         {
             progress.Keys++;
             Extra?.Add(file.Database, file.Key);
-            if (file.Spool is { HasNodes: true } spool)
+            if (file.Spool is { HasNodes: true } || (RdbTypes.IsStream(file.Value[0]) && file.Value.Length > TransferLimits.SyncWholeStreamBytesMax))
             {
-                AddValue(database, key, StreamCodec.WithoutEntries(file.Value));
-                _items.AddEntries(database, key, file.Value, CommitIfFull, spool);
+                AddStream(database, key, file.Value, file.Spool is { HasNodes: true } ? file.Spool : null);
             }
             else if (_items.NeedsCommands(file.Value))
             {
@@ -196,8 +195,14 @@ internal sealed class SyncCopy(
             return;
         }
 
-        AddValue(database, key, StreamCodec.WithoutEntries(value));
-        _items.AddEntries(database, key, value, CommitIfFull);
+        AddStream(database, key, value, spool: null);
+    }
+
+    /// <param name="spool">Has the entries that the value lacks.</param>
+    private void AddStream(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbNodeSpool? spool)
+    {
+        AddValue(database, key, StreamCodec.WithoutEntries(value, TransferLimits.SyncWholeStreamBytesMax));
+        _items.AddEntries(database, key, value, CommitIfFull, spool);
     }
 
     private void Restore(int database, ReadOnlySpan<byte> key)

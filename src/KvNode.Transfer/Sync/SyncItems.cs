@@ -1,9 +1,7 @@
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
-using KvNode.Commands.Types.Blooms;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Streams;
-using KvNode.Commands.Types.TimeSeries;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -78,7 +76,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
 
         var isAmbiguous = NeedsCommands(value);
         using var payload = new RespWriter { BytesMax = int.MaxValue };
-        payload.Raw(isAmbiguous ? StreamCodec.WithoutEntries(value) : value);
+        payload.Raw(isAmbiguous ? StreamCodec.WithoutEntries(value, TransferLimits.SyncWholeStreamBytesMax) : value);
         RdbPayload.Close(payload);
         Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload.Written.ToArray());
         if (isAmbiguous)
@@ -89,12 +87,13 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         return true;
     }
 
-    /// <summary>Adds the entries of a stream to what the target has got of <see cref="StreamCodec.WithoutEntries"/>.</summary>
+    /// <summary>Adds the entries of a stream, and long lists of pending ones, to what the target has got of <see cref="StreamCodec.WithoutEntries"/>.</summary>
     /// <param name="added">Called after each command.</param>
     /// <param name="spool">Has the entries that the value lacks.</param>
     public void AddEntries(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Action? added, RdbNodeSpool? spool = null)
     {
         Open(database, key, added);
+        StreamCodec.RewritePending(key, value, TransferLimits.SyncWholeStreamBytesMax, this);
         foreach (var piece in spool?.ReadPieces() ?? [])
         {
             StreamCodec.RewriteNodes(key, piece, this);
@@ -155,7 +154,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
 
     /// <summary>A file gives other long values in pieces, but that of a module whole.</summary>
     private static bool IsLongModuleValue(ReadOnlySpan<byte> value) =>
-        value.Length > TransferLimits.SyncWholeModuleValueBytesMax && DataType.CodecOf(value) is BloomCodec or SeriesCodec;
+        value.Length > TransferLimits.SyncWholeModuleValueBytesMax && DataType.CodecOf(value) is { Splits: true };
 
     /// <returns>False: there are no commands for this type.</returns>
     private bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)

@@ -192,6 +192,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             CopiesUnknown = true,
             RefusesImport = true,
             Spool = SyncCopy.NewSpool(directory),
+            LongValue = FilePieces.NewLongValue(directory),
         };
         using var source = OpenSource();
         var isRepeated = target.Ask("GET", SyncKeys.OwnPrefix + options.Name).ToString().Length > 0;

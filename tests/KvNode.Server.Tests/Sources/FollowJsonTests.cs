@@ -44,7 +44,7 @@ public sealed class FollowJsonTests
         var node = new FakeNode { Status = FakeNode.OfLeader with { Level = level }, ProposalReply = "*1\r\n:1\r\n" };
         using var keyspace = node.Keyspace;
         using var log = new SourceLog(node) { Position = new Source("source", 1) };
-        var copy = new FullSyncLoader(connection, log, skipped: null, level, valueBytesMax: 1 << 20);
+        var copy = new FullSyncLoader(connection, log, skipped: null, level, valueBytesMax: 1 << 20, directory.Path);
         Assert.Equal(problem, Record.Exception(() => copy.Run("id", 0))?.Message);
         Assert.Equal(problem is null ? 1 : 0, copy.Keys);
     }

@@ -22,6 +22,9 @@ internal sealed record FileLoadOrder(string Path, ClusterSettings Settings, int 
 
     public required bool IsClusterMode { get; init; }
 
+    /// <summary>For what does not fit into memory.</summary>
+    public required string SpoolDirectory { get; init; }
+
     public required Action<string> Warn { get; init; }
 
     /// <summary>Hears how many bytes are loaded, and of how many. It may throw to end the load.</summary>

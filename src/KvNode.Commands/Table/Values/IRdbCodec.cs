@@ -15,6 +15,9 @@ internal interface IRdbCodec
     /// <summary>For a module's type: the cluster level that brought it. Below it, its payloads are those of an unknown module.</summary>
     int Level => ClusterLevel.First;
 
+    /// <summary>It has <see cref="TrySplit"/>. No type below cluster level 5 may, because the log has pieces only from there on.</summary>
+    bool Splits => false;
+
     /// <summary>Writes a value, without its type byte.</summary>
     /// <param name="step">Called after each small step. It may take the bytes out of the writer.</param>
     void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step);
@@ -37,6 +40,14 @@ internal interface IRdbCodec
     /// <summary>Stores a value at a key that is absent, or adds a further piece of it.</summary>
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
     bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules);
+
+    /// <summary>Cuts the value of a module into pieces of a bounded size. A file gives a stream in pieces by itself.</summary>
+    /// <returns>False when the bytes are wrong. It has then given none.</returns>
+    bool TrySplit(ReadOnlySpan<byte> bytes, PieceAction take) => false;
+
+    /// <summary>Stores the next piece of a value, with the result of <see cref="TryStore"/> at the end. The first one makes the key, which is absent.</summary>
+    /// <returns>False when the bytes are wrong; the caller removes the key.</returns>
+    bool TryStorePiece(WriteView db, ReadOnlySpan<byte> key, ValuePiece piece, ReadOnlySpan<byte> bytes, RdbRules rules) => false;
 
     /// <summary>Says why <see cref="TryStore"/> has refused the bytes. People read it, and it decides nothing.</summary>
     /// <returns>Null: the codec has no words for it.</returns>

@@ -11,6 +11,11 @@ namespace KvNode.Commands.Types.Blooms;
 /// <code>
 /// filter  items | layers | options | expansion | layer...
 /// layer   capacity | error rate | hashes | bits per item | bits | power | the bytes | items
+/// </code>
+/// PERSISTED, behind the type and the id of a <see cref="ValuePiece"/>:
+/// <code>
+/// front   the header of BF.SCANDUMP
+/// body    the position among the bytes of all layers | bytes of one layer
 /// </code></remarks>
 internal sealed class BloomCodec : IRdbCodec
 {
@@ -21,6 +26,8 @@ internal sealed class BloomCodec : IRdbCodec
     public IReadOnlyList<RdbEncoding> Encodings { get; } = [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [ModuleId] }];
 
     public int Level => ClusterLevel.Fifth;
+
+    public bool Splits => true;
 
     public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
     {
@@ -102,6 +109,66 @@ internal sealed class BloomCodec : IRdbCodec
         }
 
         sink.Write("BF.LOADCHUNK"u8, key, 1, shape.Header());
+        var name = key.ToArray();
+        return TryReadBits(bytes, (position, bits) => BloomType.WriteChunk(sink, name, position, bits)) ? true : throw new RdbFormatException("a Bloom filter is damaged");
+    }
+
+    public bool TrySplit(ReadOnlySpan<byte> bytes, PieceAction take)
+    {
+        if (ReadShape(bytes) is not { } shape || shape.Fault() is not null || !TryReadBits(bytes, static (_, _) => { }))
+        {
+            return false;
+        }
+
+        using var piece = new RespWriter();
+        RdbWriter.WriteType(piece, RdbTypes.Module);
+        RdbWriter.WriteNumber(piece, ModuleId);
+        var idEnd = piece.Length;
+        piece.Raw(shape.Header());
+        take(ValuePiece.ModuleFront, piece.Written);
+        return TryReadBits(bytes, (position, bits) =>
+        {
+            piece.Truncate(idEnd);
+            RdbWriter.WriteNumber(piece, (ulong)position);
+            piece.Raw(bits);
+            take(ValuePiece.ModuleBody, piece.Written);
+        });
+    }
+
+    public bool TryStorePiece(WriteView db, ReadOnlySpan<byte> key, ValuePiece piece, ReadOnlySpan<byte> bytes, RdbRules rules)
+    {
+        var reader = new RdbReader(bytes[1..]);
+        _ = reader.TryReadNumber(out _);
+        using var filter = db.Bloom(key);
+        if (piece == ValuePiece.ModuleFront && !db.Exists(key) && BloomShape.Parse(bytes[^reader.BytesLeft..]) is { } header && header.Fault() is null)
+        {
+            filter.Create(header);
+            return true;
+        }
+
+        if (piece != ValuePiece.ModuleBody || filter.IsWrongType || !filter.Exists || !reader.TryReadNumber(out var position))
+        {
+            return false;
+        }
+
+        var shape = filter.Shape();
+        if (!shape.TryLocate((long)position, out var layer, out var offset) || reader.BytesLeft > shape.Layers[layer].Bytes - offset)
+        {
+            return false;
+        }
+
+        filter.Write(shape, layer, offset, bytes[^reader.BytesLeft..]);
+        return true;
+    }
+
+    public string? FaultOf(ReadOnlySpan<byte> bytes) => ReadShape(bytes)?.Fault();
+
+    /// <summary>A script of cluster level 1 pays this estimate, and there a module's payload costs nothing. The meter bounds the work.</summary>
+    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
+
+    /// <param name="take">Gets each piece that has a set bit, with its position among the bytes of all layers.</param>
+    private static bool TryReadBits(ReadOnlySpan<byte> bytes, Action<long, ReadOnlySpan<byte>> take)
+    {
         var reader = new ModuleReader(bytes);
         var position = 0L;
         for (var layers = ReadChain(ref reader).Layers; layers > 0; layers--)
@@ -111,23 +178,18 @@ internal sealed class BloomCodec : IRdbCodec
             {
                 if (piece.ContainsAnyExcept((byte)0))
                 {
-                    BloomType.WriteChunk(sink, key, position, piece);
+                    take(position, piece);
                 }
             }
 
             if (!bits.IsComplete)
             {
-                throw new RdbFormatException("a Bloom filter is damaged");
+                return false;
             }
         }
 
         return true;
     }
-
-    public string? FaultOf(ReadOnlySpan<byte> bytes) => ReadShape(bytes)?.Fault();
-
-    /// <summary>A script of cluster level 1 pays this estimate, and there a module's payload costs nothing. The meter bounds the work.</summary>
-    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
 
     private static BloomShape? ReadShape(ReadOnlySpan<byte> bytes)
     {

@@ -72,6 +72,8 @@ internal ref struct ModuleReader
 
     public bool IsWrong { get; private set; }
 
+    public readonly int BytesLeft => _reader.BytesLeft;
+
     /// <summary>The end mark follows, and nothing behind it.</summary>
     public bool TryEnd() => Begins(ModuleParts.End) && _reader.IsAtEnd;
 

@@ -7,17 +7,15 @@ namespace KvNode.Commands.Types.Streams;
 /// <remarks>Released entries go to a consumer with an empty name. Active times and the messages of producers are left out.</remarks>
 internal ref struct RdbStreamDowngrade
 {
-    private readonly ReadOnlySpan<byte> _bytes;
-    private RdbReader _reader;
+    private readonly byte _type;
+    private RdbStreamParts _parts;
     private bool _isLossy;
 
     private RdbStreamDowngrade(ReadOnlySpan<byte> bytes)
     {
-        _bytes = bytes;
-        _reader = new RdbReader(bytes[1..]);
+        _type = bytes[0];
+        _parts = new RdbStreamParts(bytes[1..]);
     }
-
-    private readonly int Position => _bytes.Length - _reader.BytesLeft;
 
     public static bool IsNeeded(ReadOnlySpan<byte> bytes) => RdbTypes.IsStream(bytes[0]) && bytes[0] > RdbTypes.Stream;
 
@@ -33,38 +31,35 @@ internal ref struct RdbStreamDowngrade
         return to.Written.ToArray();
     }
 
-    private static RdbFormatException Damaged() => new("a stream is damaged");
-
     private void Write(RespWriter to)
     {
-        for (var strings = 2 * Count(); strings > 0; strings--)
+        for (var strings = 2 * _parts.Count(); strings > 0; strings--)
         {
-            _ = Text();
+            _ = _parts.Text();
         }
 
-        SkipNumbers(8);
-        var groups = Count();
+        _parts.SkipNumbers(8);
+        var groups = _parts.Count();
         to.Raw([RdbTypes.Stream]);
-        to.Raw(_bytes[1..Position]);
+        to.Raw(_parts.Since(0));
         for (; groups > 0; groups--)
         {
-            var start = Position;
-            _ = Text();
-            SkipNumbers(3);
-            for (var pending = Count(); pending > 0; pending--)
+            var start = _parts.Position;
+            _ = _parts.Text();
+            _parts.SkipNumbers(3);
+            for (var pending = _parts.Count(); pending > 0; pending--)
             {
-                _ = Take(StreamId.Bytes + sizeof(long));
-                SkipNumbers(1);
+                _ = _parts.Delivery();
             }
 
-            to.Raw(_bytes[start..Position]);
+            to.Raw(_parts.Since(start));
             WriteConsumers(to);
         }
 
-        if (_bytes[0] >= RdbTypes.StreamWithProducers)
+        if (_type >= RdbTypes.StreamWithProducers)
         {
-            SkipNumbers(2);
-            _isLossy |= Count() > 0;
+            _parts.SkipNumbers(2);
+            _isLossy |= _parts.Count() > 0;
         }
     }
 
@@ -73,11 +68,11 @@ internal ref struct RdbStreamDowngrade
         using var named = new RespWriter { BytesMax = int.MaxValue };
         var count = 0;
         ReadOnlySpan<byte> namelessSeen = default, namelessIds = default;
-        for (var consumers = Count(); consumers > 0; consumers--)
+        for (var consumers = _parts.Count(); consumers > 0; consumers--)
         {
-            var name = Text();
-            var seen = Take(2 * sizeof(long))[..sizeof(long)];
-            var ids = Take(Count() * StreamId.Bytes);
+            var name = _parts.Text();
+            var seen = _parts.Take(2 * sizeof(long))[..sizeof(long)];
+            var ids = _parts.Ids();
             if (name is [0])
             {
                 namelessSeen = seen;
@@ -92,7 +87,7 @@ internal ref struct RdbStreamDowngrade
             count++;
         }
 
-        var released = _bytes[0] == RdbTypes.StreamWithReleasedEntries ? Take(Count() * StreamId.Bytes) : default;
+        var released = _type == RdbTypes.StreamWithReleasedEntries ? _parts.Ids() : default;
         var hasNameless = !released.IsEmpty || !namelessSeen.IsEmpty;
         _isLossy |= !released.IsEmpty;
         RdbWriter.WriteLength(to, count + (hasNameless ? 1 : 0));
@@ -106,24 +101,5 @@ internal ref struct RdbStreamDowngrade
         }
 
         to.Raw(named.Written);
-    }
-
-    private long Count() => _reader.TryReadCount(out var count) ? count : throw Damaged();
-
-    private ReadOnlySpan<byte> Take(long count) => count <= int.MaxValue && _reader.TryReadBytes((int)count, out var bytes) ? bytes : throw Damaged();
-
-    /// <summary>A string as it stands in the payload.</summary>
-    private ReadOnlySpan<byte> Text()
-    {
-        var start = Position;
-        return _reader.TrySkipString(out _) ? _bytes[start..Position] : throw Damaged();
-    }
-
-    private void SkipNumbers(int count)
-    {
-        for (; count > 0; count--)
-        {
-            _ = _reader.TryReadNumber(out var number) ? number : throw Damaged();
-        }
     }
 }

@@ -5,44 +5,51 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
-/// <summary>Stores one stream of a file piece by piece, with the result of <see cref="RdbStreamReader"/>. A batch may end between two pieces.</summary>
+/// <summary>Stores one piece of a stream. All pieces together have the result of <see cref="RdbStreamReader"/>. A node may restart between two of them.</summary>
 /// <remarks>The file lists a group's pending entries first, and names their consumers later. A table of them could outgrow the memory, so they wait in the
 /// store under a temporary owner, from which each consumer claims its own. The bytes may come from anybody: methods return false when they are wrong.</remarks>
-internal sealed class RdbStreamLoad(RdbRules rules)
+internal sealed class RdbStreamLoad(byte type, RdbRules rules)
 {
+    // PERSISTED.
     private const ulong Unassigned = StreamConsumer.Nobody - 1;
 
-    private byte _type;
-    private bool _hasNodes;
     private StreamGroup _group;
-    private ulong _consumer;
-    private byte[] _producer = [];
-    private StreamProducers _producers;
 
-    /// <summary>The key has no value before the first piece. After a failure the caller removes it.</summary>
-    public bool TryStore(WriteView db, ReadOnlySpan<byte> key, StreamPiece piece, ReadOnlySpan<byte> bytes)
+    /// <inheritdoc cref="IRdbCodec.TryStorePiece"/>
+    public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ValuePiece piece, ReadOnlySpan<byte> bytes)
     {
-        _type = bytes[0];
         var reader = new RdbReader(bytes[1..]);
         var stream = db.Stream(key);
         var isStored = piece switch
         {
-            StreamPiece.Nodes => TryAddEntries(ref stream, bytes),
-            StreamPiece.Numbers => TrySetIds(ref stream, ref reader),
-            StreamPiece.Group => TryAddGroup(ref stream, ref reader),
-            StreamPiece.Deliveries => TryAddDeliveries(ref stream, ref reader),
-            StreamPiece.Consumer => TryAddConsumer(ref stream, ref reader),
-            StreamPiece.Owned => TryAssign(ref stream, ref reader, _consumer),
-            StreamPiece.Released => TryAssign(ref stream, ref reader, StreamConsumer.Nobody),
-            StreamPiece.GroupEnd => TryEndGroup(ref stream),
-            StreamPiece.ProducerSettings => RdbStreamProducers.TryConfigure(ref reader, ref stream, out _producers),
-            StreamPiece.Producer => TryNoteProducer(ref reader),
-            StreamPiece.Messages => RdbStreamProducers.TryStoreMessages(ref reader, ref stream, ref _producers, _producer),
-            StreamPiece.ProducerCounters => RdbStreamProducers.TryStoreCounters(ref reader, ref stream, ref _producers),
-            _ => true,
+            _ when stream.IsWrongType || (!stream.Exists && piece is not (ValuePiece.Nodes or ValuePiece.Numbers)) => false,
+            ValuePiece.Nodes => TryAddEntries(ref stream, bytes),
+            ValuePiece.Numbers => TrySetIds(ref stream, ref reader),
+            >= ValuePiece.Group and <= ValuePiece.GroupEnd => TryChangeGroup(ref stream, ref reader, piece),
+            >= ValuePiece.ProducerSettings and <= ValuePiece.ProducerCounters => TryChangeProducers(ref stream, ref reader, piece),
+            _ => piece == ValuePiece.End,
         };
         stream.Dispose();
         return isStored;
+    }
+
+    private static bool TryChangeProducers(ref StreamValue stream, ref RdbReader reader, ValuePiece piece)
+    {
+        using var scratch = new RdbScratch();
+        var producers = StreamProducers.Of(ref stream);
+        var isRight = piece switch
+        {
+            ValuePiece.ProducerSettings => RdbStreamProducers.TryConfigure(ref reader, ref stream, out producers),
+            ValuePiece.Messages => reader.TryReadString(scratch, out var name) && RdbStreamProducers.Fits(name)
+                && RdbStreamProducers.TryStoreMessages(ref reader, ref stream, ref producers, name),
+            _ => RdbStreamProducers.TryStoreCounters(ref reader, ref stream, ref producers),
+        };
+        if (isRight && !producers.IsUnused)
+        {
+            producers.Save(ref stream);
+        }
+
+        return isRight;
     }
 
     private static bool TryReadId(ref RdbReader reader, out StreamId id)
@@ -61,7 +68,12 @@ internal sealed class RdbStreamLoad(RdbRules rules)
 
     private bool TryAddEntries(ref StreamValue stream, ReadOnlySpan<byte> bytes)
     {
-        _hasNodes = true;
+        if (!stream.Exists)
+        {
+            // The nodes may have only deleted entries, and the next piece needs the key.
+            stream.SetIds(lastId: default, entriesAdded: 0, greatestDeletedId: default);
+        }
+
         using var entries = new RdbStreamEntries(bytes, rules);
         while (entries.MoveNext())
         {
@@ -79,14 +91,14 @@ internal sealed class RdbStreamLoad(RdbRules rules)
     private bool TrySetIds(ref StreamValue stream, ref RdbReader reader)
     {
         // Redis loads a stream whose stored length is wrong, unless it has no nodes.
-        if (!reader.TryReadNumber(out var length) || (length != 0 && !_hasNodes) || !TryReadId(ref reader, out var last) || last < stream.LastId)
+        if (!reader.TryReadNumber(out var length) || (length != 0 && !stream.Exists) || !TryReadId(ref reader, out var last) || last < stream.LastId)
         {
             return false;
         }
 
         var deleted = default(StreamId);
         var added = (ulong)stream.Length;
-        if (_type != RdbTypes.FirstStream
+        if (type != RdbTypes.FirstStream
             && (!TryReadId(ref reader, out _) || !TryReadId(ref reader, out deleted) || !reader.TryReadNumber(out added) || added > long.MaxValue))
         {
             return false;
@@ -96,10 +108,35 @@ internal sealed class RdbStreamLoad(RdbRules rules)
         return true;
     }
 
-    private bool TryAddGroup(ref StreamValue stream, ref RdbReader reader)
+    private bool TryChangeGroup(ref StreamValue stream, ref RdbReader reader, ValuePiece piece)
     {
         using var scratch = new RdbScratch();
-        if (!reader.TryReadString(scratch, out var name) || name.Length > rules.NameBytesMax || stream.TryGetGroup(name, out _) || !TryReadId(ref reader, out var last))
+        if (!reader.TryReadString(scratch, out var name) || name.Length > rules.NameBytesMax || stream.TryGetGroup(name, out _group) == (piece == ValuePiece.Group))
+        {
+            return false;
+        }
+
+        var isRight = piece switch
+        {
+            ValuePiece.Group => TryAddGroup(ref stream, ref reader, name),
+            ValuePiece.Deliveries => TryAddDeliveries(ref stream, ref reader),
+            ValuePiece.Consumer => TryAddConsumer(ref stream, ref reader),
+            ValuePiece.Owned => reader.TryReadString(scratch, out var owner) && stream.TryGetConsumer(_group, owner, out var consumer)
+                && TryAssign(ref stream, ref reader, consumer.Number),
+            ValuePiece.Released => TryAssign(ref stream, ref reader, StreamConsumer.Nobody),
+            _ => TryEndGroup(ref stream),
+        };
+        if (isRight)
+        {
+            stream.Save(ref _group);
+        }
+
+        return isRight;
+    }
+
+    private bool TryAddGroup(ref StreamValue stream, ref RdbReader reader, ReadOnlySpan<byte> name)
+    {
+        if (!TryReadId(ref reader, out var last))
         {
             return false;
         }
@@ -107,7 +144,7 @@ internal sealed class RdbStreamLoad(RdbRules rules)
         _group = stream.AddGroup(name);
         _group.LastId = last;
         var read = unchecked((ulong)stream.CountUpTo(last, rules.Level));
-        var isRight = _type == RdbTypes.FirstStream || reader.TryReadNumber(out read);
+        var isRight = type == RdbTypes.FirstStream || reader.TryReadNumber(out read);
         _group.EntriesRead = Math.Max(unchecked((long)read), StreamGroup.UnknownCount);
         return isRight;
     }
@@ -141,10 +178,9 @@ internal sealed class RdbStreamLoad(RdbRules rules)
         }
 
         var activeMs = seenMs;
-        var isRight = _type < RdbTypes.StreamWithActiveTimes || TryReadTime(ref reader, stream.ClockOffset, out activeMs);
+        var isRight = type < RdbTypes.StreamWithActiveTimes || TryReadTime(ref reader, stream.ClockOffset, out activeMs);
         var consumer = stream.AddConsumer(ref _group, name) with { SeenMs = seenMs, ActiveMs = activeMs };
         stream.Save(_group, ref consumer);
-        _consumer = consumer.Number;
         return isRight;
     }
 
@@ -170,15 +206,6 @@ internal sealed class RdbStreamLoad(RdbRules rules)
     {
         var isAssigned = stream.ConsumerAt(_group, Unassigned).PendingCount == 0;
         stream.RemoveState(_group, Unassigned);
-        stream.Save(ref _group);
         return isAssigned;
-    }
-
-    private bool TryNoteProducer(ref RdbReader reader)
-    {
-        using var scratch = new RdbScratch();
-        var isRight = reader.TryReadString(scratch, out var name) && RdbStreamProducers.Fits(name);
-        _producer = isRight ? name.ToArray() : [];
-        return isRight;
     }
 }

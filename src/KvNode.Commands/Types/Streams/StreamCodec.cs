@@ -77,12 +77,16 @@ internal sealed class StreamCodec : IRdbCodec
         return isStored;
     }
 
+    public bool TryStorePiece(WriteView db, ReadOnlySpan<byte> key, ValuePiece piece, ReadOnlySpan<byte> bytes, RdbRules rules) =>
+        new RdbStreamLoad(bytes[0], rules).TryStore(db, key, piece, bytes);
+
     public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => RdbStreamEntries.Measure(bytes);
 
     /// <summary>The stream of a payload without its entries, which <see cref="RewriteEntries"/> adds. So its groups keep all their pending
     /// entries.</summary>
+    /// <param name="groupBytesMax">Longer groups lack the pending entries of their consumers, which <see cref="RewritePending"/> adds.</param>
     /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
-    public static byte[] WithoutEntries(ReadOnlySpan<byte> bytes)
+    public static byte[] WithoutEntries(ReadOnlySpan<byte> bytes, int groupBytesMax = int.MaxValue)
     {
         var (_, _, entriesAdded, groupBytes) = ReadEntries(bytes, default, sink: null);
         using var empty = new RespWriter { BytesMax = int.MaxValue };
@@ -94,8 +98,26 @@ internal sealed class StreamCodec : IRdbCodec
             RdbWriter.WriteNumber(empty, entriesAdded);
         }
 
-        empty.Raw(bytes[^groupBytes..]);
+        if (groupBytes <= groupBytesMax)
+        {
+            empty.Raw(bytes[^groupBytes..]);
+        }
+        else
+        {
+            new RdbStreamPending(bytes[0], bytes[^groupBytes..]).WriteWithout(empty);
+        }
+
         return empty.Written.ToArray();
+    }
+
+    /// <summary>Writes as commands what <see cref="WithoutEntries"/> has left out of the groups. They must come before the entries.</summary>
+    /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
+    public static void RewritePending(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, int groupBytesMax, ICommandSink sink)
+    {
+        if (bytes.Length > groupBytesMax && ReadEntries(bytes, default, sink: null).GroupBytes is var groupBytes && groupBytes > groupBytesMax)
+        {
+            new RdbStreamPending(bytes[0], bytes[^groupBytes..]).Rewrite(key, sink);
+        }
     }
 
     /// <summary>Writes the entries and the ids of a payload as commands.</summary>
@@ -113,7 +135,7 @@ internal sealed class StreamCodec : IRdbCodec
         }
     }
 
-    /// <summary>Writes the entries of a piece of the kind <see cref="StreamPiece.Nodes"/> as commands.</summary>
+    /// <summary>Writes the entries of a piece of the kind <see cref="ValuePiece.Nodes"/> as commands.</summary>
     /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
     public static void RewriteNodes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> piece, ICommandSink sink)
     {

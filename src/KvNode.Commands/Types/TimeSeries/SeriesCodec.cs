@@ -11,16 +11,20 @@ namespace KvNode.Commands.Types.TimeSeries;
 /// <code>
 /// key | retention | chunk size | 1: plain chunks, 2: compressed | last time | last value | count | policy | has a source | [source]
 /// | from version 8 on: ignored time, ignored value | count, (name, value)... | count, (destination, RedisRule)... | count, RedisChunk...
-/// </code></remarks>
+/// </code>
+/// PERSISTED, behind the type and the id of a <see cref="ValuePiece"/>: the front has all parts before the count of chunks, and a body has chunks.</remarks>
 internal sealed class SeriesCodec : IRdbCodec
 {
     private const int Version = 8;
+    private const int PieceBytes = 32 * 1024;
     private const string Damaged = "its parts do not fit each other";
 
     public IReadOnlyList<RdbEncoding> Encodings { get; } =
         [new(RdbTypes.Module, RdbForm.Module) { ModuleIds = [IdOf(Version), IdOf(RedisRule.VersionWithNan), IdOf(7), IdOf(6)] }];
 
     public int Level => ClusterLevel.Fifth;
+
+    public bool Splits => true;
 
     public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => Write(to, db, key, Compaction.LiveLinks(db, key), step);
 
@@ -38,13 +42,7 @@ internal sealed class SeriesCodec : IRdbCodec
             return false;
         }
 
-        var series = db.Series(key);
-        series.Edit().Retention = front.Head.Retention;
-        series.Edit().Policy = front.Head.Policy;
-        series.SetOptions(front.Options);
-        series.SetLabels(front.Labels);
-        series.SetLinks(front.Links.Encode());
-        series.Dispose();
+        Create(db, key, front);
         var name = key.ToArray();
         _ = Read(bytes, db.Meter, out _, samples => Append(db, name, samples));
         LabelIndex.Add(db, key);
@@ -71,12 +69,82 @@ internal sealed class SeriesCodec : IRdbCodec
         return true;
     }
 
+    public bool TrySplit(ReadOnlySpan<byte> bytes, PieceAction take)
+    {
+        if (FaultOf(bytes) is not null)
+        {
+            return false;
+        }
+
+        using var scratch = new RdbScratch();
+        using var piece = new RespWriter();
+        var reader = new ModuleReader(bytes);
+        piece.Raw(bytes[..^reader.BytesLeft]);
+        var idEnd = piece.Length;
+        _ = ReadFront(ref reader, scratch, out var front);
+        take(ValuePiece.ModuleFront, bytes[..^reader.BytesLeft]);
+        for (var chunks = reader.Number(); chunks > 0; chunks--)
+        {
+            var rest = bytes[^reader.BytesLeft..];
+            _ = new RedisChunk().Read(ref reader, scratch, front.Options.IsUncompressed, out _);
+            piece.Raw(rest[..^reader.BytesLeft]);
+            if (piece.Length >= PieceBytes || chunks == 1)
+            {
+                take(ValuePiece.ModuleBody, piece.Written);
+                piece.Truncate(idEnd);
+            }
+        }
+
+        return true;
+    }
+
+    public bool TryStorePiece(WriteView db, ReadOnlySpan<byte> key, ValuePiece piece, ReadOnlySpan<byte> bytes, RdbRules rules)
+    {
+        using var scratch = new RdbScratch();
+        var reader = new ModuleReader(bytes);
+        if (piece == ValuePiece.ModuleFront && !db.Exists(key) && ReadFront(ref reader, scratch, out var front) is null)
+        {
+            Create(db, key, front);
+            LabelIndex.Add(db, key);
+            return true;
+        }
+
+        var series = db.Series(key);
+        if (piece != ValuePiece.ModuleBody || series.IsWrongType || !series.Exists)
+        {
+            return false;
+        }
+
+        var (name, isPlain) = (key.ToArray(), series.Options.IsUncompressed);
+        var read = (Count: 0L, Last: series.Head.Count == 0 ? -1 : series.Head.Last.Time);
+        while (reader.BytesLeft > 0)
+        {
+            if (ReadChunk(ref reader, scratch, isPlain, db.Meter, ref read, samples => Append(db, name, samples)) is not null)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     public string? FaultOf(ReadOnlySpan<byte> bytes) => Read(bytes, new WorkMeter(), out _, static _ => { });
 
     /// <summary>The meter bounds the work.</summary>
     public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => default;
 
     private static ulong IdOf(int version) => ModuleParts.IdOf("TSDB-TYPE", version);
+
+    private static void Create(WriteView db, ReadOnlySpan<byte> key, in Front front)
+    {
+        var series = db.Series(key);
+        series.Edit().Retention = front.Head.Retention;
+        series.Edit().Policy = front.Head.Policy;
+        series.SetOptions(front.Options);
+        series.SetLabels(front.Labels);
+        series.SetLinks(front.Links.Encode());
+        series.Dispose();
+    }
 
     private static void Append(WriteView db, byte[] key, Sample[] samples)
     {
@@ -98,38 +166,45 @@ internal sealed class SeriesCodec : IRdbCodec
             return fault;
         }
 
-        var (count, last) = (0L, -1L);
+        var read = (Count: 0L, Last: -1L);
         for (var chunks = reader.Number(); chunks > 0; chunks--)
         {
-            var chunk = new RedisChunk();
-            var samples = chunk.Read(ref reader, scratch, front.Options.IsUncompressed, out var chunkBytes);
-            meter.Visit(chunkBytes);
-            foreach (var some in samples.Chunk(4096))
+            if (ReadChunk(ref reader, scratch, front.Options.IsUncompressed, meter, ref read, take) is { } ofChunk)
             {
-                meter.Compute(8L * some.Length);
-                foreach (ref var sample in some.AsSpan())
-                {
-                    if (sample.Time <= last || double.IsInfinity(sample.Value))
-                    {
-                        return sample.Time <= last ? "its samples are not in the order of their times" : "it has a sample that is infinite";
-                    }
-
-                    sample = sample with { Value = Sample.Normalize(sample.Value) };
-                    last = sample.Time;
-                }
-
-                count += some.Length;
-                take(some);
-            }
-
-            if (!chunk.IsComplete)
-            {
-                return Damaged;
+                return ofChunk;
             }
         }
 
-        front.Head.Coder = SampleCoder.At(Math.Max(0, last));
-        return reader.TryEnd() && count == front.Head.Count ? null : Damaged;
+        front.Head.Coder = SampleCoder.At(Math.Max(0, read.Last));
+        return reader.TryEnd() && read.Count == front.Head.Count ? null : Damaged;
+    }
+
+    /// <param name="read">The number of the samples so far, and the time of the last one.</param>
+    /// <inheritdoc cref="Read" path="/returns"/>
+    private static string? ReadChunk(ref ModuleReader reader, RdbScratch scratch, bool isPlain, WorkMeter meter, ref (long Count, long Last) read, Action<Sample[]> take)
+    {
+        var chunk = new RedisChunk();
+        var samples = chunk.Read(ref reader, scratch, isPlain, out var chunkBytes);
+        meter.Visit(chunkBytes);
+        foreach (var some in samples.Chunk(4096))
+        {
+            meter.Compute(8L * some.Length);
+            foreach (ref var sample in some.AsSpan())
+            {
+                if (sample.Time <= read.Last || double.IsInfinity(sample.Value))
+                {
+                    return sample.Time <= read.Last ? "its samples are not in the order of their times" : "it has a sample that is infinite";
+                }
+
+                sample = sample with { Value = Sample.Normalize(sample.Value) };
+                read.Last = sample.Time;
+            }
+
+            read.Count += some.Length;
+            take(some);
+        }
+
+        return chunk.IsComplete ? null : Damaged;
     }
 
     private static string? ReadFront(ref ModuleReader reader, RdbScratch scratch, out Front front)

@@ -154,6 +154,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             SkipsUnknown = options.Wanted.Values.GetValueOrDefault("replicaof-skip-unknown") == "yes",
             Renames = renames,
             IsClusterMode = options.IsClusterMode,
+            SpoolDirectory = options.DataDirectory,
             Warn = text => Log.RedisFilesWarning(log, text),
             Progress = NoteProgress,
         };

@@ -4,7 +4,6 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Values;
-using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -31,9 +30,6 @@ internal sealed class FileLoad : IDisposable
     private readonly HashSet<string> _named = [];
     private long _skipped;
     private WriteView _view;
-
-    // Null: the stream in hand has been refused.
-    private RdbStreamLoad? _stream;
 
     // The present batch ends at one of these.
     private long _bufferedEnd;
@@ -94,6 +90,7 @@ internal sealed class FileLoad : IDisposable
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
             SplitsStreams = true,
+            LongValue = FilePieces.NewLongValue(_order.SpoolDirectory),
             Wants = item => _order.IsAppendOnly || item.ExpireAtMs == 0 || item.ExpireAtMs > _order.NowMs,
         };
         try
@@ -101,7 +98,7 @@ internal sealed class FileLoad : IDisposable
             file.Open();
             while (file.MoveNext())
             {
-                if ((FullSyncLoader.Problem(file) ?? TryStore(file)) is { } problem)
+                if ((FullSyncLoader.Problem(file) ?? TryStore(file, input.Taken)) is { } problem)
                 {
                     Skip(part.Name, problem, file.UnknownType ?? problem, "the node starts without such keys");
                 }
@@ -123,48 +120,23 @@ internal sealed class FileLoad : IDisposable
     }
 
     /// <returns>The problem, or null.</returns>
-    private string? TryStore(RdbFile file)
+    private string? TryStore(RdbFile file, long position)
     {
         if (file.IsLibrary)
         {
             return TryRun(CommandReader.Parse(CommandArgs.Encode("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), file.Value.ToArray())));
         }
 
-        Select(file.Database);
-        _view.BeginCommand();
-        var isStored = file.StreamPiece == StreamPiece.None
-            ? SourceCommands.TryLoad(_view, file.Key, file.Value, isFirst: !file.IsFurtherPiece, file.ExpireAtMs, _order.Level)
-            : TryStoreStreamPiece(file);
-        _view.Meter.EndCommand();
-        return isStored ? null : SourceCommands.ProblemOf(file.Key, file.Value, new RdbRules(_order.Level));
-    }
-
-    private bool TryStoreStreamPiece(RdbFile file)
-    {
-        if (!file.IsFurtherPiece)
+        var isStored = true;
+        var isGiven = FilePieces.TryGive(file, (piece, bytes, isFirst) =>
         {
-            _ = _view.Remove(file.Key);
-            _stream = new RdbStreamLoad(new RdbRules(_order.Level) { IsFromSource = true });
-        }
-
-        if (_stream is null)
-        {
-            return true;
-        }
-
-        if (!_stream.TryStore(_view, file.Key, file.StreamPiece, file.Value))
-        {
-            _ = _view.Remove(file.Key);
-            _stream = null;
-            return false;
-        }
-
-        if (!file.HasFurtherPieces && file.ExpireAtMs != 0)
-        {
-            _ = _view.SetExpiry(file.Key, _view.ClockOffset.FromWall(file.ExpireAtMs));
-        }
-
-        return true;
+            Select(file.Database);
+            _view.BeginCommand();
+            isStored &= SourceCommands.TryLoad(_view, file.Key, bytes, piece, isFirst, file.ExpireAtMs, _order.Level);
+            _view.Meter.EndCommand();
+            EndBatchIfFull(position);
+        });
+        return isGiven && isStored ? null : SourceCommands.ProblemOf(file.Key, file.Value, new RdbRules(_order.Level));
     }
 
     /// <summary>A crash of Redis leaves a part of a command or of a transaction at the end of the last file.</summary>

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -136,6 +137,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         {
             CopiesUnknown = true,
             Spool = SyncCopy.NewSpool(directory),
+            LongValue = FilePieces.NewLongValue(directory),
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),
         };
         using var copy = new SyncCopy(target, rules, refusals, progress, checkpoint, () => progress.Bytes = input.Taken, _holdsFieldTimes);
