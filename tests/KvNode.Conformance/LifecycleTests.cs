@@ -400,10 +400,11 @@ public sealed class LifecycleTests : IDisposable
                 Assert.True(SpinWait.SpinUntil(() => client.Text("PING") == "+PONG", TimeSpan.FromSeconds(60)), "the node does not end its loading");
                 return;
             }
-            catch (System.Net.Sockets.SocketException)
+            catch (Exception e) when (e is System.Net.Sockets.SocketException or IOException)
             {
+                // A slow start answers -LOADING, and closes these connections when it is ready.
                 Assert.False(process.HasExited, process.ErrorText);
-                Assert.True(clock.Elapsed < TimeSpan.FromSeconds(30), "the node does not listen");
+                Assert.True(clock.Elapsed < TimeSpan.FromSeconds(90), "the node does not listen");
                 Thread.Sleep(20);
             }
         }

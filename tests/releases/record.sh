@@ -241,7 +241,7 @@ write_fourth_level() {
 write_fifth_level() {
     write fifth_level_writes
     await grep -rqa dtexts "${directories[1]}"{,-log}/wal
-    write printf '%s\n' 'HSET t:7 t "word common"' 'DEL t:57' 'CONFIG SET redis-version 8.8'
+    write printf '%s\n' 'HSET t:7 t "word common"' 'DEL t:57' 'CONFIG SET redis-version 8.8 hz 10'
 }
 
 later_writes() {
