@@ -60,6 +60,15 @@ internal sealed class AcceptedPeer(ConnectionContext connection) : PeerChannel
 
     public override void Close() => connection.Abort(new ConnectionAbortedException("closed"));
 
+    /// <summary>Inside TLS the last bytes may still be in the pipe, and an abort would drop them. The listener closes the connection when it has sent them.</summary>
+    public override void CloseAfterSending()
+    {
+        if (_socket is not null)
+        {
+            Close();
+        }
+    }
+
     private async ValueTask SendByPipeAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation)
     {
         try

@@ -35,6 +35,10 @@ public abstract class PeerChannel
 
     /// <summary>Ends the connection at once; sends and receives under way fail. Any thread, any number of times.</summary>
     public abstract void Close();
+
+    /// <summary>Ends the connection behind the bytes that were sent. No send or receive may be under way.</summary>
+    /// <remarks>A channel must override it if <see cref="SendAsync"/> returns before the socket has the bytes.</remarks>
+    public virtual void CloseAfterSending() => Close();
 }
 
 /// <summary>Takes over accepted connections whose first bytes are <see cref="PeerMagic"/>.</summary>

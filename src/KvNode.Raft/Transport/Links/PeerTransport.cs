@@ -275,18 +275,27 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     public async Task ServeAsync(PeerChannel channel)
     {
+        // The caller waits for the last bytes: the answer to its question, the verdict on its snapshot, or the reason for its refusal.
+        var hasAnswered = false;
         try
         {
             if (await ShakeHandsAsync(channel) is { } hello)
             {
                 await ServeAsync(channel, hello);
+                hasAnswered = hello.Purpose is PeerPurpose.Control or PeerPurpose.Bulk;
             }
         }
-        catch (PeerRefusedException e) when (e.Refusal == PeerRefusal.NoCluster)
+        catch (PeerRefusedException e)
         {
-            // A member calls while this node is being let in. It calls again.
+            hasAnswered = true;
+
+            // A member may call while this node is being let in. It calls again.
+            if (e.Refusal != PeerRefusal.NoCluster)
+            {
+                NoteRefused(channel.Remote, e.Message);
+            }
         }
-        catch (Exception e) when (e is PeerProtocolException or PeerRefusedException)
+        catch (PeerProtocolException e)
         {
             NoteRefused(channel.Remote, e.Message);
         }
@@ -296,7 +305,14 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         }
         finally
         {
-            channel.Close();
+            if (hasAnswered)
+            {
+                channel.CloseAfterSending();
+            }
+            else
+            {
+                channel.Close();
+            }
         }
     }
 
