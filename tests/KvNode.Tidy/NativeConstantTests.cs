@@ -22,7 +22,7 @@ public sealed partial class NativeConstantTests
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>
     private static readonly string[] OwnNumbers =
     [
-        "HugePageBytes", "NanosecondsPerMillisecond", "NoteBytesMax", "AttributeWords", "FirstOwnDescriptor", "ChildStackBytes", "SignalBits",
+        "HugePageBytes", "NanosecondsPerMillisecond", "NoteBytesMax", "AttributeWords", "FirstOwnDescriptor", "ChildStackBytes", "SignalBits", "DefaultAction",
     ];
 
     [Theory]

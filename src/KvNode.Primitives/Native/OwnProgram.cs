@@ -39,6 +39,7 @@ public static unsafe class OwnProgram
     /// <summary>A process inherits an ignored SIGHUP from nohup, and .NET installs no handler for an ignored signal. Only Linux does that.</summary>
     public static void StopIgnoringHangUp()
     {
+        // SIG_DFL is a null pointer, and no number of the headers.
         const nint DefaultAction = 0;
         if (!Platform.IsPortable)
         {

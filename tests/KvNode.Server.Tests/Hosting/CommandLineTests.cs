@@ -389,7 +389,7 @@ public sealed class CommandLineTests
         Assert.Equal(new Invocation.Restore(plain with { KeyFile = "k", AllowsUnencrypted = true }), With("--backup-key-file k --allow-unencrypted"));
         Assert.Contains("needs --backup-to", Refusal("--backup-key-file k"), StringComparison.Ordinal);
         Assert.Contains("--backup-key-file", Refusal("backup h:1 f --backup-key-file k"), StringComparison.Ordinal);
-        Assert.Equal("backup has no flag '-a'", Refusal("backup -a secret h:1 f"));
+        Assert.Equal("There is no flag -a", Refusal("backup -a secret h:1 f"));
         Assert.Contains("no index", Refusal("restore a --before-entry 0"), StringComparison.Ordinal);
         Assert.Contains("give one of them", Refusal("restore a --before-entry 1 --to-time 2026-12-25T10:00:00Z"), StringComparison.Ordinal);
     }

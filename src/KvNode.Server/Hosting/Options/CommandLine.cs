@@ -175,7 +175,7 @@ internal sealed class CommandLine
     private static string? FlagAsOperand(ParseResult result) => result.CommandResult.Children.OfType<ArgumentResult>()
         .SelectMany(static found => found.Tokens)
         .Where(static token => token.Value is ['-', _, ..])
-        .Select(token => $"{result.CommandResult.Command.Name} has no flag '{token.Value.Split('=')[0]}'")
+        .Select(static token => $"There is no flag {token.Value.Split('=')[0]}")
         .FirstOrDefault();
 
     /// <summary>A script's variable that is not set must not pass for the working directory, or for some server.</summary>
