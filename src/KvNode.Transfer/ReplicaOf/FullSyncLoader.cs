@@ -125,7 +125,13 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         Span<byte> number = stackalloc byte[CommandNumbers.TextBytesMax];
         var hasKind = piece != ValuePiece.None;
         var hasPlace = hasKind || !isFirst;
-        log.Begin(file.Database, words: 4 + (hasPlace ? 1 : 0) + (hasKind ? 1 : 0));
+        var words = hasPlace ? 5 : 4;
+        if (hasKind)
+        {
+            words++;
+        }
+
+        log.Begin(file.Database, words);
         log.Word("LOAD"u8);
         log.Word(file.Key);
         log.Word(CommandNumbers.Text(file.ExpireAtMs, number));

@@ -15,7 +15,7 @@ internal interface IRdbCodec
     /// <summary>For a module's type: the cluster level that brought it. Below it, its payloads are those of an unknown module.</summary>
     int Level => ClusterLevel.First;
 
-    /// <summary>It has <see cref="TrySplit"/>. No type below cluster level 5 may, because the log has pieces only from there on.</summary>
+    /// <summary>The codec implements <see cref="TrySplit"/>. Only a type of cluster level 5 or later may do that, because earlier logs have no pieces.</summary>
     bool Splits => false;
 
     /// <summary>Writes a value, without its type byte.</summary>
