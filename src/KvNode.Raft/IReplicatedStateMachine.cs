@@ -77,6 +77,9 @@ public interface IReplicatedStateMachine
     /// <summary>The node's priority as a leader, in the place of the one that it has started with; null: that one holds. Cheap; any thread.</summary>
     int? LeadPriority => null;
 
+    /// <summary>Why this leader must not remove or demote a voter if so many would be left; null: it may. Any thread.</summary>
+    string? RefusalOfVoters(int voters) => null;
+
     /// <summary>The machine stands in for a state that is being repaired, and drops what it is given to apply. So the engine takes a snapshot although
     /// its log has all entries, and leaves the log as it is. The host then starts a new engine on the new state.</summary>
     bool IsStandIn => false;

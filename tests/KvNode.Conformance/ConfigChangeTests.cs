@@ -119,6 +119,26 @@ public sealed class ConfigChangeTests
     }
 
     [Fact]
+    public void TheLeaderKeepsTheVotersThatItsReplicaCountNeeds()
+    {
+        using var directory = new TempDirectory("replicas");
+        using var first = NodeProcess.Start(directory.Sub("1"));
+        using var second = NodeProcess.Start(directory.Sub("2"), "--join", $"127.0.0.1:{first.Port}");
+        using var client = first.Connect(RedisLine.Patience);
+        using var other = second.Connect(RedisLine.Patience);
+        RespClient[] members = [client, other];
+        foreach (var member in members)
+        {
+            RedisLine.Until(() => Ask(member, "CONFIG SET min-replicas-to-write 1") == "+OK", () => Ask(member, "CONFIG SET min-replicas-to-write 1"));
+        }
+
+        string[] changes = [$"RAFT SERVER DEMOTE 127.0.0.1:{second.Port}", $"RAFT SERVER REMOVE 127.0.0.1:{second.Port}"];
+        Assert.All(changes, change => Assert.Matches("^-ERR min-replicas-to-write is 1 .* 2 voters", Ask(client, change)));
+        Assert.All(members, member => Assert.Equal("+OK", Ask(member, "CONFIG SET min-replicas-to-write 0")));
+        Assert.All(changes, change => Assert.Equal("+OK", Ask(client, change)));
+    }
+
+    [Fact]
     public void ASettingWithoutEffectIsWrittenWithItsDefaultToo()
     {
         using var line = new RedisLine(isRedis: false);

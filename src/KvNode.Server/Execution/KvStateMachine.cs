@@ -70,6 +70,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         set => Volatile.Write(ref _leadPriority, value ?? -1);
     }
 
+    /// <summary>The value of <c>min-replicas-to-write</c>, which CONFIG SET sets.</summary>
+    public int ReplicasMin { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public EntryId Durable
     {
         get
@@ -104,6 +107,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.Reserve.AdmitsDeletions && _reserveWrites.AreAllOf(payload);
 
     public bool IsMakingRoom => store.IsMakingRoom;
+
+    public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && replicas > voters / 2
+        ? $"min-replicas-to-write is {replicas} at the leader, which needs {2L * replicas} voters: lower it first"
+        : null;
 
     public string? EntryRefusal => store.EntryRefusal;
 

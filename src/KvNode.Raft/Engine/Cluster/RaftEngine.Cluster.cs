@@ -148,10 +148,20 @@ public sealed partial class RaftEngine
         return kind switch
         {
             MembershipChangeKind.Promote => await PromoteAsync(member),
-            MembershipChangeKind.Demote or MembershipChangeKind.Remove =>
-                await ProposeAsync(new NodeChange(kind, member, "")),
+            MembershipChangeKind.Demote or MembershipChangeKind.Remove => await ShrinkAsync(kind, member),
             _ => AskAnswer.Refused("a member cannot be added"),
         };
+    }
+
+    private async Task<AskAnswer> ShrinkAsync(MembershipChangeKind kind, ulong member)
+    {
+        var membership = _driver!.Membership;
+        if (membership.IsVoter(member) && _machine!.RefusalOfVoters(membership.Voters.Count - 1) is { } refusal)
+        {
+            return AskAnswer.Refused(refusal);
+        }
+
+        return await ProposeAsync(new NodeChange(kind, member, ""));
     }
 
     /// <summary>The member that a person means by an id (16 hexadecimal digits) or an address; 0 for none.</summary>

@@ -68,6 +68,10 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
 
     public static LiveSetting Named(string name) => Rows.Single(row => row.Names.Contains(name));
 
+    /// <summary>The value of <c>min-replicas-to-write</c>.</summary>
+    public static int ReplicasOf(NodeOptions options) =>
+        options.HoldingSettings.TryGetValue(ReplicasName, out var text) ? int.Parse(text, CultureInfo.InvariantCulture) : 0;
+
     /// <summary>Checks the changed settings together.</summary>
     /// <param name="name">The setting that the error names.</param>
     /// <exception cref="SettingRefusedException">They contradict each other.</exception>
@@ -95,9 +99,9 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
     /// <exception cref="SettingRefusedException">This is <c>min-replicas-to-write</c>, and it asks for more.</exception>
     public void RequireReplicas(NodeOptions options, int voters)
     {
-        if (Name == ReplicasName && long.Parse(options.HoldingSettings[Name], CultureInfo.InvariantCulture) is var wanted && wanted > voters / 2)
+        if (Name == ReplicasName && ReplicasOf(options) is var wanted && wanted > voters / 2)
         {
-            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {2 * wanted} voters");
+            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {2L * wanted} voters");
         }
     }
 

@@ -128,6 +128,7 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
         parts.Log.LevelMin = next.LogLevel;
         parts.Listeners.Apply(next);
         parts.Machine.LeadPriority = next.ReplicaPriority;
+        parts.Machine.ReplicasMin = LiveSetting.ReplicasOf(next);
         parts.Addresses.OwnPriority = next.ReplicaPriority;
         parts.Addresses.OwnZone = next.Zone;
         Control.ValueBytesMax = next.MaxValueBytes;
