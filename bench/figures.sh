@@ -35,8 +35,7 @@ measure_all() {
     measure etcd bench/run.sh cluster
     measure apps BASELINE= REPS=2 PERCENT=50 bench/apps.sh
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
-    # A virtual disk can stall for seconds after the cluster's turn. The long warm-up keeps that out of the next server's row.
-    measure latency SERVERS="valkey kvnode cluster" KEYS=250000 RUNS=3 WARM_SECONDS=15 STEADY_SECONDS=10 bench/latency.sh steady snapshot
+    measure latency SERVERS="valkey kvnode cluster" KEYS=250000 RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure disk SERVERS="kvnode valkey" bench/disk.sh 1m-1kb 10m-100b 10m-1kb zadd
     measure restart SERVERS=kvnode bench/disk.sh restart restart-1gb
     measure types bench/types.sh
