@@ -25,6 +25,12 @@ buildah() { command buildah --root "$work/images" --runroot "$work/run" --storag
 
 inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
 
+# In a chroot, buildah exits without waiting until it has passed on the command's output. On a busy machine only a file has all of it.
+output_of() {
+    inside sh -c '"$@" >/tmp/output' sh "$@"
+    cat "$(buildah mount "$container")/tmp/output"
+}
+
 health() { inside "$check" >/dev/null && echo healthy || echo unhealthy; }
 
 start_node() {
@@ -77,43 +83,43 @@ type -P buildah >/dev/null || install_packages buildah buildah
 make_images
 container=$(buildah from --pull-never kvnode)
 check=$(buildah inspect --type image --format '{{index .Docker.Config.Healthcheck.Test 1}}' kvnode)
-expect "the user" 4920 "$(inside id -u)"
-expect "the licenses" "$(cksum <"$root/artifacts/release/LICENSE")" "$(inside sh -c 'cksum </usr/share/doc/kvnode/LICENSE')"
+expect "the user" 4920 "$(output_of id -u)"
+expect "the licenses" "$(cksum <"$root/artifacts/release/LICENSE")" "$(output_of sh -c 'cksum </usr/share/doc/kvnode/LICENSE')"
 
 start_node
 expect "a node that serves" healthy "$(health)"
 stop_node
 
 start_node valkey-server --bind 127.0.0.1 --port "$port" --maxmemory 64mb
-expect "the command of Valkey's image" "maxmemory 67108864" "$(inside valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
+expect "the command of Valkey's image" "maxmemory 67108864" "$(output_of valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
 expect "a node with flags" healthy "$(health)"
 stop_node
 
 container=$(buildah from --pull-never kvnode-redis)
 inside chown 0:0 /data
 start_node
-expect "the owner of root's volume, and of the node's files" "999 999" "$(inside stat --format %u /data /data/lmdb | xargs)"
-expect "the order of the image for Redis's users" "collection-order redis" "$(inside docker-entrypoint.sh kvnode cli CONFIG GET collection-order | xargs)"
+expect "the owner of root's volume, and of the node's files" "999 999" "$(output_of stat --format %u /data /data/lmdb | xargs)"
+expect "the order of the image for Redis's users" "collection-order redis" "$(output_of docker-entrypoint.sh kvnode cli CONFIG GET collection-order | xargs)"
 stop_node
 
 inside sh -c 'mkdir /etc/mine && install -m 600 /dev/null /etc/mine/redis.conf && echo maxmemory 1gb >/etc/mine/redis.conf && chown -R 0:0 /data'
 start_node /etc/mine/redis.conf
-expect "a file that only root could read, and a volume that root has used" "999 999" "$(inside stat --format %u /etc/mine/redis.conf /data/wal | xargs)"
+expect "a file that only root could read, and a volume that root has used" "999 999" "$(output_of stat --format %u /etc/mine/redis.conf /data/wal | xargs)"
 stop_node
 
 inside sh -c 'install -m 600 -o 1234 /dev/null /data/other.db'
 start_node
-expect "the file of another service" 1234 "$(inside stat --format %u /data/other.db)"
+expect "the file of another service" 1234 "$(output_of stat --format %u /data/other.db)"
 stop_node
 
 inside sh -c 'rm /data/other.db && chown 0 /data/LOCK /etc/mine/redis.conf'
-expect "SKIP_FIX_PERMS" "77 0" "$(inside env SKIP_FIX_PERMS=1 docker-entrypoint.sh 2>/dev/null || echo $?) $(inside stat --format %u /data/LOCK)"
+expect "SKIP_FIX_PERMS" "77 0" "$(inside env SKIP_FIX_PERMS=1 docker-entrypoint.sh 2>/dev/null || echo $?) $(output_of stat --format %u /data/LOCK)"
 start_node env SKIP_DROP_PRIVS=1 docker-entrypoint.sh /etc/mine/redis.conf
-expect "SKIP_DROP_PRIVS" "0 0" "$(inside stat --format %u /etc/mine/redis.conf /data/LOCK | xargs)"
+expect "SKIP_DROP_PRIVS" "0 0" "$(output_of stat --format %u /etc/mine/redis.conf /data/LOCK | xargs)"
 stop_node
 
 if [ -n "$archive" ]; then
-    tag=$(inside kvnode --version | tr ' ' :)
+    tag=$(output_of kvnode --version | tr ' ' :)
     quietly buildah push kvnode "docker-archive:$archive.tar:$tag"
     quietly buildah push kvnode-redis "docker-archive:$archive-redis.tar:$tag-redis"
 fi
