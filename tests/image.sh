@@ -27,7 +27,7 @@ inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --
 
 # In a chroot, buildah exits without waiting until it has passed on the command's output. On a busy machine only a file has all of it.
 output_of() {
-    inside sh -c '"$@" >/tmp/output' sh "$@"
+    inside sh -c '"$@" >/tmp/output' sh "$@" || return
     cat "$(buildah mount "$container")/tmp/output"
 }
 
