@@ -27,11 +27,14 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.3.0. Below it, release 1.2.0 must be able to read all that a node stores.</summary>
     public const int Fourth = 4;
 
-    /// <summary>PERSISTED. The level of version 1.4.0. Below it, release 1.3.0 must be able to read all that a node stores.</summary>
+    /// <summary>PERSISTED. The level of release 1.4.0. Below it, release 1.3.0 must be able to read all that a node stores.</summary>
     public const int Fifth = 5;
+
+    /// <summary>PERSISTED. The level of version 1.5.0. Below it, release 1.4.0 must be able to read all that a node stores.</summary>
+    public const int Sixth = 6;
 
     /// <summary>The lowest level at which an operator can hold a cluster. A new, restored or recovered cluster may begin at it.</summary>
     public const int HoldMin = Third;
 
-    private const int Newest = Fifth;
+    private const int Newest = Sixth;
 }
