@@ -43,7 +43,7 @@
 #   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
-#   SearchModelTests  queries equal a model while leaders die, and through the upgrade from 1.3.0
+#   SearchModelTests  queries equal a model while leaders die, and through the upgrade from 1.4.0
 #   SearchApplicationTests
 #                     RedisVL's hybrid queries and cache on 100,000 documents in three languages; takes its own time
 #   ArqTests          arq: 10,000 jobs, with workers at three nodes; takes its own time
@@ -57,7 +57,7 @@
 #                     KVNODE_FAULTS='lose files,step all clocks' draws only these
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   ZoneNemesisTests  three sites at 2 and 50 ms with 1% loss: kills, partitions, new members and certificates; linearizable histories
-#   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.3.0, then faults of all kinds; no write is lost,
+#   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.4.0, then faults of all kinds; no write is lost,
 #                     and memory, descriptors and files level off. It is meant for 60 minutes, and Soaks leaves it out
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
@@ -142,7 +142,8 @@ for class in $classes; do
             KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
             KVNODE_RELEASE_1_2_0=$(tests/releases/build.sh 1.2.0)
             KVNODE_RELEASE_1_3_0=$(tests/releases/build.sh 1.3.0)
-            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0 KVNODE_RELEASE_1_2_0 KVNODE_RELEASE_1_3_0
+            KVNODE_RELEASE_1_4_0=$(tests/releases/build.sh 1.4.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0 KVNODE_RELEASE_1_2_0 KVNODE_RELEASE_1_3_0 KVNODE_RELEASE_1_4_0
             ;;
         Model) tests/model/check.sh large || failed+=("$class"); continue ;;
         Image) tests/image.sh || failed+=("$class"); continue ;;
@@ -155,8 +156,8 @@ for class in $classes; do
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         SearchModelTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
-            KVNODE_RELEASE_1_3_0=$(tests/releases/build.sh 1.3.0)
-            export KVNODE_RELEASE_1_3_0
+            KVNODE_RELEASE_1_4_0=$(tests/releases/build.sh 1.4.0)
+            export KVNODE_RELEASE_1_4_0
             ;;
         ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;

@@ -17,9 +17,6 @@ public sealed class LongTrialTests : IDisposable
 
     private static readonly string[] AllFaults = [.. CalmFaults, "kill leader", "kill follower", "kill majority", "kill all", "flip a bit", "copy", "replace oldest"];
 
-    /// <summary>The last release has no scrub.</summary>
-    private static readonly string[] Scrubbing = ["--scrub-interval", "30"];
-
     /// <summary>A history is checked and begun anew so often: the checker wants it whole, in memory.</summary>
     private static readonly TimeSpan Chapter = TimeSpan.FromSeconds(40);
 
@@ -36,8 +33,8 @@ public sealed class LongTrialTests : IDisposable
         WithFaults = true,
         Certificates = _certificates,
         Environment = new Dictionary<string, string>(StringComparer.Ordinal) { [ClusterOptions.SecretVariable] = "known to these three sites only" },
-        Arguments = [.. ClusterOptions.Small, "--backup-to", Archive, "--backup-every", "120"],
-        ArgumentsOf = static index => ["--availability-zone", $"site-{index % Sites}", .. index < Sites ? [] : Scrubbing],
+        Arguments = [.. ClusterOptions.Small, "--backup-to", Archive, "--backup-every", "120", "--scrub-interval", "30"],
+        ArgumentsOf = static index => ["--availability-zone", $"site-{index % Sites}"],
         Route = static (from, to) => new Route(IsFar(from) == IsFar(to) ? 1 : 25, LossShare: 0.01),
     });
 
@@ -56,8 +53,8 @@ public sealed class LongTrialTests : IDisposable
     {
         var time = Soak.Time(TimeSpan.Zero);
         StartLastRelease(random);
-        RunChapter(Upgrade);
         _sessions.AddSeries();
+        RunChapter(Upgrade);
         do
         {
             RunEach(AllFaults);
@@ -72,7 +69,7 @@ public sealed class LongTrialTests : IDisposable
 
     private void StartLastRelease(Random random)
     {
-        var program = Tool.OfVariable("KVNODE_RELEASE_1_3_0", "release 1.3.0");
+        var program = Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0");
         _cluster.Nodes[0].Program = program;
         _cluster.Nodes[0].Start();
         _ = _cluster.Join(program);
@@ -88,7 +85,7 @@ public sealed class LongTrialTests : IDisposable
         {
             _nemesis.Do("kill leader", load);
             node.Program = Repository.NodeBinary;
-            node.RestartWith(Scrubbing);
+            node.RestartWith();
             load.WaitForProgress();
         }
 

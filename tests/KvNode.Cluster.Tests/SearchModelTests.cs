@@ -18,7 +18,7 @@ public sealed class SearchModelTests : IDisposable
 
     public SearchModelTests() => _client = new RetryingClient(_cluster);
 
-    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_3_0", "release 1.3.0");
+    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0");
 
     public void Dispose()
     {

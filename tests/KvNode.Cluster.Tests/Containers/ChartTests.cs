@@ -43,6 +43,7 @@ public sealed class ChartTests
     [Theory]
     [InlineData("3", 2)]
     [InlineData("4", 2)]
+    [InlineData("5", 2)]
     [InlineData("0", 0)]
     [InlineData("null", 0)]
     public void TheHoldIsAVariableOfEachShard(string level, int count)

@@ -17,6 +17,7 @@ public sealed class EarlierProgramTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite(string version)
     {
         using var release = new RecordedRelease(version);
@@ -59,6 +60,7 @@ public sealed class EarlierProgramTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void SlotsMoveFromAnEarlierShardToAnUpgradedOne(string version)
     {
         using var release = new RecordedRelease(version);
@@ -74,6 +76,7 @@ public sealed class EarlierProgramTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ShardsAreUpgradedUnderLoad(string version)
     {
         using var release = new RecordedRelease(version);
@@ -99,6 +102,7 @@ public sealed class EarlierProgramTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ArchiveHasEveryWriteOfAnUpgradeUnderLoad(string version)
     {
         using var release = new RecordedRelease(version);
@@ -133,6 +137,7 @@ public sealed class EarlierProgramTests
     [InlineData(Third)]
     [InlineData(Fourth)]
     [InlineData(Fifth)]
+    [InlineData(Sixth)]
     public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad(string version) => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
     {
         string[] flags = ["--write-buffer", "2mb"];
@@ -177,11 +182,40 @@ public sealed class EarlierProgramTests
         }
     });
 
-    [Fact(Explicit = true)]
-    public void AClusterThatIsHeldAtLevel3GoesBackToRelease120()
+    [Theory(Explicit = true)]
+    [InlineData(Fourth, ClusterLevel.Third)]
+    [InlineData(Fifth, ClusterLevel.Fourth)]
+    public void AHeldClusterGoesBackToTheReleaseOfItsLevel(string version, int level)
     {
-        using var release = new RecordedRelease(Fourth);
-        RollbackTests.GoBackUnderLoad(release, ProgramOf(Fourth), ClusterLevel.Third);
+        using var release = new RecordedRelease(version);
+        RollbackTests.GoBackUnderLoad(release, ProgramOf(version), level);
+    }
+
+    [Fact(Explicit = true)]
+    public void AClockThatWasAheadUnderRelease130IsCorrectedOnceTheHoldIsReleased()
+    {
+        using var folder = new TempDirectory("clock");
+        var released = new NodeOptions { DataDirectory = folder.Sub("data") };
+        var earlier = released with { Program = ProgramOf(Fifth) };
+        var faults = new FaultControl(folder, released.DataDirectory);
+        faults.Set("clock=+28800");
+        using var slot = new NodeSlot(NodeProcess.Start(earlier with { Environment = faults.Environment }));
+        Write(slot.Current, "lock");
+        Assert.Equal(1, Ask(slot.Current, "EXPIRE", "lock", 3600).Integer);
+        Assert.Equal(ExitCodes.Success, slot.Current.Terminate());
+
+        slot.Replace(NodeProcess.Start(released with { Arguments = ["--hold-cluster-level", $"{ClusterLevel.Fourth}"] }));
+        _ = slot.Current.LogWith("TIME follows them only from cluster level 5 on");
+        Write(slot.Current, "held");
+        slot.Current.Kill9();
+        slot.Replace(NodeProcess.Start(earlier));
+        Write(slot.Current, "back");
+        Assert.Equal(ExitCodes.Success, slot.Current.Terminate());
+
+        slot.Replace(NodeProcess.Start(released));
+        Waiting.Until(() => Info(slot.Current, "raft_clock_offset_ms") != 0, "the clock stays ahead", pauseMs: 50);
+        Assert.Equal(1, Ask(slot.Current, "EXPIREAT", "held", DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1800).Integer);
+        Assert.Equal(2, Ask(slot.Current, "EXISTS", "lock", "held").Integer);
     }
 
     [Fact(Explicit = true)]

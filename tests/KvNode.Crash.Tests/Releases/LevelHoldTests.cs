@@ -43,25 +43,25 @@ public sealed class LevelHoldTests : IDisposable
         Assert.Equal("value", Ask(node, "GET", "key").Text);
     }
 
-    [Fact]
-    public void WritesOfLevel4AreRefusedUntilTheHoldRisesToIt()
+    [Theory]
+    [InlineData(
+        ClusterLevel.Fourth,
+        "FT.CREATE german PREFIX 1 new: LANGUAGE german SCHEMA name TEXT",
+        "FT.CREATE filtered PREFIX 1 new: FILTER @price>1 SCHEMA price NUMERIC",
+        "FT.CREATE vamana PREFIX 1 new: SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+        "CONFIG SET collection-order redis",
+        "CONFIG SET search-default-language german")]
+    [InlineData(ClusterLevel.Fifth, "BF.RESERVE filter 0.01 100", "TS.CREATE series", "CONFIG SET redis-version 8.8")]
+    public void WritesOfALevelAreRefusedUntilTheHoldRisesToIt(int level, params string[] writes)
     {
-        string[] writes =
-        [
-            "FT.CREATE german PREFIX 1 new: LANGUAGE german SCHEMA name TEXT",
-            "FT.CREATE filtered PREFIX 1 new: FILTER @price>1 SCHEMA price NUMERIC",
-            "FT.CREATE vamana PREFIX 1 new: SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
-            "CONFIG SET collection-order redis",
-            "CONFIG SET search-default-language german",
-        ];
-        var node = Start(0, "--hold-cluster-level", $"{ClusterLevel.Third}");
-        Assert.All(writes, write => Assert.Matches("^-ERR .*level 4", Run(write)));
+        var node = Start(0, "--hold-cluster-level", $"{level - 1}");
+        Assert.All(writes, write => Assert.Matches($"^-ERR .*level {level}", Run(write)));
         node.Kill9();
 
-        node = Start(0, "--hold-cluster-level", $"{ClusterLevel.Fourth}");
-        Waiting.Until(() => Info(node, "raft_cluster_level") > ClusterLevel.Third, "the level does not rise");
+        node = Start(0, "--hold-cluster-level", $"{level}");
+        Waiting.Until(() => Info(node, "raft_cluster_level") >= level, "the level does not rise");
         Assert.All(writes, write => Assert.Equal("+OK", Run(write)));
-        Assert.Equal(ClusterLevel.Fourth, Info(node, "raft_cluster_level"));
+        Assert.Equal(level, Info(node, "raft_cluster_level"));
 
         string Run(string write) => Ask(node, [.. write.Split(' ')]).ToString();
     }

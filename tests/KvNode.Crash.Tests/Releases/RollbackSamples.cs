@@ -38,6 +38,13 @@ internal static class RollbackSamples
         ("HSET back:german:# name Häuser price 2", "FT.SEARCH options# haus WITHSCORES NOCONTENT TIMEOUT 60000"),
         ("FT.CREATE vamana# PREFIX 1 back:vector:# SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT16 DIM 2 DISTANCE_METRIC L2", "FT._LIST"),
         ("HSET back:vector:# v AAAA", "FT.SEARCH vamana# '*=>[KNN 1 @v $q]' PARAMS 2 q AAAA NOCONTENT DIALECT 2 TIMEOUT 60000"),
+        ("BF.INSERT back:filter CAPACITY 2 ITEMS a# b# c#", "BF.MEXISTS back:filter a# c# d#\nBF.INFO back:filter"),
+        ("BF.INSERT back:wide:# CAPACITY 20000 NONSCALING ITEMS a b", "BF.MEXISTS back:wide:# a b c"),
+        ("TS.ADD back:series # 0.# LABELS back all", "TS.RANGE back:series - +"),
+        ("TS.CREATE back:means:# LABELS back #\nTS.CREATERULE back:series back:means:# AGGREGATION avg 20", "TS.MRANGE - + LATEST WITHLABELS FILTER back=#"),
+        ("TS.MADD back:series #01 1.5 back:series #02 2.5 back:series #50 -1\nTS.DEL back:series #02 #02", "TS.GET back:series"),
+        ("HSET t:back# t 'common word back#'", "FT.SEARCH texts '\"word back#\"' NOCONTENT TIMEOUT 60000"),
+        ("CONFIG SET redis-version 8.8", "CONFIG GET redis-version"),
     ];
 
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>

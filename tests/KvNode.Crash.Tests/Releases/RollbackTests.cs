@@ -10,8 +10,8 @@ namespace KvNode.Crash.Tests;
 /// <remarks>The tests begin with the release's recorded files, and write <see cref="RollbackSamples"/> in each round.</remarks>
 public sealed class RollbackTests : IDisposable
 {
-    private const string Version = Fifth;
-    private const int Level = ClusterLevel.Fourth;
+    private const string Version = Sixth;
+    private const int Level = ClusterLevel.Fifth;
 
     private static readonly string[] Hold = ["--hold-cluster-level", $"{Level}"];
 
@@ -62,28 +62,24 @@ public sealed class RollbackTests : IDisposable
 
     /// <summary>The offset is no client's write, so <see cref="RollbackSamples"/> cannot have it.</summary>
     [Fact]
-    public void AClockThatWasAheadUnderTheEarlierProgramIsCorrectedOnceTheHoldIsReleased()
+    public void EarlierProgramKeepsTheOffsetOfACorrectedClock()
     {
         using var folder = new TempDirectory("clock");
-        var released = new NodeOptions { DataDirectory = folder.Sub("data") };
-        var faults = new FaultControl(folder, released.DataDirectory);
+        var held = new NodeOptions { DataDirectory = folder.Sub("data"), Arguments = Hold };
+        var faults = new FaultControl(folder, held.DataDirectory);
         faults.Set("clock=+28800");
-        using var slot = new NodeSlot(NodeProcess.Start(released with { Program = _earlier, Environment = faults.Environment }));
+        using var slot = new NodeSlot(NodeProcess.Start(held with { Program = _earlier, Environment = faults.Environment }));
         Assert.DoesNotContain(Run(slot.Current, ["SET lock held EX 3600"]), IsError);
         Stop(slot.Current, isKilled: false);
 
-        slot.Replace(NodeProcess.Start(released with { Arguments = Hold }));
-        _ = slot.Current.LogWith("TIME follows them only from cluster level 5 on");
-        Assert.DoesNotContain(Run(slot.Current, ["SET other value"]), IsError);
-        Stop(slot.Current, isKilled: true);
-        slot.Replace(NodeProcess.Start(released with { Program = _earlier }));
-        Assert.DoesNotContain(Run(slot.Current, ["INCR counter"]), IsError);
-        Stop(slot.Current, isKilled: false);
-
-        slot.Replace(NodeProcess.Start(released));
+        slot.Replace(NodeProcess.Start(held));
         Waiting.Until(() => Info(slot.Current, "raft_clock_offset_ms") != 0, "the clock stays ahead", pauseMs: 50);
-        Assert.Equal(1, Ask(slot.Current, "EXPIREAT", "other", DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1800).Integer);
-        Assert.Equal(2, Ask(slot.Current, "EXISTS", "lock", "other").Integer);
+        var deadline = DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1800;
+        Assert.DoesNotContain(Run(slot.Current, [$"SET other value EXAT {deadline}"]), IsError);
+        Stop(slot.Current, isKilled: true);
+
+        slot.Replace(NodeProcess.Start(held with { Program = _earlier }));
+        Assert.Equal(["1", $"{deadline}"], Run(slot.Current, ["EXISTS lock", "EXPIRETIME other"]), StringComparer.Ordinal);
     }
 
     [Fact]
