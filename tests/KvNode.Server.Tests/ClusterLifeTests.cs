@@ -322,6 +322,34 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Assert.True(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
     }
 
+    [Theory]
+    [InlineData(MembershipChangeKind.Remove)]
+    [InlineData(MembershipChangeKind.Demote)]
+    public async Task TwoChangesAtOnceKeepTheVotersThatTheReplicaCountNeeds(MembershipChangeKind kind)
+    {
+        _rig.ElectionMs = LongElectionMs;
+        var (a, b, c) = await _rig.StartThreeAsync();
+        a.Machine.ReplicasMin = 1;
+        await b.DisposeAsync();
+
+        // The first change waits for an answer of b, until the second one has taken the vote of b.
+        var first = a.Engine.ChangeMembershipAsync(new MembershipChange(kind, 0, c.Address)).AsTask();
+        var second = await a.Engine.ChangeMembershipAsync(new MembershipChange(kind, 0, b.Address));
+        Assert.True(second.Ok, second.Detail);
+        Assert.StartsWith("min-replicas-to-write is 1", (await first).Detail, StringComparison.Ordinal);
+        await a.SeesAsync(voters: 2, learners: kind == MembershipChangeKind.Demote ? 1 : 0);
+    }
+
+    [Fact]
+    public async Task AMemberWithANewDiskReturnsWhateverTheReplicaCount()
+    {
+        var (a, b, c) = await _rig.StartThreeAsync();
+        Array.ForEach([a, b], static node => node.Machine.ReplicasMin = 2);
+        await c.DisposeAsync();
+        c = await _rig.StartAsync("empty", join: a.Address, c.Port);
+        await c.SeesAsync(voters: 3);
+    }
+
     [Fact]
     public async Task AChangeThatWouldLeaveTooFewIsRefused()
     {

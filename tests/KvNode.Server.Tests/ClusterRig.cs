@@ -108,6 +108,8 @@ internal sealed class RigNode : IAsyncDisposable
 
     public Store Store => _store;
 
+    public KvStateMachine Machine => _machine;
+
     public System.Collections.Concurrent.ConcurrentQueue<string> Notes { get; } = new();
 
     public NodeStatus Status => Engine.Status;

@@ -108,8 +108,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public bool IsMakingRoom => store.IsMakingRoom;
 
-    public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && replicas > voters / 2
-        ? $"min-replicas-to-write is {replicas} at the leader, which needs {2L * replicas} voters: lower it first"
+    /// <summary>The fewest voters whose majority has so many members beside the leader.</summary>
+    public static long VotersFor(int replicas) => 2L * replicas;
+
+    public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && voters < VotersFor(replicas)
+        ? $"min-replicas-to-write is {replicas} at the leader, which needs {VotersFor(replicas)} voters: lower it first"
         : null;
 
     public string? EntryRefusal => store.EntryRefusal;

@@ -148,20 +148,9 @@ public sealed partial class RaftEngine
         return kind switch
         {
             MembershipChangeKind.Promote => await PromoteAsync(member),
-            MembershipChangeKind.Demote or MembershipChangeKind.Remove => await ShrinkAsync(kind, member),
+            MembershipChangeKind.Demote or MembershipChangeKind.Remove => await ProposeAsync(new NodeChange(kind, member, "")),
             _ => AskAnswer.Refused("a member cannot be added"),
         };
-    }
-
-    private async Task<AskAnswer> ShrinkAsync(MembershipChangeKind kind, ulong member)
-    {
-        var membership = _driver!.Membership;
-        if (membership.IsVoter(member) && _machine!.RefusalOfVoters(membership.Voters.Count - 1) is { } refusal)
-        {
-            return AskAnswer.Refused(refusal);
-        }
-
-        return await ProposeAsync(new NodeChange(kind, member, ""));
     }
 
     /// <summary>The member that a person means by an id (16 hexadecimal digits) or an address; 0 for none.</summary>
@@ -387,25 +376,35 @@ public sealed partial class RaftEngine
         var change = new ConfigurationChange(ChangeTransition.Auto, parts);
         // Another change, or a promotion, may be under way: that is over soon.
         _ = await WhenAsync(core => core.MayChange || core.Role != CoreRole.Leader ? "" : null, InviteTimeout);
-        if (parts[0].Kind != MembershipChangeKind.AddLearner && await DangerAsync(change) is { } danger)
+        Func<RaftCore, string?> refusal = static _ => null;
+        if (parts[0].Kind != MembershipChangeKind.AddLearner)
         {
-            return AskAnswer.Refused(danger);
+            var question = await OnRaftAsync(core => core.AskPeers());
+            _ = await WhenAsync(core => RefusalOfHost(core, parts) ?? (Danger(core, change, question) is null ? "" : null), AnswerTimeout);
+            refusal = core => RefusalOfHost(core, parts) ?? Danger(core, change, question);
         }
 
+        // One turn decides and proposes, so that no other change comes between.
         var done = new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _mailbox.Post(() => _driver!.Change(change, done));
+        _core!.Post(core =>
+        {
+            if (refusal(core) is { } reason)
+            {
+                done.SetResult(new AdminOutcome(false, reason));
+                return;
+            }
+
+            _driver!.Change(change, done);
+        });
         var outcome = await done.Task.WaitAsync(_end);
         return new AskAnswer(outcome.Ok ? AskReply.Done : AskReply.Refused, outcome.Detail);
     }
 
-    private async Task<string?> DangerAsync(ConfigurationChange change)
-    {
-        string? danger = null;
-        var question = await OnRaftAsync(core => core.AskPeers());
-        _ = await WhenAsync(
-            core => (danger = Danger(core, change, question)) is null ? "" : null, AnswerTimeout);
-        return danger;
-    }
+    /// <summary>The host may need a voter that would leave. A change of two parts is exempt, because it brings a successor.</summary>
+    private string? RefusalOfHost(RaftCore core, NodeChange[] parts) =>
+        parts is [{ Kind: MembershipChangeKind.Demote or MembershipChangeKind.Remove } only] && core.Membership.IsVoter(only.NodeId)
+            ? _machine!.RefusalOfVoters(core.Membership.Voters.Count - 1)
+            : null;
 
     private static string? Danger(RaftCore core, ConfigurationChange change, ulong question)
     {

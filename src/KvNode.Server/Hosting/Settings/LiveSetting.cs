@@ -4,6 +4,7 @@ using KvNode.Commands.Settings;
 using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Hosting;
 
@@ -99,9 +100,9 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
     /// <exception cref="SettingRefusedException">This is <c>min-replicas-to-write</c>, and it asks for more.</exception>
     public void RequireReplicas(NodeOptions options, int voters)
     {
-        if (Name == ReplicasName && ReplicasOf(options) is var wanted && wanted > voters / 2)
+        if (Name == ReplicasName && KvStateMachine.VotersFor(ReplicasOf(options)) is var needed && voters < needed)
         {
-            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {2L * wanted} voters");
+            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {needed} voters");
         }
     }
 
