@@ -42,6 +42,7 @@ internal static class DumpCommands
             Level = level,
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            Reach = new() { LinkedKeys = ValueDump.LinkedKeys },
             Cost = new() { CopiesValue = true, Work = static (args, _) => EstimateWork(args[3]) },
             Level1 = new() { Work = static (args, _) => args[3] is [> RdbTypes.StreamWithActiveTimes, ..] ? 0 : EstimateWork(args[3]) },
             Event = KeyEvent.Anew("restore"),

@@ -5,6 +5,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Values;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -64,9 +65,8 @@ internal static class MoveCommands
 
     private static void Rename(ref WriteContext cx)
     {
-        if (!cx.Db.Exists(cx.Args[1]))
+        if (!MayRename(cx))
         {
-            cx.Reply.Error(RespError.NoSuchKey);
             return;
         }
 
@@ -80,13 +80,34 @@ internal static class MoveCommands
 
     private static void RenameIfFree(ref WriteContext cx)
     {
-        if (!cx.Db.Exists(cx.Args[1]))
+        if (!MayRename(cx))
         {
-            cx.Reply.Error(RespError.NoSuchKey);
             return;
         }
 
         cx.Reply.Integer(!cx.Db.Exists(cx.Args[2]) && TryRename(cx.Db, cx.Args[1], cx.Args[2]) ? 1 : 0);
+    }
+
+    /// <summary>A link would carry the later writes of the new name to a key of the user. So the right to write that name is not enough for a value with links.</summary>
+    /// <returns>False after the error has been written.</returns>
+    private static bool MayRename(in WriteContext cx)
+    {
+        var db = cx.Db;
+        if (!db.Exists(cx.Args[1]))
+        {
+            return cx.Reply.Refuse(RespError.NoSuchKey);
+        }
+
+        using var paused = db.Meter.Pause();
+        var hasLinks = db.TryGetInfo(cx.Args[1], out var info) && DataType.Of(info.Kind).HasLinks(db, cx.Args[1]);
+        if (!hasLinks || ReadableKeys.Of(cx).Contains(cx.Args[2], db.Meter))
+        {
+            return true;
+        }
+
+        var error = "NOPERM a key with compaction rules can only get a name that the user may read"u8;
+        ReadableKeys.Deny(cx.State, cx.Args, cx.Reply, isWithinTransaction: cx.ScriptBudget is not null, error);
+        return false;
     }
 
     private static bool TryRename(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey)

@@ -20,7 +20,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards"],
             Check = KeysOptionsFit,
-            Reach = new() { HasUnnamedKeys = true, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8) },
+            Reach = new() { HasUnnamedKeys = true, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8), Right = UnnamedRight.ReadAll },
         },
         new WriteCommand("PDEL", 2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
             "Deletes the keys that match a pattern, in one atomic step, and returns their number.", DeletePattern)

@@ -43,4 +43,8 @@ internal static class ValueDump
         _ = isStored && expireAtMs != 0 && db.SetExpiry(key, expireAtMs);
         return isStored;
     }
+
+    /// <summary>The <see cref="IRdbCodec.LinkedKeys"/> of the arguments <c>key ttl payload</c>.</summary>
+    public static byte[][] LinkedKeys(CommandArgs args, int keyAt) =>
+        keyAt + 2 < args.Count && DataType.CodecOf(args[keyAt + 2]) is { } codec ? codec.LinkedKeys(args[keyAt], args[keyAt + 2]) : [];
 }

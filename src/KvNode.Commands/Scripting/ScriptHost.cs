@@ -38,7 +38,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private long _walked;
     private Channels? _channels;
     private UserRights? _restricted;
-    private string _user = "";
+    private User _user = User.Nobody;
 
     private ScanCursors? _cursors;
 
@@ -90,7 +90,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _random = new SeededRandom(seed);
         (HasRead, HasWritten) = (false, false);
         var rights = user.Rights;
-        (_user, _restricted) = (user.Name, rights.IsUnrestrictedAt(level) ? null : rights);
+        (_user, _restricted) = (user, rights.IsUnrestrictedAt(level) ? null : rights);
         _reply.FollowsRedis70 = level < ClusterLevel.Second;
         _channels = channels;
         _view = view;
@@ -146,6 +146,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             }
         }
 
+        if (_restricted is not null && _reply.Written.StartsWith("-NOPERM "u8))
+        {
+            Watch.Deny(Denial.Key, spec!, args, at: 0);
+        }
+
         Watch.EndCall(spec!, args, began, _view.Database, _reply.Written);
         return _reply.Written;
     }
@@ -154,7 +159,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     {
         var args = ArgumentsOf(command);
         return !TryFind(ref args, out var spec) ? null
-            : _restricted is null || (ArityFits(spec, args) ? _restricted.Check(spec, args, out _, _level) == Denial.None : _restricted.MayRun(spec, args));
+            : _restricted is null || (ArityFits(spec, args) ? Check(_restricted, spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
     }
 
     public void Dispose() => _reply.Dispose();
@@ -175,6 +180,17 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
         LastCallSteps = (long)command.Count * (_restricted?.StepsPerKey ?? 0);
         return new CommandArgs(command.Raw, _ranges.AsSpan(0, command.Count));
+    }
+
+    /// <summary>The script pays for each byte of a linked key, because a short payload can unpack to long names.</summary>
+    private Denial Check(UserRights rights, CommandSpec spec, CommandArgs args, out int at)
+    {
+        foreach (var key in new LinkedKeyWalk(spec, args, _level))
+        {
+            LastCallSteps += (1L + key.Length) * rights.StepsPerKey;
+        }
+
+        return rights.Check(spec, args, out at, _level);
     }
 
     private bool ArityFits(CommandSpec spec, CommandArgs args) => FirstArity.Fits(spec, args.Count, _level);
@@ -207,10 +223,10 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return "ERR This Redis command is not allowed from script"u8;
         }
 
-        if (_restricted is not null && _restricted.Check(spec, args, out var at, _level) is var denial and not Denial.None)
+        if (_restricted is not null && Check(_restricted, spec, args, out var at) is var denial and not Denial.None)
         {
             Watch.Deny(denial, spec, args, at);
-            return Refusals.InScript(denial, spec, _user, _level);
+            return Refusals.InScript(denial, spec, _user.Name, _level);
         }
 
         if (isFirstLevel && FirstCommands.RefuseBlock(spec, args) is { IsEmpty: false } blocking)
@@ -292,7 +308,15 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     HasWritten = true;
                     _writes!.ReclaimSince(Mark);
                     _writes.BeginInnerCommand();
-                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client, IsInScript = true };
+                    var writing = new WriteContext(args, _writes, _reply)
+                    {
+                        Level = _level,
+                        Channels = _channels!,
+                        State = state,
+                        User = _user,
+                        ScriptClient = Watch.Client,
+                        IsInScript = true,
+                    };
                     _reply.BeginWrite();
                     write.RunAndNotify(ref writing);
                     _ = _reply.TryEndWrite();
@@ -311,6 +335,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         Seed = _random.Next() | 1,
                         State = state,
                         Level = _level,
+                        User = _user,
                         IsInScript = true,
                     };
                     read.Run(ref reading);

@@ -74,14 +74,35 @@ internal readonly struct KeyRules()
 /// <returns>The reason why the user may not run the command; null if it may.</returns>
 internal delegate string? DryRunCheck(in ReadContext cx, Caller user, CommandArgs args);
 
+/// <summary>The right that a user needs to the values of keys which a command does not name.</summary>
+internal enum UnnamedRight : byte
+{
+    /// <summary>The rule <c>~*</c>.</summary>
+    All,
+
+    /// <summary>The rule <c>%R~*</c> is enough.</summary>
+    ReadAll,
+
+    /// <summary>The handler checks each key that it finds.</summary>
+    ReadFound,
+}
+
 /// <summary>The data that a command reaches beyond the keys that it names. Rights and shards depend on it.</summary>
 internal readonly struct KeyReach
 {
     /// <summary>It may find or delete keys of any slot, as KEYS and FLUSHALL do.</summary>
     public bool HasUnnamedKeys { get; init; }
 
-    /// <summary>Whether it learns or changes values of keys that it does not name: only a user with all keys may run it then.</summary>
+    /// <summary>Whether it learns or changes values of keys that it does not name: the user needs the <see cref="Right"/> then.</summary>
     public Func<CommandArgs, bool>? NeedsAllKeys { get; init; }
+
+    /// <summary>Entries below cluster level 6 demand <see cref="UnnamedRight.All"/> for every row.</summary>
+    public UnnamedRight Right { get; init; }
+
+    /// <summary>For the position of a key, lists both ends of the links that the command gives it, such as compaction rules. Null for most.</summary>
+    /// <remarks>A link carries later writes of other users from one key to the other. So the user must be allowed to read and write each of them,
+    /// in entries from cluster level 6 on. A name may stand within a payload, and the arguments may be wrong in all but their arity.</remarks>
+    public Func<CommandArgs, int, byte[][]>? LinkedKeys { get; init; }
 
     /// <summary>For a command whose keys follow from stored state, as those of a search index do. Null for most.</summary>
     public DryRunCheck? DryRun { get; init; }

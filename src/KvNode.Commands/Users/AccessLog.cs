@@ -41,8 +41,16 @@ internal sealed class AccessLog
 
     /// <summary>The command, the key or the channel. One character for each byte.</summary>
     /// <param name="at">The place of the key or the channel.</param>
-    public static string SubjectOf(Denial reason, CommandSpec command, CommandArgs args, int at) => reason == Denial.Command
-        ? command.DisplayName : Encoding.Latin1.GetString(args[at][..Math.Min(args[at].Length, CommandLimits.RefusedNameBytesMax)]);
+    public static string SubjectOf(Denial reason, CommandSpec command, CommandArgs args, int at)
+    {
+        if (reason == Denial.Command)
+        {
+            return command.DisplayName;
+        }
+
+        var name = CommandKeys.NameAt(command, args, at);
+        return Encoding.Latin1.GetString(name[..Math.Min(name.Length, CommandLimits.RefusedNameBytesMax)]);
+    }
 
     /// <inheritdoc cref="Add(Denial, string, string, string, ClientInfo, string)"/>
     public void Add(Denial reason, bool isWithinTransaction, string subject, string user, ClientInfo client) =>

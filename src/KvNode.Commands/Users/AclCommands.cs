@@ -6,6 +6,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Users;
 
@@ -42,7 +43,12 @@ internal static class AclCommands
             Since = name == "ACL|DRYRUN" ? "7.0.0" : "6.0.0",
             Complexity = "O(N) where N is the number of users and rules.",
             HiddenFlags = CommandFlags.ReadOnly,
+            Cost = new() { Work = name == "ACL|DRYRUN" ? EstimateDryRun : null },
         };
+
+    /// <summary>The dry run of a query by label finds all its series.</summary>
+    private static long EstimateDryRun(CommandArgs args, KeyspaceView view) =>
+        CommandTable.Default.TryFindForClients(args.From(3), out var row) && row.Reach.Right == UnnamedRight.ReadFound ? CommandLimits.PromptCostMax + 1 : 0;
 
     private static CommandSpec[] Writes() =>
     [
@@ -155,7 +161,7 @@ internal static class AclCommands
         {
             Bulk(cx.Reply, denial == Denial.Command
                 ? $"User {user.Name} has no permissions to run the '{row.DisplayName}' command"
-                : $"User {user.Name} has no permissions to access the '{Text(command[at])}' {(denial == Denial.Key ? "key" : "channel")}");
+                : $"User {user.Name} has no permissions to access the '{Text(CommandKeys.NameAt(row, command, at))}' {(denial == Denial.Key ? "key" : "channel")}");
         }
         else if (row.Reach.DryRun?.Invoke(cx, user, command) is { } reason)
         {

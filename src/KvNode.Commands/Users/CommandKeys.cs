@@ -37,4 +37,61 @@ internal static class CommandKeys
 
         return places;
     }
+
+    /// <summary>The key or the channel for which a command was denied. The linked keys are numbered after the arguments.</summary>
+    public static ReadOnlySpan<byte> NameAt(CommandSpec spec, CommandArgs args, int at)
+    {
+        if (at < args.Count)
+        {
+            return args[at];
+        }
+
+        var linked = new LinkedKeyWalk(spec, args, ClusterLevel.OfThisProgram);
+        for (var i = args.Count; i <= at; i++)
+        {
+            _ = linked.MoveNext();
+        }
+
+        return linked.Current;
+    }
+}
+
+/// <summary>The <see cref="KeyReach.LinkedKeys"/> of a command, for <c>foreach</c>. It holds the names of one payload at a time.</summary>
+internal ref struct LinkedKeyWalk
+{
+    private readonly Func<CommandArgs, int, byte[][]>? _list;
+    private readonly CommandArgs _args;
+    private KeyPositions _positions;
+    private ReadOnlySpan<byte[]> _rest;
+
+    public LinkedKeyWalk(CommandSpec spec, CommandArgs args, int level)
+    {
+        if (level >= ClusterLevel.Sixth && spec.Reach.LinkedKeys is { } list)
+        {
+            _list = list;
+            _args = args;
+            _positions = new KeyPositions(spec, args);
+        }
+    }
+
+    public byte[] Current { get; private set; } = [];
+
+    public readonly LinkedKeyWalk GetEnumerator() => this;
+
+    public bool MoveNext()
+    {
+        while (_rest.IsEmpty)
+        {
+            if (_list is null || !_positions.MoveNext())
+            {
+                return false;
+            }
+
+            _rest = _list(_args, _positions.Current);
+        }
+
+        Current = _rest[0];
+        _rest = _rest[1..];
+        return true;
+    }
 }

@@ -30,6 +30,8 @@ internal sealed class Selector(bool isStrict, int level)
 
     public bool HasAllChannels { get; private set; }
 
+    public bool ReadsAllKeys => HasAllKeys || _keys.Exists(static pattern => pattern is { Reads: true, Text: "*" });
+
     public int Patterns => _keys.Count + _channels.Count;
 
     public bool IsUnrestricted => HasAllKeys && HasAllChannels && Commands.IsAll;
@@ -97,7 +99,7 @@ internal sealed class Selector(bool isStrict, int level)
         }
     }
 
-    /// <param name="at">The key or the channel that is the reason.</param>
+    /// <param name="at">The key or the channel that is the reason: see <see cref="CommandKeys.NameAt"/>.</param>
     public Denial Check(CommandSpec command, CommandArgs args, int entryLevel, out int at)
     {
         at = 0;
@@ -118,6 +120,8 @@ internal sealed class Selector(bool isStrict, int level)
 
         return HasAllChannels || HasChannels(command, args, ref at) ? Denial.None : Denial.Channel;
     }
+
+    public bool Reads(ReadOnlySpan<byte> key) => HasAllKeys || HasKey(key, isRead: true, isWritten: false);
 
     /// <summary>One pattern allows every key that begins so.</summary>
     public bool HasPrefix(byte[] prefix, bool isWritten) => HasAllKeys || _keys.Exists(pattern => (isWritten ? pattern.Writes : pattern.Reads) && pattern.Covers(prefix));
@@ -204,7 +208,7 @@ internal sealed class Selector(bool isStrict, int level)
 
     private bool HasKeys(CommandSpec command, CommandArgs args, int entryLevel, ref int at)
     {
-        if (command.Reach.NeedsAllKeys?.Invoke(args) == true)
+        if (command.Reach.NeedsAllKeys?.Invoke(args) == true && !HasUnnamed(command.Reach.Right, entryLevel))
         {
             return false;
         }
@@ -212,20 +216,34 @@ internal sealed class Selector(bool isStrict, int level)
         foreach (var place in CommandKeys.Of(command, args, entryLevel))
         {
             at = place.At;
-            if (!HasKey(args[at], place))
+            if (!HasKey(args[at], place.IsRead, place.IsWritten))
             {
                 return false;
             }
         }
 
+        at = args.Count;
+        foreach (var key in new LinkedKeyWalk(command, args, entryLevel))
+        {
+            if (!Reads(key) || !HasKey(key, isRead: false, isWritten: true))
+            {
+                return false;
+            }
+
+            at++;
+        }
+
         return true;
     }
 
-    private bool HasKey(ReadOnlySpan<byte> key, CommandKeys.Place place)
+    private bool HasUnnamed(UnnamedRight right, int entryLevel) =>
+        entryLevel >= ClusterLevel.Sixth && (right == UnnamedRight.ReadFound || (right == UnnamedRight.ReadAll && ReadsAllKeys));
+
+    private bool HasKey(ReadOnlySpan<byte> key, bool isRead, bool isWritten)
     {
         foreach (var pattern in _keys)
         {
-            if ((pattern.Reads || !place.IsRead) && (pattern.Writes || !place.IsWritten) && pattern.Matches(key))
+            if ((pattern.Reads || !isRead) && (pattern.Writes || !isWritten) && pattern.Matches(key))
             {
                 return true;
             }

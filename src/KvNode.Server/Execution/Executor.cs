@@ -27,9 +27,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     // The apply thread's.
     private readonly CommandsAhead _writes = new(table);
     private readonly CommandsAhead _reads = new(table);
-
-    // The users of the present entry's remaining commands. Empty unless users have changed since these were admitted.
-    private ReadOnlyMemory<LoggedUser> _staleUsers;
+    private readonly EntryUsers _users = new();
 
     // The present batch begins no write at this load.
     private long _loadMax;
@@ -161,7 +159,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.BeginCommands(header.HasNoRevisions);
         view.Meter.BeginBatch();
         _writes.Begin();
-        _staleUsers = header.HasLogins && BatchUsers.RevisionIn(payload) < State.Users.StoredRevision ? BatchUsers.Read(payload, header) : default;
+        _users.Begin(payload, header, State.Users.StoredRevision);
+        State.FindSender ??= _users.FindSender;
         _loadMax = header.IsPaced ? Load + CommandLimits.BatchLoadMax : long.MaxValue;
         var rest = EntryHeader.CommandsOf(payload);
         int postponed;
@@ -394,7 +393,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void ApplyStep(CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var load = Load;
-        if (!_staleUsers.IsEmpty && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
+        _users.Advance();
+        if (_users.AreStale && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
         {
             _writes.SkipInner(spec, args, ref rest, view);
         }
@@ -426,12 +426,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         Stats.Entries.NoteStep(Load - load);
     }
 
-    private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level)
-    {
-        var user = _staleUsers.Span[0];
-        _staleUsers = _staleUsers[1..];
-        return Rights.Admits(user, replies.Batch?.Runs[replies.Run].Login, spec, args, replies.Writer, rest, level);
-    }
+    private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level) =>
+        Rights.Admits(_users.Current, replies.Batch?.Runs[replies.Run].Login, spec, args, replies.Writer, rest, level);
 
     private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)
     {

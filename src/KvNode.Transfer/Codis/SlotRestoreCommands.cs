@@ -24,6 +24,7 @@ internal static class SlotRestoreCommands
             Complexity = "O(N) where N is the number of bytes of the values.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            Reach = new() { LinkedKeys = ValueDump.LinkedKeys },
             Cost = new() { CopiesValue = true, Work = EstimateWork },
             Check = HasWholeGroups,
             Event = KeyEvent.Anew("restore"),

@@ -101,6 +101,9 @@ internal sealed class ClusterState
     /// <summary>The cluster level of that entry.</summary>
     public int EntryLevel { get; set; }
 
+    /// <summary>Finds the name of the user who has sent the present write of that entry, or null for a node's own. The apply thread's.</summary>
+    public Func<string?>? FindSender { get; set; }
+
     /// <summary>The bound that the present entry carries. The apply thread's.</summary>
     public MemoryBound EntryMemory { get; set; }
 

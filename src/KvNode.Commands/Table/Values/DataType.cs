@@ -177,6 +177,9 @@ internal abstract class DataType
     {
     }
 
+    /// <summary>The value has links to other keys, which follow it to a new name. See <see cref="KeyReach.LinkedKeys"/>.</summary>
+    public virtual bool HasLinks(KeyspaceView db, ReadOnlySpan<byte> key) => false;
+
     /// <summary>A value has come to a key by no command of its type. A type that keeps the key's name elsewhere mends that here.</summary>
     /// <param name="oldKey">Only with <see cref="Arrival.Renamed"/>.</param>
     public virtual void Arrive(WriteView db, ReadOnlySpan<byte> key, Arrival arrival, ReadOnlySpan<byte> oldKey)

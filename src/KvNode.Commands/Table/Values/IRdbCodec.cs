@@ -41,6 +41,9 @@ internal interface IRdbCodec
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
     bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules);
 
+    /// <summary>The keys that <see cref="TryStore"/> would link, for <see cref="KeyReach.LinkedKeys"/>. More bytes may follow the value.</summary>
+    byte[][] LinkedKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes) => [];
+
     /// <summary>Cuts the value of a module into pieces of a bounded size. A file gives a stream in pieces by itself.</summary>
     /// <returns>False when the bytes are wrong. It has then given none.</returns>
     bool TrySplit(ReadOnlySpan<byte> bytes, PieceAction take) => false;

@@ -73,7 +73,7 @@ internal static class Compaction
     public static void Rename(WriteView db, ReadOnlySpan<byte> oldKey, ReadOnlySpan<byte> newKey)
     {
         var own = SeriesLinks.Parse(db.Series(newKey).Links);
-        foreach (var key in own.Rules.Select(static rule => rule.Destination).Append(own.Source).OfType<byte[]>())
+        foreach (var key in own.OtherEnds)
         {
             using var other = db.Series(key);
             var links = SeriesLinks.Parse(other.Links);

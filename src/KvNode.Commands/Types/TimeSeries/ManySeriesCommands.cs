@@ -1,8 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -34,13 +36,43 @@ internal static class ManySeriesCommands
             Syntax = syntax,
             Complexity = "O(N+M) where N is the number of series that have the rarest label, and M that of the samples that are read.",
             Level = ClusterLevel.Fifth,
-            Reach = new() { NeedsAllKeys = static _ => true },
+            Reach = new() { NeedsAllKeys = static _ => true, Right = UnnamedRight.ReadFound, DryRun = (in cx, user, args) => DryRun(cx, user, name, args) },
             ShardRefusal = _ => $"ERR {name} is not allowed in a shard, because other shards may have series that match; read each series by its key",
         };
 
+    /// <returns>The keys of the series that pass, if the user may read them all; null after the error has been written.</returns>
+    private static List<byte[]>? Find(in ReadContext cx, IEnumerable<byte[]> filters)
+    {
+        var keys = LabelFilter.Find(cx.Db, filters, cx.Reply);
+        if (keys is null || ReadableKeys.Of(cx).ContainsAll(keys, cx.Db.Meter))
+        {
+            return keys;
+        }
+
+        var error = "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"u8;
+        ReadableKeys.Deny(cx.State, cx.Args, cx.Reply, isWithinTransaction: cx.ScriptBudget is not null, error);
+        return null;
+    }
+
+    /// <summary>A query that is wrong in another way gets that error before its rights are checked.</summary>
+    private static string? DryRun(in ReadContext cx, Caller user, string name, CommandArgs args)
+    {
+        using var nobody = new RespWriter();
+        var query = new SeriesQuery();
+        IEnumerable<byte[]>? filters = name switch
+        {
+            "TS.QUERYINDEX" => args.CopyFrom(1),
+            "TS.MGET" when query.TryParseOptions(args, 1, nobody) => query.Filters,
+            "TS.MRANGE" or "TS.MREVRANGE" when query.TryParseRange(args, 1, nobody) => query.Filters,
+            _ => null,
+        };
+        var keys = filters is null ? null : LabelFilter.Find(cx.Db, filters, nobody);
+        return keys is null || ReadableKeys.Of(cx.State, user, args).ContainsAll(keys, cx.Db.Meter) ? null : $"User {user.Name} has no permissions to read all series that match";
+    }
+
     private static IEnumerator<Pause>? ListKeys(ref ReadContext cx)
     {
-        if (LabelFilter.Find(cx.Db, cx.Args.CopyFrom(1), cx.Reply) is not { } keys)
+        if (Find(cx, cx.Args.CopyFrom(1)) is not { } keys)
         {
             return null;
         }
@@ -50,6 +82,7 @@ internal static class ManySeriesCommands
         return Each(keys, key => reply.Bulk(key));
     }
 
+    /// <summary>As in Redis, it skips the series that the user may not read.</summary>
     private static IEnumerator<Pause>? ListLabels(ref ReadContext cx)
     {
         var (db, reply) = (cx.Db, cx.Reply);
@@ -66,7 +99,8 @@ internal static class ManySeriesCommands
 
         var words = new HashSet<byte[]>(KeyComparer.Instance);
         var lookup = words.GetAlternateLookup<ReadOnlySpan<byte>>();
-        foreach (var key in keys)
+        var readable = ReadableKeys.Of(cx);
+        foreach (var key in keys.Where(key => readable.Contains(key, db.Meter)))
         {
             for (var labels = new SeriesLabels(db.Series(key).Labels); labels.MoveNext();)
             {
@@ -144,7 +178,7 @@ internal static class ManySeriesCommands
             return null;
         }
 
-        if (LabelFilter.Find(db, query.Filters, reply) is not { } keys)
+        if (Find(cx, query.Filters) is not { } keys)
         {
             return null;
         }
@@ -173,7 +207,7 @@ internal static class ManySeriesCommands
             return null;
         }
 
-        if (LabelFilter.Find(db, query.Filters, reply) is not { } keys)
+        if (Find(cx, query.Filters) is not { } keys)
         {
             return null;
         }

@@ -55,6 +55,14 @@ internal sealed class SeriesCodec : IRdbCodec
         return true;
     }
 
+    public byte[][] LinkedKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes)
+    {
+        using var scratch = new RdbScratch();
+        var reader = new ModuleReader(bytes);
+        _ = ReadFront(ref reader, scratch, out var front);
+        return front.Links.KeysWith(key);
+    }
+
     public bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink)
     {
         if (Read(bytes, new WorkMeter(), out var front, static _ => { }) is not null)

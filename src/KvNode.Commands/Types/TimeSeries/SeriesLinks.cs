@@ -25,6 +25,9 @@ internal sealed class SeriesLinks
 
     public List<(byte[] Destination, RuleState State)> Rules { get; } = [];
 
+    /// <summary>The destinations, and then the source.</summary>
+    public IEnumerable<byte[]> OtherEnds => Rules.Select(static rule => rule.Destination).Append(Source).OfType<byte[]>();
+
     public static bool TryGetSource(ReadOnlySpan<byte> links, out ReadOnlySpan<byte> source)
     {
         var length = links.Length < sizeof(int) ? -1 : BinaryPrimitives.ReadInt32LittleEndian(links);
@@ -47,6 +50,9 @@ internal sealed class SeriesLinks
 
     public bool IsSound() => Rules.Count <= CommandLimits.SeriesRulesMax && (Source?.Length ?? 0) <= CommandLimits.KeyBytesMax && Rules.TrueForAll(static rule =>
         rule.Destination.Length <= CommandLimits.KeyBytesMax && rule.State.Buckets.IsSound && rule.State.Open.Count >= 0 && rule.State.Start > -rule.State.Buckets.Duration);
+
+    /// <summary>The keys at both ends of the links; none without links.</summary>
+    public byte[][] KeysWith(ReadOnlySpan<byte> own) => OtherEnds.Any() ? [own.ToArray(), .. OtherEnds] : [];
 
     public int IndexOf(ReadOnlySpan<byte> destination)
     {

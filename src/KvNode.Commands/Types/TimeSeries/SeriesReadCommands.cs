@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -180,7 +181,7 @@ internal static class SeriesReadCommands
         reply.SimpleString(SeriesWords.NameOf(head.Policy));
         reply.SimpleString("labels"u8);
         SeriesRows.WriteLabels(reply, series.Labels);
-        WriteLinks(reply, Compaction.LiveLinks(cx.Db, cx.Args[1]));
+        WriteLinks(reply, Compaction.LiveLinks(cx.Db, cx.Args[1]), ReadableKeys.Of(cx), cx.Db.Meter);
         Number(reply, "ignoreMaxTimeDiff"u8, options.IgnoredTime);
         reply.SimpleString("ignoreMaxValDiff"u8);
         reply.Double(options.IgnoredValue);
@@ -210,10 +211,11 @@ internal static class SeriesReadCommands
         return count;
     }
 
-    private static void WriteLinks(RespWriter reply, SeriesLinks links)
+    private static void WriteLinks(RespWriter reply, SeriesLinks links, ReadableKeys readable, WorkMeter meter)
     {
+        _ = links.Rules.RemoveAll(rule => !readable.Contains(rule.Destination, meter));
         reply.SimpleString("sourceKey"u8);
-        reply.BulkOrNull(links.Source is not null, links.Source);
+        reply.BulkOrNull(links.Source is not null && readable.Contains(links.Source, meter), links.Source);
         reply.SimpleString("rules"u8);
         SeriesRows.BeginEntries(reply, links.Rules.Count);
         foreach (var (destination, rule) in links.Rules)

@@ -15,7 +15,7 @@ internal static class SeriesRows
 
     /// <summary>Each write has a budget: a late sample lets each rule walk its bucket.</summary>
     /// <param name="removes">It only takes data away, so it runs in a full store too.</param>
-    public static WriteCommand Write(string name, int arity, KeySpec keys, string syntax, string summary, WriteHandler run, bool removes = false) =>
+    public static WriteCommand Write(string name, int arity, KeySpec keys, string syntax, string summary, WriteHandler run, bool removes = false, KeyReach reach = default) =>
         new(name, arity, keys, removes ? CommandFlags.None : CommandFlags.DenyOutOfSpace, Group, summary, run)
         {
             Syntax = syntax,
@@ -24,6 +24,7 @@ internal static class SeriesRows
             KeyAccess = KeyAccess.ReadWrite | (removes ? KeyAccess.Delete : KeyAccess.Update),
             Cost = new() { LeavesItems = true },
             Event = EventOf(name == "TS.MADD" ? "TS.ADD" : name),
+            Reach = reach,
         };
 
     /// <returns>False after the error has been written.</returns>

@@ -26,6 +26,8 @@ internal sealed class SeriesType : DataType
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "raw"u8;
 
+    public override bool HasLinks(KeyspaceView db, ReadOnlySpan<byte> key) => !db.Series(key).Links.IsEmpty;
+
     /// <summary>A copy has no links, as in Redis.</summary>
     public override void Arrive(WriteView db, ReadOnlySpan<byte> key, Arrival arrival, ReadOnlySpan<byte> oldKey)
     {
@@ -34,7 +36,7 @@ internal sealed class SeriesType : DataType
         {
             Compaction.Rename(db, oldKey, key);
         }
-        else if (arrival == Arrival.Copied && !db.Series(key).Links.IsEmpty)
+        else if (arrival == Arrival.Copied && HasLinks(db, key))
         {
             SeriesWriteCommands.Link(db, key, new SeriesLinks());
         }

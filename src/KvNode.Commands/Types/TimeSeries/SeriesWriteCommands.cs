@@ -18,7 +18,8 @@ internal static class SeriesWriteCommands
     public static CommandSpec[] Table { get; } =
     [
         SeriesRows.Write("TS.CREATE", -2, Key, $"key {Options} {Labels}", "Makes an empty time series.", Create),
-        SeriesRows.Write("TS.ALTER", -2, Key, $"key {Options} {Labels}", "Changes the options of a time series, or replaces its labels.", Alter),
+        SeriesRows.Write("TS.ALTER", -2, Key, $"key {Options} {Labels}", "Changes the options of a time series, or replaces its labels.", Alter,
+            reach: new() { LinkedKeys = static (args, _) => AltersLinks(args) ? SeriesLinks.Parse(args[3]).KeysWith(args[1]) : [] }),
         SeriesRows.Write("TS.ADD", -4, Key, $"key timestamp value {Options} [ON_DUPLICATE policy] {Labels}", "Adds a sample, and makes the series if it is absent.", Add),
         SeriesRows.Write("TS.MADD", -4, KeySpec.From(1, 3), "key timestamp value [key timestamp value ...]", "Adds samples to series that exist.", AddMany),
         SeriesRows.Write("TS.INCRBY", -3, Key, $"key addend [TIMESTAMP timestamp] {Options} {Labels}", "Adds a sample that is greater than the last one by a number.",
@@ -27,7 +28,7 @@ internal static class SeriesWriteCommands
             static (ref cx) => Increase(ref cx, sign: -1)),
         SeriesRows.Write("TS.DEL", 4, Key, "key from to", "Removes the samples of a range; returns their number.", Delete, removes: true),
         SeriesRows.Write("TS.CREATERULE", -6, TwoKeys, "source destination <AGGREGATION aggregator duration> [alignment]",
-            "Lets one series get the aggregated buckets of another.", CreateRule),
+            "Lets one series get the aggregated buckets of another.", CreateRule, reach: new() { LinkedKeys = static (args, _) => [args[1].ToArray(), args[2].ToArray()] }),
         SeriesRows.Write("TS.DELETERULE", 3, TwoKeys, "source destination", "Removes a compaction rule, and keeps both series.", DeleteRule, removes: true),
     ];
 
@@ -54,7 +55,7 @@ internal static class SeriesWriteCommands
 
     private static void Alter(ref WriteContext cx)
     {
-        if (cx.Args.Count == 4 && Ascii.EqualsIgnoreCase(cx.Args[2], "LINKS"u8))
+        if (AltersLinks(cx.Args))
         {
             AlterLinks(ref cx);
             return;
@@ -68,6 +69,8 @@ internal static class SeriesWriteCommands
             cx.Reply.Ok();
         }
     }
+
+    private static bool AltersLinks(CommandArgs args) => args.Count == 4 && Ascii.EqualsIgnoreCase(args[2], "LINKS"u8);
 
     private static void AlterLinks(ref WriteContext cx)
     {

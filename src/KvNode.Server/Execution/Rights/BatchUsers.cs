@@ -57,11 +57,14 @@ internal sealed class BatchUsers
 
     /// <summary>The user of each command of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
     /// <exception cref="InvalidDataException">The trailer is malformed.</exception>
-    public static LoggedUser[] Read(ReadOnlySpan<byte> payload, EntryHeader header)
+    public static LoggedUser[] Read(ReadOnlySpan<byte> payload, EntryHeader header) => Decode(ChangesOf(payload, header), header);
+
+    /// <summary>The same from the result of <see cref="ChangesOf"/>.</summary>
+    public static LoggedUser[] Decode(ReadOnlySpan<byte> changes, EntryHeader header)
     {
         var users = new LoggedUser[header.Count];
         var (user, from) = (First, 0);
-        for (var rest = ChangesOf(payload, header); !rest.IsEmpty;)
+        for (var rest = changes; !rest.IsEmpty;)
         {
             var change = Take(ref rest, from, header, out var command);
             users.AsSpan(from..command).Fill(user);
@@ -151,7 +154,7 @@ internal sealed class BatchUsers
         Revision = long.MaxValue;
     }
 
-    private static ReadOnlySpan<byte> ChangesOf(ReadOnlySpan<byte> payload, EntryHeader header)
+    public static ReadOnlySpan<byte> ChangesOf(ReadOnlySpan<byte> payload, EntryHeader header)
     {
         var trailerBytes = header.HasUsers ? MeasureTrailer(payload[EntryHeader.Bytes..]) : -1;
         var endBytes = LengthBytes + (header.HasLogins ? RevisionBytes : 0);

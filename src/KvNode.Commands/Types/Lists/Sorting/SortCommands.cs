@@ -28,7 +28,7 @@ internal static class SortCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
             KeyRules = new() { TargetWordFrom = 2 },
-            Reach = new() { NeedsAllKeys = ReadsOtherKeys },
+            Reach = new() { NeedsAllKeys = ReadsOtherKeys, Right = UnnamedRight.ReadAll },
             ShardRefusal = RefuseOtherSlots,
             Event = KeyEvent.Plain("sortstore", KeyEventKinds.List),
         },
@@ -41,7 +41,7 @@ internal static class SortCommands
             Acl = Categories,
             Cost = new() { LeavesItems = true, Work = Estimate },
             NeverRidesInBatch = true,
-            Reach = new() { NeedsAllKeys = ReadsOtherKeys },
+            Reach = new() { NeedsAllKeys = ReadsOtherKeys, Right = UnnamedRight.ReadAll },
             ShardRefusal = RefuseOtherSlots,
         },
     ];

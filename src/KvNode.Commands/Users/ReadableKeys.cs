@@ -1,0 +1,92 @@
+using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>The keys that the user of a running command may read, for a handler whose rights depend on stored state. A key counts if one of the
+/// selectors that have the command may read it.</summary>
+/// <remarks>Entries below cluster level 6 have no such checks, so there it has all keys.</remarks>
+internal sealed class ReadableKeys
+{
+    private static readonly ReadableKeys All = new(selectors: null, stepsPerKey: 0);
+
+    private readonly List<Selector>? _selectors;
+    private readonly int _stepsPerKey;
+
+    private ReadableKeys(List<Selector>? selectors, int stepsPerKey) => (_selectors, _stepsPerKey) = (selectors, stepsPerKey);
+
+    public static ReadableKeys Of(in ReadContext cx) => cx.Level < ClusterLevel.Sixth
+        ? All
+        : Of(cx.State, cx.User ?? Find(cx.State, cx.Db, ClientInfo.Behind(cx.Reply)?.User ?? User.DefaultName), cx.Args);
+
+    /// <summary>Takes the user from the log, so that all nodes decide alike.</summary>
+    public static ReadableKeys Of(in WriteContext cx)
+    {
+        if (cx.Level < ClusterLevel.Sixth)
+        {
+            return All;
+        }
+
+        if (cx.User is { } ofScript)
+        {
+            return Of(cx.State, ofScript, cx.Args);
+        }
+
+        return cx.State.FindSender?.Invoke() is { } name ? Of(cx.State, Find(cx.State, cx.Db, name), cx.Args) : All;
+    }
+
+    public static ReadableKeys Of(ClusterState state, Caller user, CommandArgs args)
+    {
+        var isKnown = state.Table.TryFindRow(args, out var command);
+        Invariant.Check(isKnown, "a command that runs has a row");
+        var rights = ((User)user).Rights;
+        var selectors = new List<Selector>();
+        foreach (var selector in rights.Selectors)
+        {
+            if (selector.Commands.Contains(command!, args))
+            {
+                selectors.Add(selector);
+            }
+        }
+
+        return selectors.Exists(static selector => selector.ReadsAllKeys) ? All : new ReadableKeys(selectors, rights.StepsPerKey);
+    }
+
+    /// <summary>Writes a handler's denial, and adds it to ACL LOG. Its object is the command, because the user may not learn the key.</summary>
+    /// <param name="error">Begins with NOPERM. A script's reply has no client, and its host logs the denial by that word.</param>
+    public static void Deny(ClusterState state, CommandArgs args, RespWriter reply, bool isWithinTransaction, ReadOnlySpan<byte> error)
+    {
+        reply.Error(error);
+        if (ClientInfo.Behind(reply) is { } client)
+        {
+            state.Users.Refusals.Add(Denial.Key, isWithinTransaction, Encoding.Latin1.GetString(args[0]), client.User, client);
+        }
+    }
+
+    public bool ContainsAll(List<byte[]> keys, WorkMeter meter) => keys.TrueForAll(key => Contains(key, meter));
+
+    public bool Contains(ReadOnlySpan<byte> key, WorkMeter meter)
+    {
+        if (_selectors is null)
+        {
+            return true;
+        }
+
+        meter.Visit((long)_stepsPerKey * key.Length, _stepsPerKey);
+        foreach (var selector in _selectors)
+        {
+            if (selector.Reads(key))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static User Find(ClusterState state, KeyspaceView view, string name) => state.Users.In(view).GetValueOrDefault(name) ?? User.Nobody;
+}

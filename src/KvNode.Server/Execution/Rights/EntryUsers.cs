@@ -1,0 +1,35 @@
+using System.Buffers;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>The users of the entry that is being applied. Few commands ask for theirs, so the trailer is decoded only then. Apply thread.</summary>
+internal sealed class EntryUsers
+{
+    private readonly ArrayBufferWriter<byte> _changes = new();
+    private EntryHeader _header;
+    private LoggedUser[]? _users;
+    private int _command;
+
+    /// <summary>Users have changed since the entry's commands were admitted.</summary>
+    public bool AreStale { get; private set; }
+
+    /// <summary>The user of the present command, in an entry that <see cref="EntryHeader.HasLogins"/>.</summary>
+    public LoggedUser Current => (_users ??= BatchUsers.Decode(_changes.WrittenSpan, _header))[_command];
+
+    public void Begin(ReadOnlySpan<byte> payload, EntryHeader header, long storedRevision)
+    {
+        (_header, _users, _command) = (header, null, -1);
+        AreStale = header.HasLogins && BatchUsers.RevisionIn(payload) < storedRevision;
+        _changes.ResetWrittenCount();
+        if (header.HasLogins)
+        {
+            _changes.Write(BatchUsers.ChangesOf(payload, header));
+        }
+    }
+
+    /// <summary>The next command or transaction begins.</summary>
+    public void Advance() => _command++;
+
+    /// <returns>Null: a node has given the present command.</returns>
+    public string? FindSender() => _header.HasLogins && Current.Login != LoginState.Unchecked ? Current.Name : null;
+}
