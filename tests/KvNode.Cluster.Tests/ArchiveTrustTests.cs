@@ -65,6 +65,16 @@ public sealed class ArchiveTrustTests : IDisposable
     }
 
     [Fact]
+    public void AFormerLeaderWithADirectoryOfItsOwnIsNamedWithoutAWrite()
+    {
+        // The scrub's entries would move the index.
+        using var cluster = Start(2, new ClusterOptions { ArgumentsOf = index => ["--backup-to", _folder.Sub($"own{index}"), "--scrub-interval", "0"] });
+        var former = cluster.WaitForLeader();
+        _ = former.Process.LogWith("Archived a full backup");
+        WaitForError(cluster, cluster.SomeFollower(former), $"own{former.Index} does not have what the leader has archived");
+    }
+
+    [Fact]
     public void ANodeThatHasLostItsDiskSaysThatTheArchiveHasItsData()
     {
         using var cluster = Start(1, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });

@@ -17,8 +17,8 @@ internal sealed class ArchiveChecks(KeyedStore store, BackupAuditor auditor, Tar
     public void Ask() => Volatile.Write(ref _isAsked, 1);
 
     /// <param name="run">Null while the node does not lead, or has not found the archive's end.</param>
-    /// <param name="toldIndex">The archived index that a follower knows; 0 on the leader.</param>
-    public void Step(ulong term, SegmentRun? run, ulong toldIndex)
+    /// <param name="told">The status that a follower knows; null on the leader.</param>
+    public void Step(ulong term, SegmentRun? run, ArchiveStatus? told)
     {
         var seen = (Term: term, Key: store.KeyId);
         if (seen != _seen)
@@ -35,7 +35,7 @@ internal sealed class ArchiveChecks(KeyedStore store, BackupAuditor auditor, Tar
 
         if (run is null)
         {
-            target.StepAsFollower(toldIndex);
+            target.StepAsFollower(told);
             return;
         }
 

@@ -15,15 +15,18 @@ internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, strin
     private volatile string? _ofPredecessor;
     private (SegmentRun? Run, long AtMs, TimeSpan Pause)? _looked;
 
-    // The leader's index at the first look that failed.
-    private ulong _missedIndex;
+    // The leader's status at the first look that failed.
+    private ArchiveStatus? _missed;
+
+    // The time of a follower's first look under this leader, and the time that the leader had told at its last look.
+    private (long SinceMs, long UntilMs)? _followed;
     private bool _hasJudgedDisk;
 
     /// <summary>Null while all is well.</summary>
     public string? Problem => _ofMount ?? _ofFollower ?? _ofPredecessor;
 
     /// <summary>The leader or the key has changed, so the next step looks at once.</summary>
-    public void Forget() => (_looked, _ofFollower, _missedIndex) = (null, null, 0);
+    public void Forget() => (_looked, _ofFollower, _missed, _followed) = (null, null, null, null);
 
     public void StepAsLeader(SegmentRun run)
     {
@@ -48,19 +51,23 @@ internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, strin
     }
 
     /// <summary>Finds out whether this node could go on where the leader is.</summary>
-    /// <param name="archived">The index that the leader has told.</param>
-    public void StepAsFollower(ulong archived)
+    /// <remarks>The first look after an election proves nothing. A former leader still knows its own status, which a directory of its own satisfies,
+    /// and the index may stay the same until somebody writes. But the leader moves the archive's time at each upload, also without a write.
+    /// So the follower looks after each upload, until it has found a time that only the new leader can have written.</remarks>
+    /// <param name="told">The leader's status; null: none is known.</param>
+    public void StepAsFollower(ArchiveStatus? told)
     {
         _ofPredecessor = null;
-        if (archived == 0 || !IsDue(run: null))
+        if (told is not { Index: > 0 } || told.UntilMs == _followed?.UntilMs || !IsDue(run: null))
         {
             return;
         }
 
+        var expected = _missed ?? told;
         string? problem;
         try
         {
-            problem = FollowerProblem(_missedIndex > 0 ? Math.Min(_missedIndex, archived) : archived);
+            problem = FollowerProblem(Math.Min(expected.Index, told.Index), Math.Min(expected.UntilMs, told.UntilMs));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
@@ -68,20 +75,25 @@ internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, strin
         }
 
         // One failure may come from the cache of a file system, or from a change of leader.
-        _ofFollower = problem is not null && _missedIndex > 0 ? problem : null;
-        _missedIndex = problem is null ? 0 : _missedIndex > 0 ? _missedIndex : archived;
-        _looked = (null, source.TimeMs, problem is null ? ArchiveLimits.TargetCheckInterval : ArchiveLimits.Interval);
+        _ofFollower = _missed is null ? null : problem;
+        _missed = problem is null ? null : expected;
+        var sinceMs = _followed?.SinceMs ?? source.TimeMs;
+        var isShared = expected.UntilMs - sinceMs >= ArchiveLimits.Interval.TotalMilliseconds;
+        var pause = isShared ? ArchiveLimits.TargetCheckInterval : TimeSpan.Zero;
+        _followed = (sinceMs, told.UntilMs);
+        _looked = (null, source.TimeMs, problem is null ? pause : ArchiveLimits.Interval);
     }
 
     private bool IsDue(SegmentRun? run) => _looked is not var (lookedRun, atMs, pause) || lookedRun != run || source.HasPassed(atMs, pause);
 
-    private string? FollowerProblem(ulong archived)
+    private string? FollowerProblem(ulong archived, long untilMs)
     {
         var history = Histories.NewestOf(store, source.Cluster);
 
         // The leader notes the end only after a run of segments, which is long on a slow line.
         if (LogEnd.TryRead(store, history) is not { } end
-            || (end.Last.Index < archived && !History.ListSegments(store, history, end.Last.Index + 1).Any(segment => segment.Last >= archived)))
+            || ((end.Last.Index < archived || end.UntilMs < untilMs)
+                && !History.ListSegments(store, history, end.Last.Index + 1).Any(segment => segment.Last >= archived && segment.UntilMs >= untilMs)))
         {
             return $"{store.Location} does not have what the leader has archived. All nodes need the same --backup-to, and a directory must be one that they share";
         }

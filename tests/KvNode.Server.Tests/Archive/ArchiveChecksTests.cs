@@ -164,6 +164,47 @@ public sealed class ArchiveChecksTests : IDisposable
     }
 
     [Fact]
+    public void AFollowerTellsACopyFromTheArchiveWhileNobodyWrites()
+    {
+        var leader = Member();
+        _ = Fill(leader);
+        using var copy = new ModelStore();
+        _store.Objects.ToList().ForEach(pair => copy.Objects[pair.Key] = pair.Value);
+        var (sharing, apart) = (Member(), Member(null, copy));
+        for (var upload = 0; upload < 3; upload++)
+        {
+            var told = Told(leader.Uploader.Run!.End.UntilMs);
+            sharing.Checks.Step(_node.Term, run: null, told);
+            apart.Checks.Step(_node.Term, run: null, told);
+            Assert.Null(sharing.Checks.Target.Problem);
+            leader.Work(afterMs: 5000);
+        }
+
+        Assert.Contains("the same --backup-to", apart.Checks.Target.Problem, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AnOlderEndOfADeposedLeaderIsNoProblem()
+    {
+        var (leader, follower) = (Member(), Member());
+        _ = Fill(leader);
+        var (name, earlier) = _store.Objects.Single(static pair => pair.Key.EndsWith("/end", StringComparison.Ordinal));
+        leader.Work(afterMs: 5000);
+        _store.Objects[name] = earlier;
+        Look();
+        _node.TimeMs += 5000;
+        Look();
+        leader.Work();
+        Look();
+
+        void Look()
+        {
+            follower.Checks.Step(_node.Term, run: null, Told(leader.Uploader.Run!.End.UntilMs));
+            Assert.Null(follower.Checks.Target.Problem);
+        }
+    }
+
+    [Fact]
     public void AFollowerTakesSegmentsWhoseEndIsNotNotedYet()
     {
         var leader = Member();
@@ -253,12 +294,14 @@ public sealed class ArchiveChecksTests : IDisposable
 
     private string? Follow(Jobs follower)
     {
-        follower.Checks.Step(_node.Term, run: null, (ulong)_node.Log.Count);
+        follower.Checks.Step(_node.Term, run: null, Told(untilMs: 1));
         Assert.Null(follower.Checks.Target.Problem);
         _node.TimeMs += 5000;
-        follower.Checks.Step(_node.Term, run: null, (ulong)_node.Log.Count);
+        follower.Checks.Step(_node.Term, run: null, Told(untilMs: 2));
         return follower.Checks.Target.Problem;
     }
+
+    private ArchiveStatus Told(long untilMs) => new(FullBackupMs: 0, (ulong)_node.Log.Count, untilMs, Error: null);
 
     private List<string> Names(string ending) => [.. _store.Objects.Keys.Where(name => name.EndsWith(ending, StringComparison.Ordinal))];
 
@@ -318,6 +361,6 @@ public sealed class ArchiveChecksTests : IDisposable
             Check();
         }
 
-        public void Check() => Checks.Step(Source.Term, Uploader.Run, toldIndex: 0);
+        public void Check() => Checks.Step(Source.Term, Uploader.Run, told: null);
     }
 }
