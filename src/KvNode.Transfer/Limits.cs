@@ -65,6 +65,9 @@ internal static class TransferLimits
     /// <summary>Single keys that <c>kvnode sync</c> reads anew at its source in one step.</summary>
     public const int SyncRepairKeys = 100;
 
+    /// <summary>A request of <c>--sync-http</c> waits so long for the jobs to follow its order.</summary>
+    public const int SyncOrderMilliseconds = 30_000;
+
     /// <summary>Keys that <c>kvnode compare</c> and a copy by SCAN ask for at a time.</summary>
     public const int ScanPageKeys = 250;
 

@@ -1,3 +1,4 @@
+using System.Net;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -85,6 +86,51 @@ public sealed class SourceTests
         {
             var count = client.Text("GET", "counter0");
             Until(() => client.Text("GET", "counter0") != count);
+        }
+    }
+
+    [Fact]
+    public async Task APauseAtAFollowerWaitsForTheLeaderAndNotForADeadMember()
+    {
+        _ = Tool.Require("redis-server");
+        using var redis = RedisProcess.TryStart()!;
+        using var target = RedisProcess.TryStart()!;
+        int[] ports = [Ports.Free(), Ports.Free(), Ports.Free()];
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { ArgumentsOf = index => ["--sync-http", $"127.0.0.1:{ports[index]}"] });
+        using var source = redis.Connect(Patience);
+        using var copy = target.Connect(Patience);
+        using var http = new HttpClient();
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.SomeFollower(leader);
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "CONFIG", "SET", "sync-pairs", $"127.0.0.1:{redis.Port} 127.0.0.1:{target.Port}").ToString());
+        _ = source.Call("INCR", "round");
+        for (var round = 1; round <= 3; round++)
+        {
+            if (round == 3)
+            {
+                cluster.Nodes.Single(node => node != leader && node != follower).Kill9();
+            }
+
+            await OrderAsync("resume");
+            Until(() => copy.Text("GET", "round") == $"\"{round}\"");
+            await OrderAsync("pause");
+            _ = source.Call("INCR", "round");
+            Until(() => source.Call("INFO", "replication").Text.Contains("connected_slaves:0", StringComparison.Ordinal));
+            Assert.Equal($"{round}", copy.Call("GET", "round").Text);
+        }
+
+        async Task OrderAsync(string order)
+        {
+            // The status is 500 while the cluster elects a leader.
+            var (status, deadline) = (HttpStatusCode.InternalServerError, DateTime.UtcNow + Patience);
+            while (status == HttpStatusCode.InternalServerError && DateTime.UtcNow < deadline)
+            {
+                var address = new Uri($"http://127.0.0.1:{ports[follower.Index]}/syncer/{order}?inputs=all");
+                using var answer = await http.PostAsync(address, content: null, TestContext.Current.CancellationToken);
+                status = answer.StatusCode;
+            }
+
+            Assert.Equal(HttpStatusCode.OK, status);
         }
     }
 

@@ -82,7 +82,7 @@ public sealed class SyncHttpTests : IDisposable
         Until("a");
         using (await SendAsync("POST", "/syncer/pause?inputs=all"))
         {
-            Assert.True(SpinWait.SpinUntil(() => source.Call("INFO", "replication").Text.Contains("connected_slaves:0", StringComparison.Ordinal), Patience));
+            Assert.True(SpinWait.SpinUntil(() => HasNoReplica(source), Patience));
         }
 
         Write("b");
@@ -108,6 +108,63 @@ public sealed class SyncHttpTests : IDisposable
         void Until(string key) => Assert.True(SpinWait.SpinUntil(() => target.Text("GET", key) == "\"1\"", Patience));
     }
 
+    [Theory]
+    [InlineData("POST", "/syncer/pause?inputs=all", false)]
+    [InlineData("POST", "/syncer/pause?inputs=all", true)]
+    [InlineData("DELETE", "/", false)]
+    public async Task NoWriteAfterAPauseIsCopied(string method, string path, bool isOwnSource)
+    {
+        using var source = _source.Connect(Patience);
+        using var target = isOwnSource ? _node.Connect(Patience) : _target.Connect(Patience);
+        if (isOwnSource)
+        {
+            Assert.Equal("+OK", target.Text("CONFIG", "SET", "sync-pairs", ""));
+            Assert.Equal("+OK", target.Text("REPLICAOF", "127.0.0.1", _source.Port));
+        }
+
+        _ = source.Call("INCR", "round");
+        for (var round = 1; round <= 3; round++)
+        {
+            await OrderAsync("POST", "/syncer/resume?inputs=all");
+            WaitUntil(() => target.Text("GET", "round") == $"\"{round}\"", "the copy does not go on");
+            await OrderAsync(method, path);
+            _ = source.Call("INCR", "round");
+            WaitUntil(() => HasNoReplica(source), "the copy does not end");
+            Assert.Equal($"{round}", target.Call("GET", "round").Text);
+        }
+    }
+
+    [Fact]
+    public async Task APauseWaitsForAWriteThatTheTargetHolds()
+    {
+        using var source = _source.Connect(Patience);
+        using var target = _target.Connect(Patience);
+        _ = source.Call("SET", "a", "1");
+        WaitUntil(() => target.Text("EXISTS", "a") == ":1", "nothing is copied");
+        Assert.Equal("+OK", target.Text("CLIENT", "PAUSE", 600_000, "WRITE"));
+        _ = source.Call("SET", "b", "1");
+        WaitUntil(() => target.Call("INFO", "clients").Text.Contains("blocked_clients:1", StringComparison.Ordinal), "the target holds no write");
+
+        var pausing = OrderAsync("POST", "/syncer/pause?inputs=all");
+        WaitUntil(() => HasNoReplica(source), "the job does not leave its source");
+        using var status = await SendAsync("GET", "/syncer/status");
+        Assert.Contains("\"State\":\"run\"", await status.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        Assert.False(pausing.IsCompleted);
+        Assert.Equal("+OK", target.Text("CLIENT", "UNPAUSE"));
+        await pausing;
+    }
+
+    [Fact]
+    public async Task ConcurrentOrdersForDifferentSourcesAllCount()
+    {
+        string[] sources = [.. Enumerable.Range(0, 6).Select(static _ => $"127.0.0.1:{Ports.Free()}")];
+        using var client = _node.Connect();
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", string.Join(';', sources.Select(source => $"{source} 127.0.0.1:{_target.Port}"))));
+        await Task.WhenAll(sources.Select(source => OrderAsync("POST", $"/syncer/pause?inputs={source}")));
+        using var status = await SendAsync("GET", "/syncer/status");
+        Assert.Equal(sources.Length, (await status.Content.ReadAsStringAsync()).AsSpan().Count("\"State\":\"pause\""));
+    }
+
     /// <summary>A page of another web site must not steer, and neither may a user without the right to change settings.</summary>
     [Fact]
     public async Task StrangersCannotSteer()
@@ -123,6 +180,16 @@ public sealed class SyncHttpTests : IDisposable
         }
 
         Assert.Contains("sync-orders, \"\"", client.Text("CONFIG", "GET", "sync-orders").Replace("\"sync-orders\"", "sync-orders", StringComparison.Ordinal), StringComparison.Ordinal);
+    }
+
+    private static void WaitUntil(Func<bool> happened, string otherwise) => Assert.True(SpinWait.SpinUntil(happened, Patience), otherwise);
+
+    private static bool HasNoReplica(RespClient source) => source.Call("INFO", "replication").Text.Contains("connected_slaves:0", StringComparison.Ordinal);
+
+    private async Task OrderAsync(string method, string target)
+    {
+        using var answer = await SendAsync(method, target);
+        Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
     }
 
     private async Task<HttpResponseMessage> SendAsync(string method, string target)

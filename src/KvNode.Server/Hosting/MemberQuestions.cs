@@ -16,6 +16,7 @@ using KvNode.Shards.Startup;
 using KvNode.Storage;
 #if !WITHOUT_TRANSFER
 using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.Sync;
 #endif
 
 namespace KvNode.Server.Hosting;
@@ -72,6 +73,7 @@ internal static class MemberQuestions
             new(UploadRequest.Question, argument => UploadRequest.Answer(archiver, argument)),
 #if !WITHOUT_TRANSFER
             new(MirrorCalls.Question, state.Feature<MirrorsFeature>().Calls.Answer),
+            new(SyncControl.Question, state.Feature<SyncFeature>().AnswerJob),
             new(MemberRoom.Question, state.Feature<MovesFeature>().AnswerRoom),
             new(MemberProgress.Question, _ => state.Feature<OverviewFeature>().AnswerProgress()),
             new(StartCheck.Question, _ => state.Feature<StartCheckFeature>().AnswerConfirmed()),

@@ -27,6 +27,9 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
 
     public SourceState State { get; } = new();
 
+    /// <summary>This node has still to end, replace or start its link.</summary>
+    public bool IsLinkPending => _links?.Pending().Count > 0;
+
     public InfoSection[] InfoSections => State.Current is { } source ? [new("Replication", (to, host) => WriteInfo(to, host, source))] : [];
 
     public void Attach(ClusterState state) => State.Attach(state);

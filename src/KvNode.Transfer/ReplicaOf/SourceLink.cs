@@ -148,7 +148,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     {
         // Everything that an earlier leader has stored is known here then.
         _ = _host.ReadBarrierAsync().AsTask().GetAwaiter().GetResult();
-        if (_state.Current is not { } source || _stopping.IsCancellationRequested)
+        if (_state.Current is not { } source || !IsWanted)
         {
             return;
         }

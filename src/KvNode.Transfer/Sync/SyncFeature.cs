@@ -15,6 +15,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
 
     private readonly FeatureSwitch _inUse = new();
     private LeaderJobs<WantedSync, SyncRun>? _runs;
+    private SyncControl? _control;
     private string _directory = "";
 
     public void Load(KeyspaceView view) => TakeSettings(ClusterSettings.In(view));
@@ -43,15 +44,26 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
 
     public void Open(string dataDirectory) => _directory = dataDirectory;
 
-    public void Start(IFeatureHost host, TimeProvider time) => _runs = new(
-        host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [],
-        sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text)), _inUse);
+    public void Start(IFeatureHost host, TimeProvider time)
+    {
+        _runs = new(
+            host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [],
+            sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text), run => IsStillWanted(host, sync.Source, run)), _inUse);
+        _control = new SyncControl(host, _runs, new SemaphoreSlim(1));
+    }
 
     public void Stop() => _runs?.Stop();
 
     public IEnumerable<Tie> TiesOf(IFeatureHost host, ICopyCheck check) => ClusterSettings.Of(host.Store).SyncPairs.Length == 0 ? [] : [new Tie(TieName)];
 
-    public Task AnswerAsync(IFeatureHost host, IHttpRequest request) => new SyncRoutes(host, _runs!.Find, request).AnswerAsync();
+    public Task AnswerAsync(IFeatureHost host, IHttpRequest request) => new SyncRoutes(host, _control!, request).AnswerAsync();
+
+    /// <summary>Answers <see cref="SyncControl.Question"/>.</summary>
+    public byte[] AnswerJob(ReadOnlySpan<byte> argument) => SyncControl.Answer(_control, argument);
+
+    /// <summary>A new leader may not have applied the pause that its predecessor has confirmed.</summary>
+    private static bool IsStillWanted(IFeatureHost host, string source, SyncRun run) =>
+        host.ReadBarrierAsync().AsTask().GetAwaiter().GetResult() && Wanted(ClusterSettings.Of(host.Store)).TryGetValue(source, out var sync) && run.IsFor(sync);
 
     private static Dictionary<string, WantedSync> Wanted(ClusterSettings settings)
     {

@@ -16,6 +16,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private readonly TargetAddresses _targets = new(options.Target);
     private volatile PsyncConnection? _connection;
     private volatile bool _isSourceKvNode;
+    private volatile bool _isInterrupted;
     private bool _hasWorked;
 
     // The source's stream has shown that it is a shard of KvNode, or was one.
@@ -71,7 +72,11 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     }
 
     /// <summary>Makes <see cref="Run"/> look whether it is to end. Any thread.</summary>
-    public void Interrupt() => _connection?.Dispose();
+    public void Interrupt()
+    {
+        _isInterrupted = true;
+        _connection?.Dispose();
+    }
 
     public static ISyncTarget OpenTarget(SyncOptions options, TargetAddresses addresses, SyncRefusals refusals, SyncProgress progress)
     {
@@ -120,9 +125,19 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         progress.FullSyncs += isFullSync ? 1 : 0;
         progress.PartialResyncs += isFullSync ? 0 : 1;
         using var timer = new Timer(NodeWork.Guard(_ => Acknowledge(connection)), state: null, 1000, 1000);
-        checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
-            : checkpoint! with { Id = id };
-        Follow(connection, target, checkpoint, isFullSync);
+        try
+        {
+            checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
+                : checkpoint! with { Id = id };
+            Follow(connection, target, checkpoint, isFullSync);
+        }
+        catch (Exception e) when (_isInterrupted && e is (IOException and not CheckpointLostException) or ObjectDisposedException or OperationCanceledException)
+        {
+            // A batch in flight would change the target after the sync has ended.
+            refusals.Mend = null;
+            target.Wait();
+            throw;
+        }
     }
 
     /// <returns>Null: a full sync is due.</returns>

@@ -22,11 +22,13 @@ internal sealed class SyncRun : ILeaderJob<WantedSync>
     private readonly SyncRefusals _refusals;
     private readonly Thread _thread;
     private readonly Action<string> _say;
+    private readonly Func<SyncRun, bool>? _isWanted;
 
     /// <param name="directory">For what does not fit into memory.</param>
-    public SyncRun(WantedSync sync, string directory, Action<string> say)
+    /// <param name="isWanted">Asked before each attempt, on the sync's thread. It may wait.</param>
+    public SyncRun(WantedSync sync, string directory, Action<string> say, Func<SyncRun, bool>? isWanted = null)
     {
-        (_sync, _say) = (sync, say);
+        (_sync, _say, _isWanted) = (sync, say, isWanted);
         var (pair, order) = (sync.Pair, sync.Order);
         var wanted = pair with { Flushes = pair.Flushes || order.Flushes };
         var options = SyncOptions.Of(wanted, ServerAddress.Parse(pair.Source), ServerAddress.Parse(pair.Target)!) with { Number = order.Copies };
@@ -77,6 +79,11 @@ internal sealed class SyncRun : ILeaderJob<WantedSync>
     {
         try
         {
+            if (_isWanted?.Invoke(this) == false)
+            {
+                return false;
+            }
+
             _job.Run();
             return true;
         }

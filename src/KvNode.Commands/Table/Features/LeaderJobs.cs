@@ -56,6 +56,16 @@ internal sealed class LeaderJobs<TOrder, TJob>
         }
     }
 
+    /// <summary>The names whose jobs are still to be ended, replaced or started.</summary>
+    public List<string> Pending()
+    {
+        lock (_lock)
+        {
+            var wanted = !_isStopped && _host.IsLeader ? _wanted() : [];
+            return [.. _jobs.Keys.Union(wanted.Keys, StringComparer.Ordinal).Where(name => !_jobs.TryGetValue(name, out var job) || MustEnd(name, job, wanted))];
+        }
+    }
+
     /// <summary>Stops all jobs for good.</summary>
     public void Stop()
     {
@@ -90,7 +100,7 @@ internal sealed class LeaderJobs<TOrder, TJob>
             var wanted = _host.IsLeader ? _wanted() : [];
             foreach (var (name, job) in _jobs.ToArray())
             {
-                if (_stopping.Contains(name) || !wanted.TryGetValue(name, out var order) || !job.IsFor(order))
+                if (MustEnd(name, job, wanted))
                 {
                     End(name, job);
                 }
@@ -105,6 +115,9 @@ internal sealed class LeaderJobs<TOrder, TJob>
             }
         }
     }
+
+    private bool MustEnd(string name, TJob job, Dictionary<string, TOrder> wanted) =>
+        _stopping.Contains(name) || !wanted.TryGetValue(name, out var order) || !job.IsFor(order);
 
     /// <summary>The next job of the name starts when this one has ended, which may take a few polls.</summary>
     private void End(string name, TJob job)

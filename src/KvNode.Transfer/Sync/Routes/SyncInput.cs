@@ -13,7 +13,9 @@ internal sealed record SyncInput(string Address, ServerAddress? Target, SyncOrde
     /// <summary>The progress of the cluster's own link; null for others, and where this node does not lead.</summary>
     public (Source Source, SourceProgress Progress)? Own { get; init; }
 
-    public string State => Order.IsPaused ? "pause" : Run?.Problem.Length > 0 ? "stop" : "run";
+    public string State => Order.IsPaused && !IsCopying ? "pause" : Run?.Problem.Length > 0 ? "stop" : "run";
+
+    private bool IsCopying => Run is { IsOver: false } || Own is { Progress.IsConnected: true };
 
     /// <summary>All that somebody can steer.</summary>
     public static List<SyncInput> All(ClusterSettings settings, Func<string, SyncRun?> findRun, SourceState source, bool isLeader)

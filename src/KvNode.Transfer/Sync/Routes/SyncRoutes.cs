@@ -9,8 +9,8 @@ namespace KvNode.Transfer.Sync.Routes;
 
 /// <summary>One request of the interface of <c>--sync-http</c>: redis-GunYu's, so that scripts and dashboards for it go on working.</summary>
 /// <remarks>Each order changes a setting of the cluster with CONFIG SET. So only users who may do that can steer, any node takes
-/// it, and the next leader does the same.</remarks>
-internal sealed class SyncRoutes(IFeatureHost host, Func<string, SyncRun?> findRun, IHttpRequest request)
+/// it, and the next leader does the same. The answer waits until the jobs follow the order.</remarks>
+internal sealed class SyncRoutes(IFeatureHost host, SyncControl control, IHttpRequest request)
 {
     private static readonly (string Method, string Path)[] Known =
     [
@@ -57,7 +57,7 @@ internal sealed class SyncRoutes(IFeatureHost host, Func<string, SyncRun?> findR
             _ = await host.ReadBarrierAsync();
             await SocketLoop.LeaveAsync();
             var settings = ClusterSettings.Of(host.Store);
-            var inputs = SyncInput.All(settings, findRun, host.State.Source, host.IsLeader);
+            var inputs = SyncInput.All(settings, control.Find, host.State.Source, host.IsLeader);
             await (path switch
             {
                 "/syncer/status" => request.AnswerAsync("application/json; charset=utf-8", SyncText.Status(inputs, host.IsLeader)),
@@ -67,14 +67,14 @@ internal sealed class SyncRoutes(IFeatureHost host, Func<string, SyncRun?> findR
 
                 // Nothing is kept for sources that nobody copies any more.
                 "/storage/gc" => Task.CompletedTask,
-                "/syncer/restart" or "/syncer/stop" => SaveAsync(settings.SyncOrders with { Restarts = settings.SyncOrders.Restarts + 1 }),
-                "/" => OrderAsync(settings.SyncOrders, inputs, static order => order with { IsPaused = true }),
-                _ => SteerAsync(path, settings.SyncOrders, inputs),
+                "/syncer/restart" or "/syncer/stop" => RestartAsync(inputs),
+                "/" => OrderAsync(inputs, static order => order with { IsPaused = true }),
+                _ => SteerAsync(path, inputs),
             });
         }
     }
 
-    private async Task SteerAsync(string path, SyncOrders orders, List<SyncInput> inputs)
+    private async Task SteerAsync(string path, List<SyncInput> inputs)
     {
         var names = request.Query("inputs").Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         var chosen = names is ["all"] ? inputs : inputs.FindAll(input => names.Contains(input.Address));
@@ -87,28 +87,86 @@ internal sealed class SyncRoutes(IFeatureHost host, Func<string, SyncRun?> findR
         switch (path)
         {
             case "/syncer/pause":
-                await OrderAsync(orders, chosen, static order => order with { IsPaused = true });
+                await OrderAsync(chosen, static order => order with { IsPaused = true });
                 break;
             case "/syncer/resume":
-                await OrderAsync(orders, chosen, static order => order with { IsPaused = false });
+                await OrderAsync(chosen, static order => order with { IsPaused = false });
                 break;
             case "/syncer/handover":
-                await HandOverAsync();
+                await HandOverAsync(chosen);
                 break;
             default:
-                await CopyAnewAsync(orders, chosen, flushes: request.Query("flushdb") == "yes");
+                await CopyAnewAsync(chosen, flushes: request.Query("flushdb") == "yes");
                 break;
         }
     }
 
-    private Task<bool> OrderAsync(SyncOrders orders, List<SyncInput> inputs, Func<SyncOrder, SyncOrder> change) =>
-        SaveAsync(orders with { Sources = orders.Sources.SetItems(inputs.Select(input => KeyValuePair.Create(input.Address, change(input.Order)))) });
+    private async Task OrderAsync(List<SyncInput> inputs, Func<SyncOrder, SyncOrder> change)
+    {
+        var saved = await SaveAsync(orders => orders with
+        {
+            Sources = orders.Sources.SetItems(inputs.Select(input => KeyValuePair.Create(input.Address, change(orders.Of(input.Address))))),
+        });
+        if (saved is null || !await ConfirmAsync(inputs))
+        {
+            return;
+        }
 
-    private Task<bool> SaveAsync(SyncOrders orders) =>
-        request.TryRunAsync("CONFIG", "SET", "sync-orders", orders.Text);
+        var present = ClusterSettings.Of(host.Store).SyncOrders;
+        if (inputs.Find(input => present.Of(input.Address) != saved.Of(input.Address)) is { } replaced)
+        {
+            await request.RefuseAsync(HttpStatusCode.Conflict, $"another request has replaced the order for {replaced.Address}");
+        }
+    }
+
+    private async Task RestartAsync(List<SyncInput> inputs)
+    {
+        if (await SaveAsync(static orders => orders with { Restarts = orders.Restarts + 1 }) is not null)
+        {
+            _ = await ConfirmAsync(inputs);
+        }
+    }
+
+    /// <returns>The stored orders; null after the error has been sent.</returns>
+    private async Task<SyncOrders?> SaveAsync(Func<SyncOrders, SyncOrders> change)
+    {
+        await control.Changing.WaitAsync();
+        try
+        {
+            if (!await host.ReadBarrierAsync())
+            {
+                await request.RefuseAsync(HttpStatusCode.InternalServerError, "CLUSTERDOWN the order is not stored, because no leader answers");
+                return null;
+            }
+
+            await SocketLoop.LeaveAsync();
+            var orders = change(ClusterSettings.Of(host.Store).SyncOrders);
+            return await request.TryRunAsync("CONFIG", "SET", "sync-orders", orders.Text) ? orders : null;
+        }
+        finally
+        {
+            _ = control.Changing.Release();
+        }
+    }
+
+    /// <returns>False after another answer than 200 has been sent.</returns>
+    private async Task<bool> ConfirmAsync(List<SyncInput> inputs)
+    {
+        switch (await control.WaitAsync(inputs.Select(static input => input.Address)))
+        {
+            case OrderOutcome.Pending:
+                await request.RefuseAsync(HttpStatusCode.GatewayTimeout, "the order stands, but a job may still copy: its source, its target or the leader does not answer");
+                return false;
+            case OrderOutcome.Unknown:
+                await request.AnswerAsync("text/plain", "the order stands, but the leader's release cannot confirm its effect\n"u8.ToArray(), HttpStatusCode.Accepted);
+                return false;
+            default:
+                return true;
+        }
+    }
 
     /// <summary>The cluster's own link replaces all its keys in any case.</summary>
-    private async Task CopyAnewAsync(SyncOrders orders, List<SyncInput> inputs, bool flushes)
+    private async Task CopyAnewAsync(List<SyncInput> inputs, bool flushes)
     {
         foreach (var input in inputs.Where(static input => input.Target is null))
         {
@@ -119,15 +177,15 @@ internal sealed class SyncRoutes(IFeatureHost host, Func<string, SyncRun?> findR
             }
         }
 
-        await OrderAsync(orders, inputs, order => new SyncOrder(IsPaused: false, order.Copies + 1, flushes));
+        await OrderAsync(inputs, order => new SyncOrder(IsPaused: false, order.Copies + 1, flushes));
     }
 
     /// <summary>Another node leads then, and goes on. There may be no other one.</summary>
-    private async Task HandOverAsync()
+    private async Task HandOverAsync(List<SyncInput> inputs)
     {
-        if (host.IsLeader && host.Members.Count() > 1)
+        if (host.IsLeader && host.Members.Count() > 1 && await request.TryRunAsync("RAFT", "TRANSFER"))
         {
-            _ = await request.TryRunAsync("RAFT", "TRANSFER");
+            _ = await ConfirmAsync(inputs);
         }
     }
 }
