@@ -23,6 +23,24 @@ internal static class ValueDump
         return true;
     }
 
+    /// <summary>Adds a payload to a command or a reply, as a bulk string. It is encoded in place, because a second copy may not fit into memory.</summary>
+    /// <exception cref="ReplyTooLargeException">The payload is longer than the writer may be. The writer may have a part of it.</exception>
+    public static void WriteBulk(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, IRdbCodec codec)
+    {
+        if (codec.RefusalOfLength(db, key, to.BytesMax) is not null)
+        {
+            throw new ReplyTooLargeException(to.BytesMax);
+        }
+
+        var start = to.Length;
+        codec.WritePayload(to, db, key, PayloadReader.Unknown);
+        RdbPayload.Close(to, start);
+        var end = to.Length;
+        to.BulkHeader(end - start);
+        to.MoveBack(end, start);
+        to.Raw("\r\n"u8);
+    }
+
     /// <summary>The error for a value that has no payload, or one that no Redis may get; null: there is none.</summary>
     public static string? RefusalOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.TryGetInfo(key, out var info) ? RefusalOf(db, key, info.Kind) : null;
 

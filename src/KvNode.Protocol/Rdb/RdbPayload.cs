@@ -45,11 +45,12 @@ internal static class RdbPayload
     public static bool IsNewerThanRedis7(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadUInt16LittleEndian(payload[^FooterBytes..]) > Redis7Version;
 
     /// <summary>Adds version and checksum to a type and its value.</summary>
-    public static void Close(RespWriter payload)
+    /// <param name="start">The position of the type in the writer.</param>
+    public static void Close(RespWriter payload, int start = 0)
     {
         var checksum = new Crc64(Jones);
-        checksum.Append(payload.Written);
-        Close(payload, checksum, payload.Length == 0 ? default : payload.Written[0]);
+        checksum.Append(payload.Written[start..]);
+        Close(payload, checksum, payload.Length == start ? default : payload.Written[start]);
     }
 
     /// <summary>The same for a payload that is written in pieces.</summary>

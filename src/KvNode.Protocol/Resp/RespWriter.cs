@@ -57,6 +57,9 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
 
     public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
 
+    /// <summary><see cref="Written"/> for an asynchronous send. The writer must not change until that send has ended.</summary>
+    public ReadOnlyMemory<byte> WrittenMemory => _buffer.AsMemory(0, _length);
+
     private int PresentBytesMax => _writeAt < 0 ? BytesMax : Math.Min(BytesMax, WriteBytesMax);
 
     /// <summary>Forgets what was gathered.</summary>

@@ -98,6 +98,8 @@ internal sealed class NodeControl(
 
     public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => OwnReply.ToAsync(proposer, writes);
 
+    public int OutgoingBytesMax => proposer.ReplyBytesMax;
+
     public MemoryBound WriteMemory => new(engine.WriteMemory.MiB);
 
     public StoreReadView OpenPresentView()

@@ -134,7 +134,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
     /// <returns>The reason why not all were confirmed; null: they were.</returns>
     private async ValueTask<string?> SendAsync(MoveConnection connection, SlotBatch batch, Func<RespWriter, IEnumerable<bool>> messages)
     {
-        using var writer = new RespWriter();
+        using var writer = KeyMessages.NewWriter(cx.Node, chunkBytes);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_canceled.Token);
         var transfer = new MoveTransfer(connection.Client, chunkBytes, stop);
         _transfer = transfer;

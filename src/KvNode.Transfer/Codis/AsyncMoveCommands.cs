@@ -1,7 +1,5 @@
 using System.Text;
-using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
@@ -144,20 +142,25 @@ internal static class AsyncMoveCommands
 
         using var view = cx.Node.OpenView();
         view.Database = cx.Client.Database;
-        using var messages = new RespWriter { BytesMax = cx.Reply.BytesMax };
-        var count = 0;
-        foreach (var key in SlotIndex.WithTags(view, cx.Args.AsSpan(3), withTags))
+        var (start, count) = (cx.Reply.Length, 0);
+        try
         {
-            if (view.TryGetInfo(key, out var info) && DataType.Of(info.Kind).Rdb is null)
+            foreach (var key in SlotIndex.WithTags(view, cx.Args.AsSpan(3), withTags))
             {
-                cx.Reply.Error(Encoding.ASCII.GetBytes(ValueDump.RefusalOf(view, key)!));
-                return;
+                count += KeyMessages.Write(cx.Reply, view, key, view.ClockMs, size).Count();
             }
 
-            count += KeyMessages.Write(messages, view, key, view.ClockMs, size).Count();
+            cx.Reply.InsertArrayHeader(start, count);
         }
-
-        cx.Reply.ArrayHeader(count);
-        cx.Reply.Raw(messages.Written);
+        catch (NoPayloadException e)
+        {
+            cx.Reply.Truncate(start);
+            cx.Reply.Error(Encoding.Latin1.GetBytes(e.Message));
+        }
+        catch
+        {
+            cx.Reply.Truncate(start);
+            throw;
+        }
     }
 }

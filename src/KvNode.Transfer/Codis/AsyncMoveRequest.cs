@@ -34,10 +34,13 @@ internal sealed class AsyncMoveRequest
         }
 
         timeout = OrDefault(timeout, TimeoutDefault);
+
+        // A piece is in memory twice, and its last element goes beyond this size.
+        bytes = Math.Min(OrDefault(bytes, BytesDefault), cx.Node.OutgoingBytesMax / 4);
         return new AsyncMoveRequest
         {
             Target = new MoveTarget(MoveAddress.NameOf(cx.Args[1]), port, timeout),
-            Size = new PieceSize(OrDefault(words, WordsDefault), OrDefault(bytes, BytesDefault), timeout),
+            Size = new PieceSize(OrDefault(words, WordsDefault), bytes, timeout),
             Slots = slots,
             Keys = Math.Min(OrDefault(keys, KeysDefault), TransferLimits.SlotKeysMax),
         };

@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Keys;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -17,8 +19,17 @@ internal readonly record struct PieceSize(int Words, int Bytes, int TimeoutMs);
 internal static class KeyMessages
 {
     private const int UnfinishedTimeouts = 3;
+    private const int ShownKeyBytesMax = 128;
+
+    // The rest of a command after its last value: an option, and the header that counts its words.
+    private const int TailBytes = 64;
 
     private static ReadOnlySpan<byte> Command => "SLOTSRESTORE-ASYNC"u8;
+
+    /// <summary>A writer for commands that carry values. It does not outgrow the node's memory.</summary>
+    /// <param name="earlierBytes">Room for the shorter values that may come before a long one.</param>
+    public static RespWriter NewWriter(IFeatureHost node, int earlierBytes = 0) =>
+        new() { BytesMax = Math.Min(node.OutgoingBytesMax, ProtocolLimits.ReplyBytesMax) + earlierBytes };
 
     /// <summary>Writes the messages for one key, one at each step. The caller takes them out of the writer as it likes.</summary>
     /// <returns>Nothing for a key that is not there.</returns>
@@ -88,8 +99,11 @@ internal static class KeyMessages
     {
         WriteHead(target, "string"u8, key, 2);
         target.Bulk(left);
-        _ = view.TryGet(key, out var value, out _);
-        target.Bulk(value);
+        WriteWhole(target, key, () =>
+        {
+            _ = view.TryGet(key, out var value, out _);
+            target.Bulk(value);
+        });
     }
 
     private static void WriteObject(RespWriter target, KeyspaceView view, byte[] key, ValueKind kind, long left)
@@ -101,8 +115,24 @@ internal static class KeyMessages
 
     private static void WritePayload(RespWriter target, KeyspaceView view, byte[] key, ValueKind kind)
     {
-        using var payload = new RespWriter();
-        target.Bulk(ValueDump.TryWrite(payload, view, key, kind) ? payload.Written : throw new NoPayloadException(ValueDump.RefusalOf(view, key, kind)!));
+        var codec = DataType.Of(kind).Rdb ?? throw new NoPayloadException(ValueDump.RefusalOf(view, key, kind)!);
+        WriteWhole(target, key, () => ValueDump.WriteBulk(target, view, key, codec));
+    }
+
+    /// <summary>Writes a value that the protocol cannot cut into pieces, or refuses its key.</summary>
+    private static void WriteWhole(RespWriter target, byte[] key, Action write)
+    {
+        try
+        {
+            write();
+            _ = target.TryExtend(TailBytes, out _);
+            target.Truncate(target.Length - TailBytes);
+        }
+        catch (ReplyTooLargeException)
+        {
+            var name = MoveAddress.NameOf(key[..Math.Min(key.Length, ShownKeyBytesMax)]);
+            throw new NoPayloadException($"ERR the value of '{name}' is too long to move: this node sends at most {target.BytesMax} bytes in one command. 'kvnode sync' copies it");
+        }
     }
 
     private static bool IsSmall(KeyspaceView view, byte[] key, PlainType type, PieceSize size)
@@ -176,7 +206,7 @@ internal static class KeyMessages
     }
 }
 
-/// <summary>A key cannot move, because its type has no payloads. The message is the error for the client, and names the type.</summary>
+/// <summary>A key cannot move, because its type has no payloads, or its value is too long. The message is the error for the client.</summary>
 internal sealed class NoPayloadException(string message) : Exception(message);
 
 /// <summary>How long keys live that move between servers.</summary>

@@ -257,34 +257,37 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         }
     }
 
-    private ValueTask<string?> SendAsync(MoveConnection connection, byte[] key, bool replaces, CancellationToken stop = default)
+    private async ValueTask<string?> SendAsync(MoveConnection connection, byte[] key, bool replaces, CancellationToken stop = default)
     {
-        var command = new RespWriter();
-        using (var view = cx.Node.OpenView())
+        using var command = KeyMessages.NewWriter(cx.Node);
+        command.ArrayHeader(replaces ? 5 : 4);
+        command.Bulk("RESTORE"u8);
+        try
         {
+            using var view = cx.Node.OpenView();
             view.Database = cx.Client.Database;
             if (ValueDump.RefusalOf(view, key) is { } refusal)
             {
-                return new(refusal);
+                return refusal;
             }
 
-            using var payload = new RespWriter();
-            if (!KeyMessages.TryWritePayload(payload, view, key, view.ClockMs))
+            if (!KeyMessages.TryWritePayload(command, view, key, view.ClockMs))
             {
-                return default;
-            }
-
-            _hasCopy = true;
-            command.ArrayHeader(replaces ? 5 : 4);
-            command.Bulk("RESTORE"u8);
-            command.Raw(payload.Written);
-            if (replaces)
-            {
-                command.Bulk("REPLACE"u8);
+                return null;
             }
         }
+        catch (NoPayloadException e)
+        {
+            return e.Message;
+        }
 
-        return AskAsync(connection, [command], stop);
+        if (replaces)
+        {
+            command.Bulk("REPLACE"u8);
+        }
+
+        _hasCopy = true;
+        return await AskAsync(connection, [command], stop);
     }
 
     private RespWriter[] Greeting()
@@ -314,7 +317,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
                 using (command)
                 {
                     using var soon = Soon(stop);
-                    await connection.Client.SendAsync(command.Written.ToArray(), soon.Token);
+                    await connection.Client.SendAsync(command.WrittenMemory, soon.Token);
                 }
             }
 

@@ -110,7 +110,7 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
     private async ValueTask FlushAsync(RespWriter writer)
     {
         SentBytes += writer.Length;
-        var sending = connection.SendAsync(writer.Written.ToArray(), stop.Token);
+        var sending = connection.SendAsync(writer.WrittenMemory, stop.Token);
         if (!sending.IsCompletedSuccessfully)
         {
             await sending;

@@ -77,14 +77,14 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
     /// <returns>The error, or null.</returns>
     private async ValueTask<string?> SendAsync(MoveConnection connection, SlotBatch batch, List<byte[]> keys)
     {
-        using var writer = new RespWriter();
+        using var writer = KeyMessages.NewWriter(cx.Node, TransferLimits.MoveCommandBytes);
         var asked = WriteGreeting(writer, connection);
         for (var next = 0; next < keys.Count;)
         {
             // The payload of a long string takes seconds to make, and the batch must stay held meanwhile.
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
-            (next, var bytes) = await batch.HoldWhileAsync(Task.Run(() => (WriteKeys(writer, asked, keys, next), writer.Written.ToArray())), stop);
-            if (asked.Count > 0 && await ExchangeAsync(connection, batch, bytes, asked) is { } error)
+            next = await batch.HoldWhileAsync(Task.Run(() => WriteKeys(writer, asked, keys, next)), stop);
+            if (asked.Count > 0 && await ExchangeAsync(connection, batch, writer.WrittenMemory, asked) is { } error)
             {
                 return error;
             }
@@ -105,7 +105,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
             writer.Command("DEL"u8, key);
         }
 
-        return await ExchangeAsync(connection, batch, writer.Written.ToArray(), [.. keys.Select(static _ => "deletion")]);
+        return await ExchangeAsync(connection, batch, writer.WrittenMemory, [.. keys.Select(static _ => "deletion")]);
     }
 
     private List<string> WriteGreeting(RespWriter writer, MoveConnection connection)
@@ -131,33 +131,34 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
     /// <returns>The first key that it has not.</returns>
     private int WriteKeys(RespWriter writer, List<string> asked, List<byte[]> keys, int next)
     {
-        using var payloads = new RespWriter();
+        var start = writer.Length;
         using var view = cx.Node.OpenView();
         view.Database = _database;
         var count = 0;
-        while (next < keys.Count && count < TransferLimits.MoveCommandKeysMax && payloads.Length < TransferLimits.MoveCommandBytes)
+        while (next < keys.Count && count < TransferLimits.MoveCommandKeysMax && writer.Length - start < TransferLimits.MoveCommandBytes)
         {
-            count += KeyMessages.TryWritePayload(payloads, view, keys[next++], view.ClockMs) ? 1 : 0;
+            count += KeyMessages.TryWritePayload(writer, view, keys[next++], view.ClockMs) ? 1 : 0;
         }
 
         if (count > 0)
         {
+            var end = writer.Length;
             writer.ArrayHeader(1 + (3 * count));
             writer.Bulk("SLOTSRESTORE"u8);
-            writer.Raw(payloads.Written);
+            writer.MoveBack(end, start);
             asked.Add("migration");
         }
 
         return next;
     }
 
-    private async ValueTask<string?> ExchangeAsync(MoveConnection connection, SlotBatch batch, byte[] bytes, List<string> asked)
+    private async ValueTask<string?> ExchangeAsync(MoveConnection connection, SlotBatch batch, ReadOnlyMemory<byte> bytes, List<string> asked)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
         return await batch.HoldWhileAsync(Task.Run(() => ExchangeAsync(connection, bytes, asked, stop.Token)), stop);
     }
 
-    private async Task<string?> ExchangeAsync(MoveConnection connection, byte[] bytes, List<string> asked, CancellationToken stop)
+    private async Task<string?> ExchangeAsync(MoveConnection connection, ReadOnlyMemory<byte> bytes, List<string> asked, CancellationToken stop)
     {
         using var soon = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var (step, answered) = (Writing, 0);
@@ -166,7 +167,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
             for (var at = 0; at < bytes.Length; at += PieceBytes)
             {
                 soon.CancelAfter(target.TimeoutMs);
-                await connection.Client.SendAsync(bytes.AsMemory(at, Math.Min(PieceBytes, bytes.Length - at)), soon.Token);
+                await connection.Client.SendAsync(bytes.Slice(at, Math.Min(PieceBytes, bytes.Length - at)), soon.Token);
             }
 
             step = Reading;

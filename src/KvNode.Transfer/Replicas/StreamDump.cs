@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -68,10 +69,17 @@ internal static class StreamDump
             return;
         }
 
-        using var payload = new RespWriter { BytesMax = reply.BytesMax };
-        _ = ValueDump.TryWrite(payload, view, key, info.Kind);
-        reply.ArrayHeader(2);
-        reply.Bulk(payload.Written);
-        reply.Integer(view.ClockOffset.ToWall(info.ExpireAtMs));
+        var start = reply.Length;
+        try
+        {
+            reply.ArrayHeader(2);
+            ValueDump.WriteBulk(reply, view, key, DataType.Of(info.Kind).Rdb!);
+            reply.Integer(view.ClockOffset.ToWall(info.ExpireAtMs));
+        }
+        catch (ReplyTooLargeException e)
+        {
+            reply.Truncate(start);
+            reply.Error(Encoding.ASCII.GetBytes($"ERR the value is too long for --client-output-buffer: {e.Message}"));
+        }
     }
 }

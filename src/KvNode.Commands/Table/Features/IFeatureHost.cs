@@ -37,6 +37,9 @@ internal interface IFeatureHost
     /// <summary>The longest value that this node stores.</summary>
     int ValueBytesMax { get; }
 
+    /// <summary>This node has memory for one command of this length to another server. A stored value can be far longer.</summary>
+    int OutgoingBytesMax => int.MaxValue;
+
     /// <summary>The bound that the next entry will carry, as far as this node knows.</summary>
     MemoryBound WriteMemory => default;
 
