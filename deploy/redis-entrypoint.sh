@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The entry point of the image with the tag -redis. As Redis's, it starts as root, prepares /data, and runs the server without root.
+# The entry point of the image with the tag -redis. As Redis's, it starts as root, prepares /data and the working directory, and runs the server without root.
 # SKIP_DROP_PRIVS=1 keeps root, and SKIP_FIX_PERMS=1 changes no file.
 set -euo pipefail
 shopt -s dotglob nullglob
@@ -13,6 +13,7 @@ is_of_server() {
         *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position | compact) ;;
         dump.kvnode* | config-applied | redis-loaded | redis-owner | unused-revision | log-dir | archive-target | move.reserve | store.reserve) ;;
         replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
+        held | empty-revision | files-lost.member | port) ;;
         *) return 1 ;;
     esac
 }
@@ -24,24 +25,25 @@ give() {
 
 may_use() { [ -z "$("${as_owner[@]}" find "$1" ! -type l \( ! -readable -o ! -writable \) -print -quit 2>&1)" ]; }
 
-# As in Redis's image, nothing changes in a directory that another program uses too.
+# fix_data directory: as in Redis's image, nothing changes in a directory that another program uses too. Any other one becomes $data.
 fix_data() {
     local path entries=()
-    for path in /data/*; do
+    for path in "${1%/}"/*; do
         if is_of_server "${path##*/}"; then
             entries+=("$path")
-        elif [[ $path != @(/data/lost+found|*.conf|*.acl) ]]; then
-            say "'$path' is not a file of Redis or KvNode, so the owners in /data stay as they are"
+        elif [[ $path != @(*/lost+found|*.conf|*.acl) ]]; then
+            say "'$path' is not a file of Redis or KvNode, so the owners in $1 stay as they are"
             return
         fi
     done
-    "${as_owner[@]}" test -r /data -a -w /data -a -x /data || give /data
+    data=$1
+    "${as_owner[@]}" test -r "$1" -a -w "$1" -a -x "$1" || give "$1"
     for path in "${entries[@]}"; do
         may_use "$path" || give "$path" --recursive
     done
 }
 
-# The same rule holds for the configuration file. In /data, the server's own files are no reason to leave it.
+# The same rule holds for the configuration file. In a data directory, the server's own files are no reason to leave it.
 fix_config() {
     local folder others
     if [ ! -f "$1" ] || "${as_owner[@]}" test -r "$1"; then
@@ -49,7 +51,7 @@ fix_config() {
     fi
     folder=$(dirname "$(realpath --no-symlinks "$1")")
     others=("$folder"/*)
-    if [[ ${#others[@]} != 1 && $folder != /data ]]; then
+    if [[ ${#others[@]} != 1 && $folder != /data && $folder != "$data" ]]; then
         say "'$folder' has other files, so the owner of '$1' stays as it is"
         return
     fi
@@ -59,7 +61,7 @@ fix_config() {
 
 # A volume keeps its owner, so that the image that has made it can use it again. One of root goes to the user redis.
 drop_root() {
-    local owner as_owner
+    local owner as_owner data=/data
     owner=$(stat --format %u:%g /data)
     [[ $owner != 0:* ]] || owner=999:999
     # The entry point of Redis leaves the group root on a bind mount.
@@ -70,7 +72,8 @@ drop_root() {
         return
     fi
     if [ -z "${SKIP_FIX_PERMS-}" ]; then
-        fix_data
+        fix_data /data
+        [ "$PWD" -ef /data ] || fix_data "$PWD"
         [[ ${1##*/} == kvnode ]] || fix_config "${2-}"
     fi
     HOME=/data exec "${as_owner[@]}" $next "$@"
