@@ -34,5 +34,6 @@ RUN useradd --system --uid 4920 --home-dir /data kvnode && chown kvnode:kvnode /
 USER 4920
 VOLUME /data
 # Every flag is a variable. Other machines are served once there is a password: KVNODE_REQUIREPASS.
-ENV KVNODE_ADDR=0.0.0.0:4920 KVNODE_HTTP=0.0.0.0:7379 KVNODE_DATA=/data
+# The star is IPv4 and IPv6, as an empty host is. By it the entry point tells these defaults from a user's own ":4920".
+ENV KVNODE_ADDR=*:4920 KVNODE_HTTP=*:7379 KVNODE_DATA=/data
 EXPOSE 4920 6379 7379

@@ -1,14 +1,21 @@
 #!/usr/bin/env bash
 # The entry point of the image, which also has it under the names redis-server and valkey-server. It takes the commands that Redis's image takes.
 set -euo pipefail
-image_addr=0.0.0.0:4920
+
+# is_default name: the variable has the image's value. A container that is recreated from an earlier image may keep that one's 0.0.0.0.
+is_default() {
+    case $1=${!1-} in
+        KVNODE_ADDR=\*:4920 | KVNODE_ADDR=0.0.0.0:4920 | KVNODE_HTTP=\*:7379 | KVNODE_HTTP=0.0.0.0:7379 | KVNODE_DATA=/data) ;;
+        *) return 1 ;;
+    esac
+}
 
 # The image's own variables must not win over a redis.conf, or open a port that Redis does not have.
 as_redis() {
-    [ "${KVNODE_ADDR-}" != $image_addr ] || unset KVNODE_ADDR
-    [ "${KVNODE_HTTP-}" != 0.0.0.0:7379 ] || unset KVNODE_HTTP
+    ! is_default KVNODE_ADDR || unset KVNODE_ADDR
+    ! is_default KVNODE_HTTP || unset KVNODE_HTTP
     if [ -z "${KVNODE_CONFIG-}" ]; then
-        [ "${KVNODE_DATA-}" != /data ] || unset KVNODE_DATA
+        ! is_default KVNODE_DATA || unset KVNODE_DATA
         KVNODE_CONFIG=$(dirname "$(readlink -f "$0")")/redis-defaults.conf
         export KVNODE_CONFIG
     fi
@@ -36,19 +43,19 @@ kinds_of() {
 
 has_own_variable() {
     for name in "${!KVNODE_@}"; do
-        case $name=${!name} in *= | KVNODE_ADDR=$image_addr | KVNODE_HTTP=0.0.0.0:7379 | KVNODE_DATA=/data) ;; *) return 0 ;; esac
+        [ -z "${!name}" ] || is_default "$name" || return 0
     done
     return 1
 }
 
 # A line that may be meant for either image gets both ports, and keeps the protected mode.
 take_flags() {
-    [ "${KVNODE_ADDR-}" = $image_addr ] || return 0
+    is_default KVNODE_ADDR || return 0
     kinds=$(kinds_of "$@")
     if [[ $kinds == *redis* && $kinds != *kvnode* ]] && ! has_own_variable; then
         as_redis "$@"
     elif [[ $kinds == *redis* || ($kinds == *both* && $kinds != *kvnode*) ]]; then
-        KVNODE_ADDR=$image_addr,0.0.0.0:6379
+        KVNODE_ADDR+=,${KVNODE_ADDR%:*}:6379
     fi
 }
 

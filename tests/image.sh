@@ -90,6 +90,14 @@ start_node
 expect "a node that serves" healthy "$(health)"
 stop_node
 
+# The image's own host, at the port of the test.
+address=$(buildah inspect --type image --format '{{range .Docker.Config.Env}}{{println .}}{{end}}' kvnode | grep '^KVNODE_ADDR=')
+start_node env "${address%:*}:$port" docker-entrypoint.sh
+if grep -qs ' lo$' /proc/net/if_inet6; then
+    expect "a client on IPv6" PONG "$(redis-cli -h ::1 -p "$port" --no-auth-warning -a password PING)"
+fi
+stop_node
+
 start_node valkey-server --bind 127.0.0.1 --port "$port" --maxmemory 64mb
 expect "the command of Valkey's image" "maxmemory 67108864" "$(output_of valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
 expect "a node with flags" healthy "$(health)"
@@ -116,6 +124,16 @@ inside sh -c 'rm /data/other.db && chown 0 /data/LOCK /etc/mine/redis.conf'
 expect "SKIP_FIX_PERMS" "77 0" "$(inside env SKIP_FIX_PERMS=1 docker-entrypoint.sh 2>/dev/null || echo $?) $(output_of stat --format %u /data/LOCK)"
 start_node env SKIP_DROP_PRIVS=1 docker-entrypoint.sh /etc/mine/redis.conf
 expect "SKIP_DROP_PRIVS" "0 0" "$(output_of stat --format %u /etc/mine/redis.conf /data/LOCK | xargs)"
+stop_node
+
+inside sh -c 'touch /data/held && chown -R 0:0 /data'
+start_node
+expect "a member's volume that root has restored" "999 999" "$(output_of stat --format %u /data/held /data/wal | xargs)"
+stop_node
+
+inside mkdir /volume
+start_node env --chdir /volume docker-entrypoint.sh
+expect "a new volume as the working directory" "999 999" "$(output_of stat --format %u /volume /volume/lmdb | xargs)"
 stop_node
 
 if [ -n "$archive" ]; then

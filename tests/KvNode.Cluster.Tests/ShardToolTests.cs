@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -17,7 +16,7 @@ public sealed class ShardToolTests : IDisposable
     [Fact]
     public void RedisCliFollowsAndChecksShardsOnIPv6()
     {
-        Assert.SkipUnless(HasIPv6Loopback(), "this machine has no ::1");
+        Assert.SkipUnless(Ports.HasIPv6Loopback(), "this machine has no ::1");
         using NodeProcess first = StartOnIPv6("a"), second = StartOnIPv6("b");
         using RespClient a = first.Connect(), b = second.Connect();
         Assert.Equal(("+OK", ":0"), (a.Text("SET", "foo", "moved"), b.Text("DEL", "none")));
@@ -93,20 +92,6 @@ public sealed class ShardToolTests : IDisposable
         Assert.Equal(before, Contents());
 
         string[] Contents() => [.. Directory.GetFiles(all).Order(StringComparer.Ordinal).Select(static file => Convert.ToHexString(File.ReadAllBytes(file)))];
-    }
-
-    private static bool HasIPv6Loopback()
-    {
-        try
-        {
-            using var listener = new TcpListener(IPAddress.IPv6Loopback, 0);
-            listener.Start();
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 
     private NodeProcess StartOnIPv6(string name) =>

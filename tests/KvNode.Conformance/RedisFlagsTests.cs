@@ -37,21 +37,24 @@ public sealed class RedisFlagsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("", "0.0.0.0:4920 0.0.0.0:7379 /data | ")]
-    [InlineData("--requirepass x --join=a:1", "0.0.0.0:4920 0.0.0.0:7379 /data | --requirepass x --join=a:1")]
-    [InlineData("--requirepass x", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --requirepass x")]
-    [InlineData("sync a b --flush", "0.0.0.0:4920 0.0.0.0:7379 /data | sync a b --flush")]
+    [InlineData("", "*:4920 *:7379 /data | ")]
+    [InlineData("--requirepass x --join=a:1", "*:4920 *:7379 /data | --requirepass x --join=a:1")]
+    [InlineData("--requirepass x", "*:4920,*:6379 *:7379 /data | --requirepass x")]
+    [InlineData("sync a b --flush", "*:4920 *:7379 /data | sync a b --flush")]
     [InlineData("--appendonly yes --timeout 1", "redis-defaults.conf | redis-server --appendonly yes --timeout 1")]
-    [InlineData("--appendonly yes --memory 1gb", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --appendonly yes --memory 1gb")]
+    [InlineData("--appendonly yes --memory 1gb", "*:4920,*:6379 *:7379 /data | --appendonly yes --memory 1gb")]
     [InlineData("--maxmemory 1gb --port 7", "redis-defaults.conf | redis-server --maxmemory 1gb --port 7")]
-    [InlineData("help sync", "0.0.0.0:4920 0.0.0.0:7379 /data | help sync")]
+    [InlineData("help sync", "*:4920 *:7379 /data | help sync")]
     [InlineData("valkey-server --hz 1", "redis-defaults.conf | redis-server --hz 1")]
     [InlineData("/etc/redis.conf --port 7", "redis-defaults.conf | redis-server /etc/redis.conf --port 7")]
     [InlineData("/bin/echo other", "other")]
     [InlineData("ls -d /", "/")]
-    [InlineData("kvnode cli PING", "0.0.0.0:4920 0.0.0.0:7379 /data | cli PING")]
-    [InlineData("cli PING", "0.0.0.0:4920 0.0.0.0:7379 /data | cli PING")]
-    public void TheImageKeepsItsDefaultsUnlessTheLineIsRedis(string line, string started)
+    [InlineData("kvnode cli PING", "*:4920 *:7379 /data | cli PING")]
+    [InlineData("cli PING", "*:4920 *:7379 /data | cli PING")]
+    [InlineData("--appendonly yes", ":4920 *:7379 /data | --appendonly yes", ":4920")]
+    [InlineData("--requirepass x", "0.0.0.0:4920,0.0.0.0:6379 *:7379 /data | --requirepass x", "0.0.0.0:4920")]
+    [InlineData("redis-server", "redis-defaults.conf | redis-server", "0.0.0.0:4920")]
+    public void TheImageKeepsItsDefaultsUnlessTheLineIsRedis(string line, string started, string? address = null)
     {
         File.WriteAllText(_directory.Sub("kvnode"), $$"""
             #!/bin/sh
@@ -59,7 +62,7 @@ public sealed class RedisFlagsTests : IDisposable
             echo $KVNODE_ADDR $KVNODE_HTTP $KVNODE_DATA ${KVNODE_CONFIG##*/} "| $*"
             """);
         _ = Tool.RunOk("chmod", ["+x", _directory.Sub("kvnode")]);
-        using var entered = Enter(line.Split(' ', StringSplitOptions.RemoveEmptyEntries), hasNoOtherVariable: true);
+        using var entered = Enter(line.Split(' ', StringSplitOptions.RemoveEmptyEntries), hasNoOtherVariable: true, address);
         Assert.Equal((0, started + "\n"), (entered.WaitForExit(TimeSpan.FromMinutes(1)), entered.OutputText));
     }
 
@@ -145,13 +148,18 @@ public sealed class RedisFlagsTests : IDisposable
     }
 
     /// <summary>With the variables of the Dockerfile, and the test's directory as the volume.</summary>
-    private ChildProcess Enter(string[] arguments, bool hasNoOtherVariable = false)
+    private ChildProcess Enter(string[] arguments, bool hasNoOtherVariable = false, string? address = null)
     {
         var variables = File.ReadLines(Path.Combine(Path.GetDirectoryName(EntryPoint)!, "Dockerfile")).Last(static line => line.StartsWith("ENV ", StringComparison.Ordinal));
         var environment = variables.Split(' ').Skip(1).Select(static pair => pair.Split('=')).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
         foreach (var name in Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(name => hasNoOtherVariable && name.StartsWith("KVNODE_", StringComparison.Ordinal)))
         {
             _ = environment.TryAdd(name, "");
+        }
+
+        if (address is not null)
+        {
+            environment["KVNODE_ADDR"] = address;
         }
 
         environment["PATH"] = $"{_directory.Path}:{Environment.GetEnvironmentVariable("PATH")}";

@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using KvNode.Testing;
 
@@ -162,20 +164,44 @@ public sealed class RedisStartTests
         Assert.Equal("\"vw\"", line.Ask("GET", "k"));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void AllIPv6AddressesIncludeNoneOfIPv4(bool isRedis)
+    {
+        Assert.SkipUnless(Ports.HasIPv6Loopback(), "this machine has no ::1");
+        using var line = new RedisLine(isRedis);
+        using var neighbour = new TcpListener(IPAddress.Parse("127.0.0.2"), line.Port);
+        neighbour.Start();
+        File.WriteAllText(line.Directory.Sub("redis.conf"), $"bind ::\nport {line.Port}\n");
+        using var server = RedisLine.WhenReady(line.Spawn("redis.conf"));
+        using var client = new RespClient(new IPEndPoint(IPAddress.IPv6Loopback, line.Port), RedisLine.Patience);
+        Assert.Equal("::", client.Call("CONFIG", "GET", "bind")[1].Text);
+        Assert.Equal("PONG\n", Tool.RunOk(Repository.UnconfinedNodeBinary, ["cli", "--config", line.Directory.Sub("redis.conf"), "PING"]).Text);
+        using var other = new TcpClient();
+        _ = Assert.ThrowsAny<SocketException>(() => other.Connect(IPAddress.Loopback, line.Port));
+    }
+
     /// <summary>The entry point takes a name that it does not know for a file of another service.</summary>
     [Fact]
     public void TheEntryPointOfTheImageKnowsTheFilesOfANode()
     {
+        const string Secret = "the-secret-of-the-nodes";
         using var line = new RedisLine(isRedis: false);
-        using (var server = line.Start("--dir", ".", "--maxmemory", "1gb", "--requirepass", "secret"))
+        using (var server = line.Start("--dir", ".", "--maxmemory", "1gb", "--requirepass", "secret", "--cluster-secret", Secret))
         using (var client = new RespClient(line.Port, RedisLine.Patience))
         {
             Assert.Equal(("+OK", "+OK", "+OK"), (client.Text("AUTH", "secret"), client.Text("SET", "k", "v"), client.Text("SAVE")));
+
+            // Only a member of a larger cluster has some of the files.
+            using var other = new RedisLine(isRedis: false);
+            using var member = other.Spawn("--addr", $"127.0.0.1:{other.Port}", "--join", $"127.0.0.1:{line.Port}", "--cluster-secret", Secret);
+            RedisLine.Until(() => File.Exists(line.Directory.Sub("held")), () => member.OutputText + member.ErrorText);
             server.Signal(Posix.SignalTerminate);
             Assert.Equal(0, server.WaitForExit(RedisLine.Patience));
         }
 
-        const string Script = """source <(sed -n '/^is_of_server/,/^}/p' "$0"); for name in $(ls -A "$1") other; do is_of_server "$name" || echo "$name"; done""";
+        const string Script = """source <(sed -n '/^is_of_server/,/^}/p' "$0"); for name in $(ls -A "$1") empty-revision files-lost.member other; do is_of_server "$name" || echo "$name"; done""";
         Assert.Equal("other\n", Tool.RunOk("bash", ["-c", Script, Path.Combine(Repository.Root, "deploy/redis-entrypoint.sh"), line.Directory.Path]).Text);
     }
 

@@ -35,6 +35,20 @@ public static class Ports
         }
     }
 
+    public static bool HasIPv6Loopback()
+    {
+        try
+        {
+            using var listener = new TcpListener(IPAddress.IPv6Loopback, 0);
+            listener.Start();
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>With more processes than ranges, some have to share.</summary>
     private static int ClaimRange() => Enumerable.Range(0, Ranges)
         .FirstOrDefault(static range => TryBind(Claim, new UnixDomainSocketEndPoint($"\0kvnode-test-ports-{range}")), Random.Shared.Next(Ranges));

@@ -43,7 +43,7 @@ internal sealed class PortChoice : IDisposable
                 }
             }
 
-            choice.EndPoint = new IPEndPoint(options.Listen.IsEveryAddress ? IPAddress.Loopback : endPoint.Address, choice.Options.Listen.Port);
+            choice.EndPoint = new IPEndPoint(options.Listen.IsEveryAddress ? options.Listen.Loopback : endPoint.Address, choice.Options.Listen.Port);
             return Task.CompletedTask;
         });
         return choice;

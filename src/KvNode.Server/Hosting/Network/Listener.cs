@@ -37,7 +37,7 @@ internal sealed class Listener : IAsyncDisposable
         if (endPoint.AddressFamily == AddressFamily.InterNetworkV6)
         {
             // As the listening socket will have it.
-            socket.DualMode = true;
+            socket.DualMode = endPoint is not IPv6OnlyEndPoint;
         }
 
         socket.Bind(endPoint);

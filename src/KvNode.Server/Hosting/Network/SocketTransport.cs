@@ -31,7 +31,7 @@ internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFil
         {
             // All loops begin now, while the process has descriptors left.
             _ = SocketLoop.At(loops - 1);
-            var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+            var socket = endpoint is IPv6OnlyEndPoint ? BindIPv6Only(endpoint) : SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
             if (endpoint is UnixDomainSocketEndPoint && PrivateFiles.HasModes)
             {
                 File.SetUnixFileMode(endpoint.ToString()!, socketMode);
@@ -43,6 +43,22 @@ internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFil
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
             throw new AddressInUseException(e.Message, e);
+        }
+    }
+
+    private static Socket BindIPv6Only(EndPoint endpoint)
+    {
+        var socket = new Socket(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            socket.DualMode = false;
+            socket.Bind(endpoint);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
         }
     }
 }

@@ -138,7 +138,7 @@ internal sealed record CliArguments
         // The certificate of a single node may be good for a server only, and the node would refuse it.
         var security = node.Security;
         var tls = security.MustClientsShowCertificate ? FilesOf(security) : new TlsOptions { AuthorityFile = security.AuthorityFile };
-        return new ServerAddress(listen.IsEveryAddress ? $"{IPAddress.Loopback}" : listen.Host, listen.Port)
+        return new ServerAddress(listen.IsEveryAddress ? $"{listen.Loopback}" : listen.Host, listen.Port)
         {
             HasTls = security.HasTls,
             Tls = security.HasTls ? tls with { OwnCertificateFile = security.CertificateFile } : TlsOptions.None,

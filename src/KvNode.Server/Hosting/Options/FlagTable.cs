@@ -34,7 +34,7 @@ internal sealed class FlagTable
 
         _group = "Addresses";
         Address = Add<ListenAddress[]>("--addr", "HOST:PORT", $"127.0.0.1:{ListenAddress.DefaultPort}",
-            "Address to listen on; `:4920` is all interfaces. It may be given more than once: other nodes then know the first.",
+            "Address to listen on; `:4920` or `*:4920` is all interfaces. It may be given more than once: other nodes then know the first.",
             ListenAddress.TryParseAll, repeats: true);
         _ = Add<string>("--unix-socket", "PATH", "",
             "Unix socket to listen on too, for this machine's users in the node's group.", ValueParsers.Text,

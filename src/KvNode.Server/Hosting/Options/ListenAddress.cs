@@ -12,7 +12,13 @@ internal sealed record ListenAddress(string Host, int Port)
 {
     public const int DefaultPort = 4920;
 
-    /// <summary>Reads <c>host:port</c>, <c>1.2.3.4:port</c>, <c>[::1]:port</c> or <c>:port</c>.</summary>
+    /// <summary>The host is the <c>::</c> of Redis's <c>bind</c>, which leaves out IPv4. The <c>[::]</c> of a flag includes it.</summary>
+    public bool IsIPv6Only { get; init; }
+
+    /// <summary>The address at which this machine reaches a listener on every address.</summary>
+    public IPAddress Loopback => IsIPv6Only ? IPAddress.IPv6Loopback : IPAddress.Loopback;
+
+    /// <summary>Reads <c>host:port</c>, <c>1.2.3.4:port</c>, <c>[::1]:port</c>, or <c>:port</c> and its synonym <c>*:port</c>.</summary>
     /// <returns>Null when sound, otherwise what is wrong.</returns>
     public static string? TryParse(string text, out ListenAddress address)
     {
@@ -38,6 +44,10 @@ internal sealed record ListenAddress(string Host, int Port)
             {
                 return $"'{host}' is not an IPv6 address";
             }
+        }
+        else if (host == "*")
+        {
+            host = "";
         }
         else if (host.Length > 0 && Uri.CheckHostName(host) is not (UriHostNameType.Dns or UriHostNameType.IPv4))
         {
@@ -90,6 +100,11 @@ internal sealed record ListenAddress(string Host, int Port)
     /// <exception cref="SocketException">The name is unknown.</exception>
     public async Task<IPEndPoint> ResolveAsync()
     {
+        if (IsIPv6Only)
+        {
+            return new IPv6OnlyEndPoint(Port);
+        }
+
         if (Host.Length == 0)
         {
             return new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, Port);

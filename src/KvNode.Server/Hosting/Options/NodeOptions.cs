@@ -58,7 +58,7 @@ internal sealed record NodeOptions
     public int PlainPort { get; init; }
 
     /// <summary>The addresses of <see cref="PlainPort"/>. They serve clients without TLS, and no other node.</summary>
-    public ListenAddress[] PlainAddresses => PlainPort == 0 ? [] : [.. ListenToo.Prepend(Listen).Select(address => new ListenAddress(address.Host, PlainPort))];
+    public ListenAddress[] PlainAddresses => PlainPort == 0 ? [] : [.. ListenToo.Prepend(Listen).Select(address => address with { Port = PlainPort })];
 
     /// <summary><c>--unix-socket</c>; empty for none.</summary>
     public string UnixSocket { get; init; } = "";

@@ -57,7 +57,7 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
 
         port = HasTls ? TlsPort : port;
         var hosts = bind is not null ? HostsOf(bind) : own?.Select(static address => address.Host).Distinct(StringComparer.Ordinal) ?? [""];
-        return port == 0 && plain is not null ? [] : [.. hosts.Select(host => new ListenAddress(host, port))];
+        return port == 0 && plain is not null ? [] : [.. hosts.Select(host => new ListenAddress(host, port) { IsIPv6Only = bind is not null && host == $"{IPAddress.IPv6Any}" })];
     }
 
     /// <summary>Adds the rules for certificates and the mode of the Unix socket.</summary>
@@ -133,10 +133,9 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
     {
         var words = bind.Parts();
         var hosts = Array.ConvertAll(words, word => HostOf(bind, word));
-        var (hasAllV4, hasAllV6) = (hosts.Contains($"{IPAddress.Any}"), hosts.Contains($"{IPAddress.IPv6Any}"));
-        if (hasAllV6)
+        if (hosts.Contains($"{IPAddress.Any}") && hosts.Contains($"{IPAddress.IPv6Any}"))
         {
-            return hasAllV4 ? [""] : throw bind.Error("a node that listens on all IPv6 addresses listens on all IPv4 addresses too. To allow that, write bind * ::*");
+            return [""];
         }
 
         // A dash marks an address that the machine need not have.
