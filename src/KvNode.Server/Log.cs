@@ -387,6 +387,9 @@ internal static partial class Log
     [LoggerMessage(4006, LogLevel.Warning, "Node {Peer} cannot be reached at {Address}: {Reason}")]
     public static partial void PeerUnreachable(ILogger logger, string peer, string address, string reason);
 
+    [LoggerMessage(4020, LogLevel.Warning, "The DNS lookup of {Host} is slow, and this node waits for it. Check the name servers of this machine")]
+    public static partial void SlowLookup(ILogger logger, string host);
+
     [LoggerMessage(4007, LogLevel.Warning,
         "Nodes connect and disconnect again and again, the last one node {Peer} at {Address}: {Suppressed} lines were left out")]
     public static partial void PeersFlap(ILogger logger, string peer, string address, long suppressed);

@@ -25,6 +25,7 @@ public sealed class ProcessStateTests
         ["PageCache.s_mayNotAsk"] = "the filter of system calls belongs to the process",
         ["DiskOptions.DefaultGuard"] = "only tests set it, before they open a store",
         ["Resolver.Lookups"] = "lookups in flight at the system's resolver",
+        ["Resolver.SlowResults"] = "results of the system's resolver, alike for all nodes",
         ["ClusterSettings.s_last"] = PureCache,
         ["CommandBatch.Selects"] = PureCache,
         ["MovingKeys.Names"] = PureCache,

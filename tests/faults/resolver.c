@@ -1,9 +1,12 @@
 // LD_PRELOAD: the lookup of a name that ends with ".silent.invalid" never returns, as when no name server answers.
 // Each such lookup writes a line to standard error. No packet leaves the machine for it.
+// A name that ends with ".listed.invalid" has a file in the directory KVRESOLVER_NAMES: the seconds that its lookup takes, and its IP address.
+// Without an address the lookup then fails, as after the timeouts of all name servers.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -17,5 +20,23 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
     }
 
     __typeof__(getaddrinfo) *next = (__typeof__(getaddrinfo) *)dlsym(RTLD_NEXT, "getaddrinfo");
+    if (name != NULL && strstr(name, ".listed.invalid") != NULL) {
+        char path[4096], address[64];
+        unsigned seconds = 0;
+        snprintf(path, sizeof path, "%s/%s", getenv("KVRESOLVER_NAMES"), name);
+        FILE *file = fopen(path, "re");
+        if (file == NULL) {
+            return EAI_NONAME;
+        }
+
+        int fields = fscanf(file, "%u %63s", &seconds, address);
+        fclose(file);
+        while (seconds > 0) {
+            seconds = sleep(seconds);
+        }
+
+        return fields == 2 ? next(address, service, hints, found) : EAI_AGAIN;
+    }
+
     return next(name, service, hints, found);
 }

@@ -11,6 +11,9 @@ internal readonly record struct ControlRequest(
 {
     /// <summary>The other end of the connection, for the log. Filled in by the receiving transport.</summary>
     public string? Remote { get; init; }
+
+    /// <summary>The asking transport cancels the call after this time, which does not include the lookup of the host's name. Null: no limit.</summary>
+    public TimeSpan? Timeout { get; init; }
 }
 
 /// <param name="Status">The driver's own number. ON THE WIRE.</param>

@@ -92,8 +92,8 @@ internal interface IPeerTransport : IDisposable
     /// <summary>False: peers are connected, and only by connections that this node has made.</summary>
     bool IsCalled => true;
 
-    /// <summary>The address of the last node that has called this one as a member while it was in no cluster. That node has proven nothing.</summary>
-    string? LastCaller => null;
+    /// <summary>The addresses of the last nodes that have called this one as a member while it was in no cluster. They have proven nothing.</summary>
+    IReadOnlyList<string> Callers => [];
 
     /// <summary>One request to whoever listens at an address, and its reply: joining, and administration passed to the leader.</summary>
     /// <param name="expected">The node that the request is for: another one there does not hear it. 0: whoever is there.</param>

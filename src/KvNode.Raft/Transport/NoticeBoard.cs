@@ -127,7 +127,7 @@ internal sealed class NoticeBoard(Action<PeerNotice> notice, TimeProvider time)
 
                 _called[news.Peer] = said;
                 return true;
-            case PeerNoticeKind.Refused:
+            case PeerNoticeKind.Refused or PeerNoticeKind.SlowLookup:
                 if (_callers.Count >= CallersMax)
                 {
                     _callers.Clear();

@@ -102,6 +102,9 @@ internal static class TransportLimits
     /// <summary>Nodes that are not members and are connected all the same: joining or removed ones. More are refused.</summary>
     public const int StrangersMax = 64;
 
+    /// <summary>The callers that an empty node remembers; a further one takes the place of the oldest.</summary>
+    public const int CallersMax = 32;
+
     /// <summary>After so many ping intervals of silence, a large proposal does not wait for the peer any more.</summary>
     public const int LatePingsMax = 3;
 
@@ -113,6 +116,12 @@ internal static class TransportLimits
 
     /// <summary>A longer round trip most likely crosses zones, where traffic costs money.</summary>
     public static readonly TimeSpan NearRoundTripMax = TimeSpan.FromMicroseconds(500);
+
+    /// <summary>The log names a host whose lookup takes longer.</summary>
+    public static readonly TimeSpan SlowLookup = TimeSpan.FromSeconds(2);
+
+    /// <summary>Only for a lookup that hangs. The system's resolver has timeouts of its own, for each name server and search domain.</summary>
+    public static readonly TimeSpan LookupTimeout = TimeSpan.FromMinutes(1);
 }
 
 /// <summary>The subject of a notice.</summary>
@@ -135,6 +144,9 @@ public enum PeerNoticeKind
 
     /// <summary>No way to a peer is left.</summary>
     Disconnected,
+
+    /// <summary>A call waits for the name server. The notice's address is the host's name.</summary>
+    SlowLookup,
 }
 
 /// <param name="Peer">0 when not known.</param>

@@ -32,6 +32,9 @@ internal static class PeerLog
             case PeerNoticeKind.Unreachable:
                 Log.PeerUnreachable(log, peer, notice.Address, notice.Detail);
                 break;
+            case PeerNoticeKind.SlowLookup:
+                Log.SlowLookup(log, notice.Address);
+                break;
             case PeerNoticeKind.Connected:
                 Log.PeerConnected(log, peer, notice.Address);
                 break;

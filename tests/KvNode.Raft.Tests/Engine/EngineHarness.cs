@@ -429,9 +429,12 @@ internal sealed class NoPeers : IPeerTransport
     /// <summary>Answers a request to an address; without it nobody is there.</summary>
     public Func<string, CancellationToken, Task<ControlReply>>? OnAsk { get; init; }
 
-    public ValueTask<ControlReply> AskAsync(
-        string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0) =>
-        OnAsk is null ? throw new TransportException("nobody else") : new(OnAsk(address, cancellation));
+    public async ValueTask<ControlReply> AskAsync(string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0)
+    {
+        using var time = new CancellationTokenSource(request.Timeout ?? Timeout.InfiniteTimeSpan, RunningTime.Shared);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, time.Token);
+        return OnAsk is null ? throw new TransportException("nobody else") : await OnAsk(address, either.Token);
+    }
 
     public Func<ulong, SnapshotOffer, ISnapshotSource, CancellationToken, Task<SnapshotVerdict>>? OnOffer { get; set; }
 

@@ -212,7 +212,7 @@ internal sealed class BootstrapWorld
                     if (--left == 0 && node.Life == life && !node.IsDead)
                     {
                         node.IsAsking = false;
-                        Take(node, node.HasBegun ? new BootstrapStep.Join([]) : BootstrapRules.Decide(node.Status, reports, caller: null, node.IsFirstVoter, _dice.Number() | 1));
+                        Take(node, node.HasBegun ? new BootstrapStep.Join([]) : BootstrapRules.Decide(node.Status, reports, callers: [], node.IsFirstVoter, _dice.Number() | 1));
                     }
                 });
             });

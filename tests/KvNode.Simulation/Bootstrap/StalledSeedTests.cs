@@ -19,7 +19,7 @@ public sealed class StalledSeedTests
     {
         var members = Membership.Empty.TryApply(new ConfigurationChange(ChangeTransition.Auto, [new NodeChange(MembershipChangeKind.AddVoter, 2, member)]), out _)!;
         var found = new SeedStatus(Node: 1, "found:1", Level: 1, "") { Cluster = 7, HasBegun = true, HasLeader = true, Members = members };
-        var step = BootstrapRules.Decide(Empty, [new(found.Address, found), Stalled with { IsStalled = isStalled }], caller: null, isFirstVoter: false, newCluster: 1);
+        var step = BootstrapRules.Decide(Empty, [new(found.Address, found), Stalled with { IsStalled = isStalled }], callers: [], isFirstVoter: false, newCluster: 1);
         Assert.Equal(joins, step is BootstrapStep.Join);
     }
 
@@ -27,7 +27,7 @@ public sealed class StalledSeedTests
     public void ItHoldsUpABootstrapIfItHasCalledAsAMember()
     {
         SeedReport[] list = [new(Empty.Address, Empty)];
-        _ = Assert.IsType<BootstrapStep.Store>(BootstrapRules.Decide(Empty, list, caller: null, isFirstVoter: false, newCluster: 1));
-        _ = Assert.IsType<BootstrapStep.Wait>(BootstrapRules.Decide(Empty, list, Stalled, isFirstVoter: false, newCluster: 1));
+        _ = Assert.IsType<BootstrapStep.Store>(BootstrapRules.Decide(Empty, list, callers: [], isFirstVoter: false, newCluster: 1));
+        _ = Assert.IsType<BootstrapStep.Wait>(BootstrapRules.Decide(Empty, list, [Stalled], isFirstVoter: false, newCluster: 1));
     }
 }

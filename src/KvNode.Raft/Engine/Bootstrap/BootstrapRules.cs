@@ -34,22 +34,22 @@ internal static class BootstrapRules
 {
     /// <param name="own">Its cluster has not begun, as far as it has stored.</param>
     /// <param name="list">One for each address, in order. Some may be old.</param>
-    /// <param name="caller">The answer of a node that has called this address as that of a member.</param>
+    /// <param name="callers">The answers of the nodes that have called this address as that of a member.</param>
     /// <param name="isFirstVoter">It has entered its cluster by <see cref="BootstrapStep.Store"/>.</param>
     /// <param name="newCluster">A random id, not 0.</param>
-    public static BootstrapStep Decide(SeedStatus own, IReadOnlyList<SeedReport> list, SeedReport? caller, bool isFirstVoter, ulong newCluster)
+    public static BootstrapStep Decide(SeedStatus own, IReadOnlyList<SeedReport> list, IReadOnlyList<SeedReport> callers, bool isFirstVoter, ulong newCluster)
     {
         var (isListed, isFirst) = (list.Any(report => report.Status?.Node == own.Node), list[0].Status?.Node == own.Node);
-        var all = list.Append(caller).OfType<SeedReport>().ToList();
+        var all = list.Concat(callers.Where(caller => !IsStray(caller, own, list))).ToList();
         var begun = all.FindAll(report => report.Status is { HasBegun: true } other && other.Node != own.Node && (own.Cluster == 0 || other.Cluster == own.Cluster));
         if (begun.Count > 0)
         {
             return Choose(begun, all.Where(report => report.IsStalled && begun.TrueForAll(found => MustHear(report.Address, own, found.Status!))));
         }
 
-        if (own.Cluster == 0 && caller is { IsStalled: true })
+        if (own.Cluster == 0 && callers.FirstOrDefault(static caller => caller.IsStalled) is { } stalled)
         {
-            return new BootstrapStep.Wait($"it waits for {caller.Address}, which has called it as a member: {caller.Problem}");
+            return new BootstrapStep.Wait($"it waits for {stalled.Address}, which has called it as a member: {stalled.Problem}");
         }
 
         var entry = own.Stored ?? list.Select(static report => report.Status?.Stored)
@@ -76,7 +76,14 @@ internal static class BootstrapRules
 
     /// <summary>The address may have a second cluster, and nothing shows that the empty node belongs to the one that it has found.</summary>
     public static bool MustHear(string address, SeedStatus own, SeedStatus found) =>
-        own.Cluster == 0 && !found.Members.Addresses.Values.Any(member => member == address || member == own.Address);
+        own.Cluster == 0 && !found.HasMemberAt(address) && !found.HasMemberAt(own.Address);
+
+    /// <summary>The caller seeks a member of another name, so it says nothing about this node's cluster.</summary>
+    /// <remarks>A new pod can get the IP address of another cluster's stopped pod. The members of that cluster call it for as long as their DNS is stale, and they may
+    /// have the same secret. A release that does not answer a survey names no members, so its call counts.</remarks>
+    public static bool IsStray(SeedReport caller, SeedStatus own, IReadOnlyList<SeedReport> list) =>
+        caller.Status is { Members.Addresses.Count: > 0 } other && other.Cluster != own.Cluster && !other.HasMemberAt(own.Address)
+        && !list.Any(report => report.Status?.Node == own.Node && other.HasMemberAt(report.Address));
 
     private static BootstrapStep Choose(List<SeedReport> begun, IEnumerable<SeedReport> unheard)
     {

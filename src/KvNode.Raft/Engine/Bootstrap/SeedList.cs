@@ -14,14 +14,16 @@ internal sealed class SeedList
     private readonly RaftOptions _options;
     private readonly Func<SeedStatus> _own;
     private readonly SeedSurvey _survey;
+    private readonly JoinNotices _notices;
     private readonly Task _listening;
     private volatile string _objection = "it is starting";
     private Task _asking = Task.CompletedTask;
 
     /// <param name="own">This node's answer.</param>
-    public SeedList(RaftOptions options, IPeerTransport links, Func<SeedStatus> own)
+    public SeedList(RaftOptions options, IPeerTransport links, Func<SeedStatus> own, JoinNotices notices)
     {
         (_options, _own, _survey) = (options, own, new SeedSurvey(links, options.JoinList, own));
+        _notices = notices;
         _listening = ListenAsync();
     }
 
@@ -38,13 +40,20 @@ internal sealed class SeedList
             _asking = AskHostAsync(end);
         }
 
-        var (list, caller) = await _survey.AskAllAsync(end);
+        var (list, callers) = await _survey.AskAllAsync(end);
         if (_own() is not { HasBegun: false } own)
         {
             return null;
         }
 
-        var step = BootstrapRules.Decide(own, list, caller, isFirstVoter, NodeIdentity.RandomId());
+        foreach (var stray in callers.Where(caller => BootstrapRules.IsStray(caller, own, list)))
+        {
+            _notices.Say(
+                stray.Address,
+                $"this node ignores the call of {stray.Address}, whose cluster has no member at {own.Address}. Its DNS may still give this IP address for another name");
+        }
+
+        var step = BootstrapRules.Decide(own, list, callers, isFirstVoter, NodeIdentity.RandomId());
         if (step is not BootstrapStep.Store || own.Cluster != 0)
         {
             return step;
@@ -54,6 +63,12 @@ internal sealed class SeedList
         if (_objection == "")
         {
             await UpdateObjectionAsync().WaitAsync(end);
+        }
+
+        // A survey can take seconds, and a member may have called meanwhile.
+        if (_survey.Callers.FirstOrDefault(address => !Array.Exists(callers, caller => caller.Address == address)) is { } unasked)
+        {
+            return new BootstrapStep.Wait($"it waits for {unasked}, which has called it as a member");
         }
 
         return _objection is { Length: > 0 } objection ? new BootstrapStep.Wait(objection, IsConflict: true) : step;

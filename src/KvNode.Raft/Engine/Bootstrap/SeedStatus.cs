@@ -53,6 +53,8 @@ internal sealed record SeedStatus(ulong Node, string Address, int Level, string 
         };
     }
 
+    public bool HasMemberAt(string address) => Members.Addresses.Values.Contains(address, StringComparer.Ordinal);
+
     public byte[] Encode()
     {
         var writer = new CoreWriter();

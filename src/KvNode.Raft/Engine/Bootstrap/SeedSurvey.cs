@@ -11,16 +11,16 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
     // After one node has told of a cluster, the addresses that it need not wait for get this long.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
-    /// <returns>The reports of the list, and that of <see cref="IPeerTransport.LastCaller"/>.</returns>
-    public async Task<(SeedReport[] List, SeedReport? Caller)> AskAllAsync(CancellationToken end)
+    /// <summary>The <see cref="IPeerTransport.Callers"/> that are not on the list.</summary>
+    public IEnumerable<string> Callers => links.Callers.Except(list, StringComparer.Ordinal).Order(StringComparer.Ordinal);
+
+    /// <returns>The reports of the list, and those of the <see cref="Callers"/>.</returns>
+    public async Task<(SeedReport[] List, SeedReport[] Callers)> AskAllAsync(CancellationToken end)
     {
-        using var time = CancellationTokenSource.CreateLinkedTokenSource(end);
-        time.CancelAfter(Timeout);
-        var caller = links.LastCaller is { } address && !list.Contains(address, StringComparer.Ordinal) ? address : null;
         var found = new TaskCompletionSource<SeedStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var reports = await Task.WhenAll(list.Append(caller).OfType<string>().Select(async one =>
+        var reports = await Task.WhenAll(list.Concat(Callers).Select(async (one, at) =>
         {
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(time.Token);
+            using var patience = CancellationTokenSource.CreateLinkedTokenSource(end);
             var asking = AskAsync(one, patience.Token);
             if (await Task.WhenAny(asking, found.Task) != asking && !BootstrapRules.MustHear(one, own(), await found.Task))
             {
@@ -28,7 +28,7 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
             }
 
             var report = await asking;
-            if (report.Status is { HasBegun: true, HasLeader: true } status)
+            if (report.Status is { HasBegun: true, HasLeader: true } status && (at < list.Count || status.HasMemberAt(own().Address)))
             {
                 _ = found.TrySetResult(status);
             }
@@ -36,7 +36,7 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
             return report;
         }));
         end.ThrowIfCancellationRequested();
-        return (reports[..list.Count], caller is null ? null : reports[^1]);
+        return (reports[..list.Count], reports[list.Count..]);
     }
 
     private async Task<SeedReport> AskAsync(string address, CancellationToken cancellation)
@@ -50,7 +50,7 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
         try
         {
             var ask = new ClusterAsk(AskKind.Survey, 0, self.Node, self.Address);
-            var reply = await links.AskAsync(address, ask.ToRequest(self.Node, self.Cluster != 0), cancellation);
+            var reply = await links.AskAsync(address, ask.ToRequest(self.Node, self.Cluster != 0) with { Timeout = Timeout }, cancellation);
 
             // An earlier release refuses the question. The handshake has told its cluster.
             return new SeedReport(address, (AskReply)reply.Status == AskReply.Done

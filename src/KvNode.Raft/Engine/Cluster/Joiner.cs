@@ -85,7 +85,7 @@ internal sealed class Joiner(
         var backoff = new Backoff(JoinPause, identity.IsJoining ? JoinPauseMax : MemberPauseMax);
         try
         {
-            _list = options.JoinList.Count > 0 ? new SeedList(options, links, Status) : null;
+            _list = options.JoinList.Count > 0 ? new SeedList(options, links, Status, _notices) : null;
             SayHowItBegins();
             var isSettled = false;
             while (!IsRemoved)
@@ -301,12 +301,10 @@ internal sealed class Joiner(
             return;
         }
 
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end);
-        timeout.CancelAfter(JoinAskTimeout);
         try
         {
             var reply = await links.AskAsync(
-                target, ask.ToRequest(identity.NodeId, identity.ClusterId != 0), timeout.Token);
+                target, ask.ToRequest(identity.NodeId, identity.ClusterId != 0) with { Timeout = JoinAskTimeout }, end);
             OnJoinAnswer(target, reply);
         }
         catch (TransportException e)

@@ -75,8 +75,7 @@ public sealed partial class RaftEngine
 
         try
         {
-            using var timeout = new CancellationTokenSource(AskTimeout);
-            var reply = await _links!.AskAsync(leader, ask.ToRequest(_identity!.NodeId, isMember: true), timeout.Token);
+            var reply = await _links!.AskAsync(leader, ask.ToRequest(_identity!.NodeId, isMember: true) with { Timeout = AskTimeout }, CancellationToken.None);
             answer = new AskAnswer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
             return (answer, answer.Reply != AskReply.AskLeader);
         }
@@ -208,12 +207,10 @@ public sealed partial class RaftEngine
     {
         var option = (toVote ? AskOptions.ToVote : AskOptions.None) | (_options.Condition?.IsInForce() == true ? AskOptions.OnCondition : AskOptions.None);
         var invitation = new ClusterAsk(AskKind.Invite, (byte)option, _identity!.ClusterId, _options.Address);
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_end);
-        timeout.CancelAfter(InviteTimeout);
         try
         {
             var reply = await _links!.AskAsync(
-                address, invitation.ToRequest(_identity.NodeId, isMember: true), timeout.Token, expected);
+                address, invitation.ToRequest(_identity.NodeId, isMember: true) with { Timeout = InviteTimeout }, _end, expected);
             var answer = new AskAnswer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
             if (answer.Reply != AskReply.Removed)
             {

@@ -48,12 +48,10 @@ internal sealed record SeatHost : IWitnessHost
     /// <param name="failed">Hears why there is no report.</param>
     public async Task<(SeatReport? Report, bool IsStalled)> AskAsync(string address, ulong expected, SeatClaim claim, TimeSpan patience, Action<string>? failed)
     {
-        using var time = new CancellationTokenSource(patience, RunningTime.Shared);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, End);
         try
         {
-            var request = new ControlRequest((byte)AskKind.Claim, claim.Encode(), Identity.NodeId, IsMember: true);
-            var reply = await Links.AskAsync(address, request, either.Token, expected);
+            var request = new ControlRequest((byte)AskKind.Claim, claim.Encode(), Identity.NodeId, IsMember: true) { Timeout = patience };
+            var reply = await Links.AskAsync(address, request, End, expected);
             var report = (AskReply)reply.Status switch
             {
                 _ when reply.ClusterId != Identity.ClusterId => null,

@@ -19,11 +19,13 @@ public static class ClusterProbe
     /// <returns>Null: the other end speaks another protocol.</returns>
     private static async Task<bool?> AskAsync(string host, int port, ulong cluster, bool usesTls)
     {
-        using var time = new CancellationTokenSource(Timeout, RunningTime.Shared);
+        using var time = new CancellationTokenSource(TransportLimits.LookupTimeout, RunningTime.Shared);
         var isConnected = false;
         try
         {
-            using var socket = await Dialer.ConnectAsync(host, port, time.Token);
+            var addresses = await Resolver.FindAsync(host, time.Token);
+            time.CancelAfter(Timeout);
+            using var socket = await Dialer.ConnectAsync(addresses, port, isUnseen: false, time.Token);
             isConnected = true;
             await using var stream = new NetworkStream(socket);
             return cluster == await (usesTls ? AskInTlsAsync(stream, host, time.Token) : PeerHandshake.AskClusterAsync(stream, time.Token));

@@ -10,7 +10,8 @@ using KvNode.Sockets;
 namespace KvNode.Raft.Transport;
 
 /// <summary>Calls a node: connects, with TLS where that is on, and goes through the handshake.</summary>
-internal sealed class PeerDialer(TransportOptions options)
+/// <param name="board">Hears of slow lookups.</param>
+internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = null)
 {
     // How long sent bytes may stay unacknowledged.
     private const int UnacknowledgedMilliseconds = 10_000;
@@ -20,17 +21,20 @@ internal sealed class PeerDialer(TransportOptions options)
     // For a peer, the IP address that last took a connection and then did not answer. The next call begins with the address after it.
     private readonly ConcurrentDictionary<string, IPAddress> _mute = new(StringComparer.Ordinal);
 
+    /// <param name="resolved">Runs when the lookup of the host's name has ended. The time for connecting begins only then.</param>
     /// <exception cref="IOException">Not connected; nothing is left open.</exception>
     /// <exception cref="OperationCanceledException">The caller's token was cancelled.</exception>
     public async Task<(PeerChannel Channel, PeerIdentity Peer)> CallAsync(
-        string address, PeerHello hello, CancellationToken cancellation)
+        string address, PeerHello hello, CancellationToken cancellation, Action? resolved = null)
     {
+        var target = await FindAsync(address, cancellation);
+        resolved?.Invoke();
         var secrets = options.Security.Proofs;
         for (var i = 0; ; i++)
         {
             try
             {
-                return await CallOnceAsync(address, hello, secrets[i], cancellation);
+                return await CallOnceAsync(target, hello, secrets[i], cancellation);
             }
             catch (PeerRefusedException refused) when (refused.Refusal == PeerRefusal.Proof && i + 1 < secrets.Count)
             {
@@ -39,13 +43,8 @@ internal sealed class PeerDialer(TransportOptions options)
         }
     }
 
-    private async Task<(PeerChannel Channel, PeerIdentity Peer)> CallOnceAsync(string address, PeerHello hello, byte[] secret, CancellationToken cancellation)
+    private async Task<(PeerChannel Channel, PeerIdentity Peer)> CallOnceAsync(Target target, PeerHello hello, byte[] secret, CancellationToken cancellation)
     {
-        if (!TryParse(address, out var host, out var port))
-        {
-            throw new TransportException($"'{address}' is not an address");
-        }
-
         PeerChannel? channel = null;
         IPAddress? reached = null;
         using var connectTime = new CancellationTokenSource(options.ConnectTimeout, options.Time);
@@ -54,10 +53,10 @@ internal sealed class PeerDialer(TransportOptions options)
         using var shaking = CancellationTokenSource.CreateLinkedTokenSource(cancellation, handshakeTime.Token);
         try
         {
-            var socket = await ConnectAsync(address, host, port, connecting.Token);
+            var socket = await ConnectAsync(target, connecting.Token);
             reached = (socket.RemoteEndPoint as IPEndPoint)?.Address;
             channel = options.Security.Tls is { } tls
-                ? await SecureAsync(socket, tls, host, shaking.Token)
+                ? await SecureAsync(socket, tls, target.Host, shaking.Token)
                 : new SocketChannel(socket);
             var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, secret, shaking.Token);
             channel.RoundTrip = TcpRoundTrip.ShortestOf(socket);
@@ -74,7 +73,7 @@ internal sealed class PeerDialer(TransportOptions options)
             cancellation.ThrowIfCancellationRequested();
             if (reached is not null && failure is OperationCanceledException)
             {
-                _mute[address] = reached;
+                _mute[target.Address] = reached;
                 failure = new PeerStalledException(failure, shaking.Token);
             }
 
@@ -85,7 +84,7 @@ internal sealed class PeerDialer(TransportOptions options)
                 SocketException or AuthenticationException => new TransportException(failure.Message, failure),
 
                 // A host that is no name.
-                ArgumentException => new TransportException($"'{address}' cannot be called: {failure.Message}", failure),
+                ArgumentException => new TransportException($"'{target.Address}' cannot be called: {failure.Message}", failure),
                 _ => failure,
             };
         }
@@ -107,21 +106,41 @@ internal sealed class PeerDialer(TransportOptions options)
             && port is > 0 and <= ushort.MaxValue;
     }
 
-    private static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
+    private async Task<Target> FindAsync(string address, CancellationToken cancellation)
     {
+        if (!TryParse(address, out var host, out var port))
+        {
+            throw new TransportException($"'{address}' is not an address");
+        }
+
         try
         {
-            return await Resolver.FindAsync(host, cancellation);
+            var lookup = Resolver.FindAsync(host, cancellation);
+            await ((Task)lookup).WaitAsync(TransportLimits.SlowLookup, RunningTime.Shared, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!lookup.IsCompleted)
+            {
+                board?.Post(new PeerNotice(PeerNoticeKind.SlowLookup, 0, host, "", 0));
+            }
+
+            return new Target(address, host, port, await lookup.WaitAsync(TransportLimits.LookupTimeout, RunningTime.Shared, cancellation));
+        }
+        catch (TimeoutException e)
+        {
+            throw new TransportException($"the lookup of the name {host} does not end", e);
         }
         catch (SocketException e)
         {
             throw new TransportException($"the name {host} does not resolve: {e.Message}", e);
         }
+        catch (ArgumentException e)
+        {
+            throw new TransportException($"'{address}' cannot be called: {e.Message}", e);
+        }
     }
 
-    private async Task<Socket> ConnectAsync(string address, string host, int port, CancellationToken cancellation)
+    private async Task<Socket> ConnectAsync(Target target, CancellationToken cancellation)
     {
-        var found = await FindAsync(host, cancellation);
+        var (address, _, port, found) = target;
         if (found is [var only] && (only.Equals(IPAddress.Any) || only.Equals(IPAddress.IPv6Any)))
         {
             throw new TransportException($"'{address}' cannot be called: it stands for all addresses of a machine");
@@ -166,4 +185,6 @@ internal sealed class PeerDialer(TransportOptions options)
             throw;
         }
     }
+
+    private sealed record Target(string Address, string Host, int Port, IPAddress[] Found);
 }

@@ -9,7 +9,7 @@ public static class PeerSilence
     public static bool IsUnanswered(Exception? failure) => failure switch
     {
         null => false,
-        OperationCanceledException => true,
+        OperationCanceledException or TimeoutException => true,
         SocketException socket => socket.SocketErrorCode is SocketError.TimedOut or SocketError.HostUnreachable or SocketError.NetworkUnreachable,
         _ => IsUnanswered(failure.InnerException),
     };

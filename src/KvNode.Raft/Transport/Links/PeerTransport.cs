@@ -19,6 +19,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     // Replaced as a whole under the lock, read without it.
     private Dictionary<ulong, PeerLink> _links = [];
     private PeerLink[] _all = [];
+    private string[] _callers = [];
 
     // The addresses of MovePeer; under the lock.
     private readonly Dictionary<ulong, string> _moved = [];
@@ -37,14 +38,14 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         _options = options;
         _self = options.Identity;
         _board = new NoticeBoard(options.Notice, options.Time);
-        _dialer = new PeerDialer(options);
+        _dialer = new PeerDialer(options, _board);
         _handshakes = new HandshakeRoom(TransportLimits.HandshakesMax, options);
         _ticks = (options.PingTime ?? options.Time).CreateTimer(NodeWork.Guard(_ => Tick()), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeForeign { get; set; }
 
-    public string? LastCaller { get; private set; }
+    public IReadOnlyList<string> Callers => Volatile.Read(ref _callers);
 
     /// <summary>Gets the address of a node of another cluster that expects one of its members here. It has not proven the secret.</summary>
     public Action<string>? CalledByOtherCluster { get; set; }
@@ -209,11 +210,12 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     private async ValueTask<ControlReply> ExchangeAsync(string address, PeerHello hello, ControlRequest request, CancellationToken cancellation)
     {
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _stopping.Token);
+        using var time = new CancellationTokenSource(Timeout.InfiniteTimeSpan, RunningTime.Shared);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _stopping.Token, time.Token);
         var mayHaveArrived = false;
         try
         {
-            var (channel, peer) = await _dialer.CallAsync(address, hello, either.Token);
+            var (channel, peer) = await _dialer.CallAsync(address, hello, either.Token, () => time.CancelAfter(request.Timeout ?? Timeout.InfiniteTimeSpan));
             mayHaveArrived = true;
             try
             {
@@ -421,12 +423,20 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
             if (Self.ClusterId == 0)
             {
-                LastCaller = hello.Caller.Address;
+                NoteCaller(hello.Caller.Address);
             }
             else if (hello.Caller.ClusterId != Self.ClusterId)
             {
                 CalledByOtherCluster?.Invoke(hello.Caller.Address);
             }
+        }
+    }
+
+    private void NoteCaller(string address)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _callers, [.. _callers.Where(known => known != address).TakeLast(TransportLimits.CallersMax - 1), address]);
         }
     }
 

@@ -72,11 +72,13 @@ internal static class StartWait
     private static async Task<bool> IsListeningAsync(string address, CancellationToken cancellation)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(ProbeTimeout);
+        timeout.CancelAfter(Patience);
         try
         {
             var (host, port) = ClusterCommands.Split(address);
-            using var socket = await Dialer.ConnectAsync(host, port, timeout.Token);
+            var addresses = await Resolver.FindAsync(host, timeout.Token);
+            timeout.CancelAfter(ProbeTimeout);
+            using var socket = await Dialer.ConnectAsync(addresses, port, isUnseen: false, timeout.Token);
             return true;
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)

@@ -9,7 +9,7 @@ namespace KvNode.Server.Hosting;
 /// <summary>Finds this node among the addresses of <c>--join</c>. So all nodes can have the same flags.</summary>
 internal static class OwnEntry
 {
-    private static readonly TimeSpan LookupTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SlowLookup = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan NamesTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
@@ -19,7 +19,7 @@ internal static class OwnEntry
         var needsName = options.Listen.IsEveryAddress && options.Advertise == options.Listen.Reachable();
         if (options.Join is { } member and not RaftOptions.WaitToBeAdded)
         {
-            var isOwn = options.IsOwnAddress(member) || (needsName && (await FindAsync([member], options.Listen.Port)).Entry is not null);
+            var isOwn = options.IsOwnAddress(member) || (needsName && (await FindAsync([member], options.Listen.Port, log)).Entry is not null);
             return isOwn ? options with { Join = null, JoinList = [member], Advertise = needsName ? member : options.Advertise } : options;
         }
 
@@ -27,7 +27,7 @@ internal static class OwnEntry
         for (var clock = Stopwatch.StartNew(); needsName && options.JoinList.Length > 0; await Task.Delay(Pause))
         {
             var isFirst = clock.Elapsed < Pause;
-            var (entry, unknown) = await FindAsync(options.JoinList, options.Listen.Port);
+            var (entry, unknown) = await FindAsync(options.JoinList, options.Listen.Port, log);
             if (entry is not null || unknown.Length == 0 || clock.Elapsed > NamesTimeout)
             {
                 Log.OwnEntry(log, entry ?? options.Advertise, entry is null ? "no address of --join is its own" : "its address in --join");
@@ -44,7 +44,7 @@ internal static class OwnEntry
     }
 
     /// <returns>The entry, or else those whose names do not resolve.</returns>
-    private static async Task<(string? Entry, string[] Unknown)> FindAsync(string[] entries, int port)
+    private static async Task<(string? Entry, string[] Unknown)> FindAsync(string[] entries, int port, ILogger log)
     {
         var candidates = entries.Select(static entry => (Entry: entry, Address: ListenAddress.TryParse(entry, out var address) is null ? address : null))
             .Where(one => one.Address?.Port == port).Select(static one => (one.Entry, one.Address!.Host)).ToList();
@@ -56,15 +56,35 @@ internal static class OwnEntry
             return (named.Entry, []);
         }
 
-        var areOwn = await Task.WhenAll(candidates.Select(static one => IsOwnAsync(one.Host)));
+        var areOwn = await AreOwnAsync(candidates.ConvertAll(static one => one.Host), log);
         return (candidates.Where((_, i) => areOwn[i] is true).Select(static one => one.Entry).FirstOrDefault(),
             [.. candidates.Where((_, i) => areOwn[i] is null).Select(static one => one.Host)]);
+    }
+
+    /// <summary>Waits for a slow lookup, unless another name has turned out to be this machine's.</summary>
+    private static async Task<bool?[]> AreOwnAsync(List<string> hosts, ILogger log)
+    {
+        var lookups = hosts.ConvertAll(IsOwnAsync);
+        var all = Task.WhenAll(lookups);
+        await ((Task)all).WaitAsync(SlowLookup).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var early = await Task.WhenAll(lookups.Select(static async lookup => lookup.IsCompleted ? await lookup : null));
+        if (Array.Exists(early, static isOwn => isOwn is true))
+        {
+            return early;
+        }
+
+        foreach (var host in hosts.Where((_, i) => !lookups[i].IsCompleted))
+        {
+            Log.SlowLookup(log, host);
+        }
+
+        return await all;
     }
 
     /// <returns>Null: the name does not resolve.</returns>
     private static async Task<bool?> IsOwnAsync(string host)
     {
-        using var timeout = new CancellationTokenSource(LookupTimeout);
+        using var timeout = new CancellationTokenSource(NamesTimeout);
         try
         {
             return Array.Exists(await Resolver.FindAsync(host, timeout.Token), IsOwn);
