@@ -207,7 +207,7 @@ internal sealed class ClusterNode : IDisposable
     /// <summary>Gives its disk another size, under the running node.</summary>
     public void ResizeDisk(string size) => Tmpfs.Resize(Data, size);
 
-    /// <summary>What it says of itself; null when it does not answer.</summary>
+    /// <summary>What it says of itself; null when it does not answer, or still replays its log.</summary>
     public RaftInfo? TryInfo()
     {
         if (!IsServing)
@@ -219,7 +219,8 @@ internal sealed class ClusterNode : IDisposable
         {
             // Only a pulled cable keeps a running node from answering.
             using var client = Process.Connect(_options.Network is null ? null : TimeSpan.FromSeconds(5));
-            return RaftInfo.Parse(client.Call("INFO", "raft").Text);
+            var text = client.Call("INFO", "raft").Text;
+            return text.Contains("\nloading:1", StringComparison.Ordinal) ? null : RaftInfo.Parse(text);
         }
         catch (Exception failure) when (failure is IOException or TimeoutException or System.Net.Sockets.SocketException)
         {
