@@ -15,11 +15,12 @@ build_portable() {
 
 # run_listed name project kind...: the tests that tests/portable/tests.txt has under these kinds.
 run_listed() {
-    local filter
+    local filter trait=-trait-
+    [ "$3" != timing ] || trait=-trait
     mapfile -t filter < <(awk -v project="$2" -v kinds=" ${*:3} " '
         $2 == project && index(kinds, " " $1 " ") { print "-method\n*." $3 }
         $2 == project && $1 == "except" { print "-method-\n*." $3 }' tests/portable/tests.txt)
-    run_tests portable "KvNode.$2.$1" "KvNode.$2" -explicit on -trait- Kind=Timing "${filter[@]}"
+    run_tests portable "KvNode.$2.$1" "KvNode.$2" -explicit on "$trait" Kind=Timing "${filter[@]}"
 }
 
 run_portable_on_linux() {
@@ -28,6 +29,7 @@ run_portable_on_linux() {
     for project in Conformance Crash.Tests Cluster.Tests; do
         KVNODE_BIN=$portable/kvnode run_listed Portable "$project" linux ${KVNODE_PORTABLE_NIGHTLY:+nightly}
     done
+    KVNODE_BIN=$portable/kvnode run_listed Portable.Timing Conformance timing
 }
 
 run_under_wine() {

@@ -88,7 +88,7 @@ public sealed class PolledSocket
     }
 
     /// <summary>As <see cref="HasPeerEnded"/>, also before the loop has heard of it. It asks the kernel. Any thread.</summary>
-    public bool HasPeerEndedByNow() => Platform.IsPortable ? HasPeerEnded || IsClosed : IsHungUp(Linux.POLLRDHUP);
+    public bool HasPeerEndedByNow() => Platform.IsPortable ? HasPeerEnded || IsClosed || _piped?.IsAtEnd() == true : IsHungUp(Linux.POLLRDHUP);
 
     /// <summary>Tells a close from a half-close, a round trip after its first call: only a closed socket answers urgent data with a reset. One thread at a time.</summary>
     public bool ProbeForClose()

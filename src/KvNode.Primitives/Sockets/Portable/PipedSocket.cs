@@ -6,10 +6,11 @@ using Pipelines.Sockets.Unofficial;
 
 namespace KvNode.Sockets;
 
-/// <summary>The twin of <see cref="SocketCalls"/> and of the kernel's events. Pipelines.Sockets.Unofficial moves the bytes between the socket and two
-/// pipes, and this class takes and gives them without waiting.</summary>
-/// <remarks>Threads are as for <see cref="PolledSocket"/>. The pipes run their continuations inline, so a send that the system takes at once
-/// is there when <see cref="Send"/> returns.</remarks>
+/// <summary>The twin of <see cref="SocketCalls"/> and of the kernel's events. Pipelines.Sockets.Unofficial receives into a pipe, and this class
+/// takes and gives bytes without waiting.</summary>
+/// <remarks>Threads are as for <see cref="PolledSocket"/>. A send that the system takes at once is there when <see cref="Send"/> returns.
+/// Sends bypass the library's second pipe. After a failed send, the library reports the flush as done, and then completes both ends of that pipe.
+/// The next write would throw, or copy into a buffer that is back in the pool.</remarks>
 #pragma warning disable CA1001 // CloseAsync disposes the connection
 internal sealed class PipedSocket
 #pragma warning restore CA1001
@@ -21,11 +22,7 @@ internal sealed class PipedSocket
 
     private static readonly TimeSpan DrainTimeMax = TimeSpan.FromSeconds(30);
 
-    // A flush ends when all of its bytes are sent.
-    private static readonly PipeOptions SendOptions = new(
-        pool: null, PipeScheduler.Inline, PipeScheduler.Inline, pauseWriterThreshold: 1, resumeWriterThreshold: 1, useSynchronizationContext: false);
-
-    private static readonly PipeOptions ReceiveOptions = new(
+    private static readonly PipeOptions Options = new(
         pool: null, PipeScheduler.Inline, PipeScheduler.Inline, minimumSegmentSize: 16 * 1024, useSynchronizationContext: false);
 
     private readonly Socket _socket;
@@ -46,11 +43,11 @@ internal sealed class PipedSocket
     public PipedSocket(Socket socket, Action<SocketEvents> tell)
     {
         (_socket, _tell) = (socket, tell);
-        _connection = SocketConnection.Create(socket, SendOptions, ReceiveOptions, SocketConnectionOptions.ZeroLengthReads);
+        _connection = SocketConnection.Create(socket, Options, Options, SocketConnectionOptions.ZeroLengthReads);
     }
 
     /// <summary>The other end sends nothing more, or the connection is broken.</summary>
-    public bool HasPeerEnded => _connection.ShutdownKind != PipeShutdownKind.None;
+    public bool HasPeerEnded => _connection.ShutdownKind != PipeShutdownKind.None || Volatile.Read(ref _failure) is not null;
 
     public bool IsBroken => Volatile.Read(ref _failure) is not null || Volatile.Read(ref _isClosed);
 
@@ -59,6 +56,24 @@ internal sealed class PipedSocket
     {
         _tell(SocketEvents.Writable);
         _ = ReceiveAllAsync();
+    }
+
+    /// <summary>Asks the system whether the other end's close is the next thing to receive. Any thread.</summary>
+    /// <remarks>Such a socket is readable and has no bytes. An open one looks the same if the library receives between these two questions.
+    /// The library counts each receive before it begins the next, so that cannot happen twice while its count stays the same.</remarks>
+    public bool IsAtEnd()
+    {
+        try
+        {
+            var received = _connection.BytesRead;
+            return IsReadableAndEmpty() && IsReadableAndEmpty() && received == _connection.BytesRead;
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            return true;
+        }
+
+        bool IsReadableAndEmpty() => _socket.Poll(0, SelectMode.SelectRead) && _socket.Available == 0;
     }
 
     /// <inheritdoc cref="SocketCalls.Receive"/>
@@ -96,9 +111,9 @@ internal sealed class PipedSocket
             while (sent < bytes.Length && _sending.IsCompleted)
             {
                 var piece = bytes.Slice(sent, Math.Min(bytes.Length - sent, PieceBytesMax));
-                piece.CopyTo(_connection.Output.GetSpan(piece.Length));
-                _connection.Output.Advance(piece.Length);
-                _sending = FlushAsync();
+                var copy = ArrayPool<byte>.Shared.Rent(piece.Length);
+                piece.CopyTo(copy);
+                _sending = SendAndReturnAsync(copy, piece.Length);
                 ThrowIfBroken();
                 sent += piece.Length;
                 if (!_sending.IsCompleted)
@@ -128,19 +143,23 @@ internal sealed class PipedSocket
         _taken.Set();
     }
 
-    private async Task FlushAsync()
+    private async Task SendAndReturnAsync(byte[] rented, int length)
     {
         try
         {
-            if ((await _connection.Output.FlushAsync()).IsCompleted)
+            var unsent = rented.AsMemory(0, length);
+            while (!unsent.IsEmpty)
             {
-                Fail(new IOException("the connection was closed"));
+                var sent = await _socket.SendAsync(unsent, CancellationToken.None).ConfigureAwait(false);
+                unsent = unsent[sent..];
             }
         }
         catch (Exception e)
         {
             Fail(e);
         }
+
+        ArrayPool<byte>.Shared.Return(rented);
     }
 
     private async Task ReceiveAllAsync()
