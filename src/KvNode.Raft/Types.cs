@@ -101,6 +101,9 @@ public readonly record struct RaftMember(ulong Id, string Address, bool Voter, R
 {
     /// <summary>The member declines the lead, or another voter has a better priority or is much nearer to a majority. Only a leader knows.</summary>
     public bool ShouldNotLead { get; init; }
+
+    /// <summary>Since the member's last answer, or since this node began to lead. Only a leader knows.</summary>
+    public long SilentSeconds { get; init; }
 }
 
 /// <summary>A node's view of itself at one moment.</summary>

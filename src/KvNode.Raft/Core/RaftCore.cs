@@ -40,6 +40,9 @@ internal readonly record struct PeerView(
 
     /// <inheritdoc cref="Progress.Acknowledged"/>
     public ulong Acknowledged { get; init; }
+
+    /// <inheritdoc cref="Progress.SilentTicks"/>
+    public long SilentTicks { get; init; }
 }
 
 /// <summary>

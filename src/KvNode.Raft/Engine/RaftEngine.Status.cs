@@ -244,16 +244,16 @@ public sealed partial class RaftEngine
         var membership = driver.Membership;
         foreach (var id in membership.Addresses.Keys)
         {
-            var address = _seats!.Book.AddressOf(id, membership)!;
             var isSelf = id == _identity!.NodeId;
             RaftRole? role = isSelf ? own
                 : !_links!.IsConnected(id) ? null
                 : id == view.Leader ? RaftRole.Leader
                 : RaftRole.Follower;
             var peer = view.FindPeer(id);
-            members.Add(new RaftMember(id, address, membership.IsVoter(id), role, isSelf ? ownMatch : peer?.Match, membership.Levels[id])
+            members.Add(new RaftMember(id, _seats!.Book.AddressOf(id, membership)!, membership.IsVoter(id), role, isSelf ? ownMatch : peer?.Match, membership.Levels[id])
             {
                 ShouldNotLead = peer is { ShouldNotLead: true },
+                SilentSeconds = (long)(driver.TickTime.TotalSeconds * (peer?.SilentTicks ?? 0)),
             });
         }
 

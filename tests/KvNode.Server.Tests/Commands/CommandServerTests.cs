@@ -166,13 +166,14 @@ public class CommandServerTests
             [
                 new RaftMember(1, "a:1", Voter: true, RaftRole.Leader, 122),
                 new RaftMember(2, "b:2", Voter: true, RaftRole.Follower, 120),
-                new RaftMember(3, "c:3", Voter: false, Role: null),
+                new RaftMember(3, "c:3", Voter: false, Role: null) { SilentSeconds = 9 },
             ],
         };
         var info = Fields(runner.Run("INFO"));
         Assert.Equal("1", info["connected_slaves"]);
-        Assert.Equal("ip=b,port=2,state=online,offset=120,entries_behind=2", info["slave0"]);
-        Assert.Equal("ip=c,port=3,state=offline,offset=0,entries_behind=122", info["slave1"]);
+        Assert.Equal("ip=b,port=2,state=online,offset=120,lag=0", info["slave0"]);
+        Assert.Equal("ip=c,port=3,state=offline,offset=0,lag=9", info["slave1"]);
+        Assert.Equal(("2", "122"), (info["entries_behind0"], info["entries_behind1"]));
         Assert.Equal("id=0000000000000002,addr=b:2,voter=1,role=follower,match=120,lag=2,level=1", info["raft_member1"]);
         Assert.Equal("id=0000000000000003,addr=c:3,voter=0,role=unreachable,level=1", info["raft_member2"]);
         Assert.Equal("0", info["cluster_enabled"]);

@@ -39,8 +39,8 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     /// <summary>Heard from within an election timeout.</summary>
     public bool RecentlyActive { get; set; }
 
-    /// <summary>Since it was heard from, or since this record was made. Stops at the election timeout.</summary>
-    public int SilentTicks { get; private set; }
+    /// <summary>Since it was heard from, or since this record was made.</summary>
+    public long SilentTicks { get; private set; }
 
     /// <summary>The peer needs an election timeout or more to store an entry: its disk is stalled or full, or it catches up over a thin link.</summary>
     /// <remarks>The ticks time one entry after the other, each the last of the log when its turn comes. A peer that has at last stored such an
@@ -113,7 +113,12 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     /// <summary>Sending this commit index may let the peer commit something that it was not told yet.</summary>
     public bool IsCommitNews(ulong commit) => commit > _sentCommit && _sentCommit < Next - 1;
 
-    public PeerView View() => new(Id, State, Match, Next, RecentlyActive, IsPaused, PendingSnapshot, EchoedRound) { ShouldNotLead = ShouldNotLead, Acknowledged = Acknowledged };
+    public PeerView View() => new(Id, State, Match, Next, RecentlyActive, IsPaused, PendingSnapshot, EchoedRound)
+    {
+        ShouldNotLead = ShouldNotLead,
+        Acknowledged = Acknowledged,
+        SilentTicks = SilentTicks,
+    };
 
     /// <summary>Another process has the peer's seat now. It does not answer for the acknowledgements of the former one.</summary>
     public void ForgetAcknowledged() => Acknowledged = 0;
@@ -132,7 +137,7 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
 
     public void Tick(int electionTicks, ulong lastIndex)
     {
-        SilentTicks = Math.Min(SilentTicks + 1, electionTicks);
+        SilentTicks++;
         RecentlyActive &= SilentTicks < electionTicks;
         if (Match >= _timedIndex)
         {

@@ -85,6 +85,8 @@ internal sealed class RaftDriver
     /// <summary>The state that other threads may read.</summary>
     public DriverView View { get; } = new();
 
+    public TimeSpan TickTime => _options.Tick;
+
     public CatchUp CatchUp { get; }
 
     public LagWatch Lag { get; }

@@ -57,7 +57,7 @@ internal static class ReplicationInfo
     public static long OffsetOf(INodeControl node, RaftMember member)
     {
         var match = member.Match ?? 0;
-        return node.State.Sink?.Status is { } stream ? stream.End - (long)RaftInfo.LagOf(node.Status, match) : (long)match;
+        return node.State.Sink?.Status is { } stream ? Math.Max(0, stream.End - (long)RaftInfo.LagOf(node.Status, match)) : (long)match;
     }
 
     public static string HostOf(ReplicaInfo replica) => replica.Host.Length > 0 ? replica.Host : ClusterCommands.Split(replica.RemoteAddress).Host;
@@ -93,11 +93,13 @@ internal static class ReplicationInfo
         foreach (var replica in node.Replicas.All)
         {
             var state = replica.IsOnline ? "online" : "send_bulk";
-            to.Add($"slave{number++}", string.Create(
-                CultureInfo.InvariantCulture,
-                $"ip={InfoFields.InList(HostOf(replica))},port={replica.Port},state={state},offset={replica.Offset},lag={replica.LagSeconds}"));
+            to.Add($"slave{number++}", Describe(HostOf(replica), replica.Port, state, replica.Offset, replica.LagSeconds));
         }
     }
+
+    /// <summary>Exactly Redis's fields. Lettuce skips a line with an underscore, and then finds no replica to read from.</summary>
+    private static string Describe(string host, long port, string state, long offset, long lagSeconds) =>
+        string.Create(CultureInfo.InvariantCulture, $"ip={InfoFields.InList(host)},port={port},state={state},offset={offset},lag={lagSeconds}");
 
     private static void Replicas(InfoFields to, INodeControl node)
     {
@@ -109,11 +111,13 @@ internal static class ReplicationInfo
         {
             var (host, port) = ClusterCommands.Split(replicas[i].Address);
             var state = replicas[i].Role is null ? "offline" : "online";
-            var behind = RaftInfo.LagOf(status, replicas[i].Match ?? 0);
-            to.Add($"slave{i}", string.Create(
-                CultureInfo.InvariantCulture, $"ip={InfoFields.InList(host)},port={port},state={state},offset={OffsetOf(node, replicas[i])},entries_behind={behind}"));
+            to.Add($"slave{i}", Describe(host, port, state, OffsetOf(node, replicas[i]), replicas[i].SilentSeconds));
         }
 
         PlainReplicas(to, node, replicas.Count);
+        foreach (var (number, member) in replicas.Index())
+        {
+            to.Add($"entries_behind{number}", RaftInfo.LagOf(status, member.Match ?? 0));
+        }
     }
 }
