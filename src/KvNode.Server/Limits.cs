@@ -54,6 +54,12 @@ internal static class Limits
     /// <summary>The commands behind a SUBSCRIBE in a pipeline whose channels share its log entry.</summary>
     public const int SubscribesAheadMax = 512;
 
+    /// <summary>The pipelined SUBSCRIBEs that one pass runs and confirms together. It takes a few milliseconds.</summary>
+    public const int SubscribeRunBytesMax = 128 * KiB;
+
+    /// <summary>INFO measures the buffers of so many clients itself. With more clients, they are measured once a second.</summary>
+    public const int MeasuredClientsMax = 64;
+
     /// <summary>The patterns that a node logs before their PSUBSCRIBE has run. It may refuse them, and each one slows down the messages of scripts.</summary>
     public const int ExpectedPatternsMax = 32;
 

@@ -61,10 +61,32 @@ internal sealed class ClientInfo : IErrorCounter
     public CancellationToken Ended { get; set; }
 
     /// <summary>The command that waits, if CLIENT UNBLOCK may end it.</summary>
-    public ClientWait? Wait { get; set; }
+    public ClientWait? Wait
+    {
+        get;
+        set
+        {
+            if (field != value)
+            {
+                field = value;
+                Recount();
+            }
+        }
+    }
 
     /// <summary>Its next command waits for the end of CLIENT PAUSE.</summary>
-    public bool IsPaused { get; set; }
+    public bool IsPaused
+    {
+        get;
+        set
+        {
+            if (field != value)
+            {
+                field = value;
+                Recount();
+            }
+        }
+    }
 
     public bool IsBlocked => Wait is { IsTrying: false } || IsPaused;
 
@@ -121,7 +143,27 @@ internal sealed class ClientInfo : IErrorCounter
     public long HeldBytes { get; set; }
 
     /// <summary>Keys that WATCH has named.</summary>
-    public int WatchedKeys { get; set; }
+    public int WatchedKeys
+    {
+        get;
+        set
+        {
+            if (field != value)
+            {
+                field = value;
+                Recount();
+            }
+        }
+    }
+
+    /// <summary>Null: the node does not list this client.</summary>
+    public ClientTally? Tally { get; set; }
+
+    /// <summary>Its present part of the <see cref="Tally"/>.</summary>
+    public ClientCounts Counted { get; set; }
+
+    /// <summary>Stopwatch's time at which the running command had arrived, and all earlier ones were answered. Null in a pass or a transaction.</summary>
+    public long? ReadyAt { get; set; }
 
     /// <summary>The node's statistics; null: nobody counts for this client.</summary>
     public ServerStats? Stats { get; init; }
@@ -134,6 +176,9 @@ internal sealed class ClientInfo : IErrorCounter
 
     /// <summary>The client of this node for which the reply is made, also if its session takes the reply first.</summary>
     public static ClientInfo? Behind(RespWriter reply) => reply.Client as ClientInfo ?? (reply.Client as ClientStandIn)?.Client;
+
+    /// <summary>Must follow each change of a state that <see cref="ClientCounts"/> has. Any thread.</summary>
+    public void Recount() => Tally?.Recount(this);
 
     public void CountError(ReadOnlySpan<byte> text) => Stats?.Errors.Count(text);
 

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.PubSub.Tracking;
-using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
 
@@ -63,8 +62,7 @@ internal sealed class Channels
     private readonly MessageDispatcher _dispatcher;
 
     // By kind.
-    private readonly Dictionary<byte[], Topic>[] _topics =
-        [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+    private readonly NamedSet<Topic>[] _topics = [new(), new(), new()];
 
     // The apply thread's: published by entries that clients cannot see yet.
     private readonly List<PublishedMessage> _applied = [];
@@ -187,9 +185,9 @@ internal sealed class Channels
         PublishedMessage? end = null;
         lock (_lock)
         {
-            foreach (var (name, topic) in _topics[(int)TopicKind.ShardChannel])
+            foreach (var topic in _topics[(int)TopicKind.ShardChannel])
             {
-                if (topic.Subscriptions.Count > 0 && !isServed(name))
+                if (topic.Subscriptions.Length > 0 && !isServed(topic.Name))
                 {
                     (end ??= new PublishedMessage(++_published) { EndsTopics = true }).Add(topic);
                 }
@@ -292,9 +290,9 @@ internal sealed class Channels
         {
             foreach (var topics in _topics)
             {
-                foreach (var (_, topic) in topics)
+                foreach (var topic in topics)
                 {
-                    if (topic.Subscriptions.Count > 0)
+                    if (topic.Subscriptions.Length > 0)
                     {
                         keys.Add(topic.Key);
                     }
@@ -311,7 +309,7 @@ internal sealed class Channels
     {
         lock (_lock)
         {
-            return Find((TopicKind)key[0], key[1..])?.Subscriptions.Count ?? 0;
+            return Find((TopicKind)key[0], key[1..])?.Subscriptions.Length ?? 0;
         }
     }
 
@@ -335,10 +333,13 @@ internal sealed class Channels
     /// <summary>The channels or patterns that have subscribers, in no order.</summary>
     public byte[][] NamesOf(TopicKind kind)
     {
+        Topic[] topics;
         lock (_lock)
         {
-            return [.. _topics[(int)kind].Keys];
+            topics = _topics[(int)kind].ToArray();
         }
+
+        return Array.ConvertAll(topics, static topic => topic.Name.ToArray());
     }
 
     /// <summary>Copies who listens to a topic, and when each began to.</summary>
@@ -363,7 +364,7 @@ internal sealed class Channels
 
         if (kind == TopicKind.Channel)
         {
-            foreach (var (_, pattern) in _topics[(int)TopicKind.Pattern])
+            foreach (var pattern in _topics[(int)TopicKind.Pattern])
             {
                 if (pattern.Matcher!.Matches(channel))
                 {
@@ -379,7 +380,7 @@ internal sealed class Channels
     // Under the lock. Only clients of this node need the message itself.
     private int Address(ref PublishedMessage? published, Topic topic)
     {
-        if (topic.Subscriptions.Count > 0)
+        if (topic.Subscriptions.Length > 0)
         {
             (published ??= new PublishedMessage(_published)).Add(topic);
         }
@@ -390,8 +391,8 @@ internal sealed class Channels
     // Under the lock.
     private Topic AddTopic(TopicKind kind, ReadOnlySpan<byte> name)
     {
-        var topic = new Topic(kind, name.ToArray());
-        _topics[(int)kind].Add(topic.Name, topic);
+        var topic = new Topic(kind, name);
+        _topics[(int)kind].Add(topic);
         _patternCost += kind == TopicKind.Pattern ? CostOf(name) : 0;
         _count++;
         return topic;
@@ -402,15 +403,14 @@ internal sealed class Channels
     {
         if (topic.Subscribers == 0)
         {
-            _ = _topics[(int)topic.Kind].Remove(topic.Name);
+            _topics[(int)topic.Kind].Remove(topic);
             _patternCost -= topic.Kind == TopicKind.Pattern ? CostOf(topic.Name) : 0;
             _count--;
         }
     }
 
     // Under the lock.
-    private Topic? Find(TopicKind kind, ReadOnlySpan<byte> name) =>
-        _topics[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name, out var topic) ? topic : null;
+    private Topic? Find(TopicKind kind, ReadOnlySpan<byte> name) => _topics[(int)kind].Find(name);
 
     // Its matcher takes as much memory, and as many steps for each byte of a channel's name.
     private static int CostOf(ReadOnlySpan<byte> pattern) => 1 + (pattern.Length / 64);

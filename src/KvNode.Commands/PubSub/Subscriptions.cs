@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
-using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
 
@@ -20,6 +19,11 @@ internal interface ISubscriber
     {
     }
 
+    /// <summary>The client has got its first subscription, or has lost its last.</summary>
+    void Recount()
+    {
+    }
+
     /// <summary>Ends the connection at once. Any thread.</summary>
     void CutOff(string reason);
 }
@@ -28,10 +32,9 @@ internal interface ISubscriber
 /// <remarks>The session's, but for <see cref="Inbox"/>, <see cref="Names"/> and <see cref="NoteLeft"/>.</remarks>
 internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 {
-    private readonly Dictionary<byte[], Subscription>[] _byKind =
-        [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+    private readonly NamedSet<Subscription>[] _byKind = [new(), new(), new()];
 
-    // For changes of the dictionaries, and for other threads that read them.
+    // For changes of the sets, and for other threads that read them.
     private readonly Lock _lock = new();
 
     // Subscriptions whose slots have left; null until there is one.
@@ -55,9 +58,12 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 
     public bool HasAnnounced => _announced is not null;
 
+    /// <summary><see cref="Notify"/> does nothing for now, so that many commands share one note.</summary>
+    public bool HoldsNotes { get; set; }
+
     public int Count(TopicKind kind) => _byKind[(int)kind].Count;
 
-    public bool Has(TopicKind kind, ReadOnlySpan<byte> name) => _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name);
+    public bool Has(TopicKind kind, ReadOnlySpan<byte> name) => _byKind[(int)kind].Find(name) is not null;
 
     /// <summary>Begins <see cref="AnnouncedTopics"/> with topics that the client does not have.</summary>
     public void Announce(byte[][] keys)
@@ -115,7 +121,12 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         _bytes += bytes;
         lock (_lock)
         {
-            own.Add(subscription.Topic.Name, subscription);
+            own.Add(subscription);
+        }
+
+        if (Total == 1)
+        {
+            Subscriber.Recount();
         }
 
         channels.Others?.Add(subscription.Topic);
@@ -126,16 +137,21 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// <summary>Ends a subscription, if there is one. No message of it reaches the client after the next reply.</summary>
     public void Remove(TopicKind kind, ReadOnlySpan<byte> name)
     {
-        Subscription? subscription;
-        lock (_lock)
+        if (_byKind[(int)kind].Find(name) is not { } subscription)
         {
-            _ = _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().Remove(name, out _, out subscription);
+            return;
         }
 
-        if (subscription is not null)
+        lock (_lock)
         {
-            _bytes -= name.Length + CommandLimits.SubscriptionBytes;
-            End(subscription);
+            _byKind[(int)kind].Remove(subscription);
+        }
+
+        _bytes -= name.Length + CommandLimits.SubscriptionBytes;
+        End(subscription);
+        if (Total == 0)
+        {
+            Subscriber.Recount();
         }
     }
 
@@ -156,7 +172,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
             {
                 Remove(TopicKind.ShardChannel, subscription.Topic.Name);
                 Notify();
-                return subscription.Topic.Name;
+                return subscription.Name.ToArray();
             }
         }
 
@@ -168,7 +184,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     {
         lock (_lock)
         {
-            return [.. _byKind[(int)kind].Keys];
+            return Array.ConvertAll(_byKind[(int)kind].ToArray(), static subscription => subscription.Name.ToArray());
         }
     }
 
@@ -178,7 +194,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         EndAnnounced();
         foreach (var own in _byKind)
         {
-            foreach (var (_, subscription) in own)
+            foreach (var subscription in own)
             {
                 End(subscription);
             }
@@ -190,12 +206,19 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         }
 
         _bytes = 0;
+        Subscriber.Recount();
         Notify();
     }
 
     /// <summary>Lets the other nodes know what has changed. Before the client does: what it publishes next, at any node, is counted
     /// right.</summary>
-    public void Notify() => channels.Others?.Notify();
+    public void Notify()
+    {
+        if (!HoldsNotes)
+        {
+            channels.Others?.Notify();
+        }
+    }
 
     // The reply queue keeps all messages behind the confirmation that is being written.
     private Subscription? ClaimAnnounced(TopicKind kind, ReadOnlySpan<byte> name)

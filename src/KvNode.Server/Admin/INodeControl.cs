@@ -63,7 +63,16 @@ internal interface INodeControl : IFeatureHost
     /// <summary>The TLS files fail the node's check. It uses the old ones, unless it has started with these.</summary>
     bool HasFailedRenewal => Part<TlsMaterial>() is { HasFailedRenewal: true } or { IsRefused: true };
 
-    IReadOnlyCollection<ClientInfo> Clients { get; }
+    ClientCounts ClientCounts { get; }
+
+    /// <summary>Up to a second old.</summary>
+    ClientMemory ClientMemory { get; }
+
+    SharedInfo SharedInfo { get; }
+
+    /// <summary>Clients in the order of their ids.</summary>
+    /// <param name="ids">The caller needs only the clients with these ids, at this node or in the cluster. Null: all, which costs by their number.</param>
+    IEnumerable<ClientInfo> ListClients(IEnumerable<long>? ids);
 
     /// <summary>Closes a connection.</summary>
     /// <returns>False when there is none of this number.</returns>

@@ -41,7 +41,13 @@ internal sealed class NodeControl(
 
     public ServerStats Stats => executor.Stats;
 
-    public IReadOnlyCollection<ClientInfo> Clients => clients.Infos;
+    public ClientCounts ClientCounts => clients.Counts;
+
+    public ClientMemory ClientMemory => clients.Memory;
+
+    public SharedInfo SharedInfo { get; } = new();
+
+    public IEnumerable<ClientInfo> ListClients(IEnumerable<long>? ids) => ids is null ? clients.Infos : clients.InfosOf(ids);
 
     public bool Kill(long client) => clients.Kill(client);
 

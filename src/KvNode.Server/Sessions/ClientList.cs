@@ -14,40 +14,47 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     public long BacklogBytes;
 
     private readonly ConcurrentDictionary<long, Session> _sessions = new();
+    private readonly ClientTally _tally = new();
+    private volatile ClientMemory _sweptMemory = ClientMemory.Of([]);
+    private ClientIds _ids;
     private long _lastId;
-    private int _count;
     private volatile bool _stopping;
 
     /// <summary>The clients together may hold so much memory: unread commands, queued transactions, unsent replies. 0: no limit.</summary>
     public long HeldBytesMax { get; set; }
 
-    public int Count => Volatile.Read(ref _count);
+    public int Count => Counts.Connected;
 
-    public IReadOnlyCollection<ClientInfo> Infos
+    public ClientCounts Counts => _tally.Counts;
+
+    /// <summary>Of many clients, it is that of the last <see cref="Sweep"/>.</summary>
+    public ClientMemory Memory => Count <= Limits.MeasuredClientsMax ? ClientMemory.Of(MeasureAll()) : _sweptMemory;
+
+    /// <summary>In the order of their ids.</summary>
+    public IEnumerable<ClientInfo> Infos => Sorted([.. MeasureAll()]);
+
+    /// <summary>The <see cref="Infos"/> that have one of these ids, at this node or in the cluster.</summary>
+    public IEnumerable<ClientInfo> InfosOf(IEnumerable<long> ids)
     {
-        get
+        var infos = new HashSet<ClientInfo>();
+        foreach (var id in ids)
         {
-            var infos = new List<ClientInfo>(Count);
-            foreach (var (_, session) in _sessions)
+            if (_sessions.TryGetValue(id, out var session) || _sessions.TryGetValue(id - _ids.First, out session))
             {
-                session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
-                session.Info.BacklogBytes = session.Connection.BacklogBytes;
-                session.Info.HeldBytes = session.HeldBytes;
-                session.Info.WatchedKeys = session.Client.Queued.Watches.Count;
-                infos.Add(session.Info);
+                _ = infos.Add(Measure(session));
             }
-
-            infos.Sort((left, right) => left.Id.CompareTo(right.Id));
-            return infos;
         }
+
+        return Sorted([.. infos]);
     }
 
     public long NextId() => Interlocked.Increment(ref _lastId);
 
     public void Add(Session session)
     {
+        _ids = session.Info.Ids;
+        _tally.Add(session.Info);
         _sessions[session.Info.Id] = session;
-        Interlocked.Increment(ref _count);
         stats.HasClients = true;
         if (_stopping)
         {
@@ -159,6 +166,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         stats.HasClients = Count > 0;
         EvictLargest();
+        _sweptMemory = ClientMemory.Of(MeasureAll());
         foreach (var (_, session) in _sessions)
         {
             session.CheckOutput(stats.Settings.OutputLimits);
@@ -227,11 +235,33 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
+    private static ClientInfo Measure(Session session)
+    {
+        session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
+        session.Info.BacklogBytes = session.Connection.BacklogBytes;
+        session.Info.HeldBytes = session.HeldBytes;
+        return session.Info;
+    }
+
+    private static ClientInfo[] Sorted(ClientInfo[] infos)
+    {
+        Array.Sort(Array.ConvertAll(infos, static info => info.Id), infos);
+        return infos;
+    }
+
+    private IEnumerable<ClientInfo> MeasureAll()
+    {
+        foreach (var (_, session) in _sessions)
+        {
+            yield return Measure(session);
+        }
+    }
+
     private Session? Take(long id)
     {
         if (_sessions.TryRemove(id, out var session))
         {
-            Interlocked.Decrement(ref _count);
+            _tally.Remove(session.Info);
         }
 
         return session;

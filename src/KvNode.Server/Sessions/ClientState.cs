@@ -35,7 +35,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         (_services, _connection, _reader) = (services, connection, reader);
         Info = connection.Info;
-        Queued = new QueuedTransaction(services.RespLimits, new ClientWatches(services.Executor.Watches.Keys));
+        Queued = new QueuedTransaction(services.RespLimits, new ClientWatches(services.Executor.Watches.Keys, Info));
         Users = services.Executor.State.Users;
         Logout();
     }
@@ -226,6 +226,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     }
 
     public void AnswerFirst() => _connection.Replies.HoldMessages();
+
+    public void Recount() => Info.Recount();
 
     public void NoteLeft() => _connection.Input.CancelPendingRead();
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -7,7 +8,7 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>The keys that one client watches. A WATCH adds its keys as pending, and then confirms them with their versions in a later view.</summary>
 /// <remarks>The session's.</remarks>
-internal sealed class ClientWatches(WatchedKeys ofNode)
+internal sealed class ClientWatches(WatchedKeys ofNode, ClientInfo client)
 {
     // Counted against the limit for each key, beside its own bytes.
     private const int KeyBytes = 64;
@@ -64,6 +65,8 @@ internal sealed class ClientWatches(WatchedKeys ofNode)
             _watches[Count] = _watches[Count] with { Version = version, Index = view.Index };
             _hasAbsentKey |= version == 0;
         }
+
+        client.WatchedKeys = Count;
     }
 
     public void DropPending()
@@ -86,6 +89,7 @@ internal sealed class ClientWatches(WatchedKeys ofNode)
     public void Clear()
     {
         Count = 0;
+        client.WatchedKeys = 0;
         _hasAbsentKey = false;
         DropPending();
     }

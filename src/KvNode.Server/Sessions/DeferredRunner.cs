@@ -64,7 +64,9 @@ internal sealed class DeferredRunner(
             return;
         }
 
+        connection.Info.ReadyAt = began;
         var isAnswered = command.IsSlow ? await TryAnswerAsideAsync(command) : TryAnswer(command);
+        connection.Info.ReadyAt = null;
         if (isAnswered || (spec.Wait is { } rule && await blocked.TryRunAsync(command, rule)))
         {
             return;

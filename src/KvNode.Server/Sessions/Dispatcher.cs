@@ -198,6 +198,7 @@ internal static class Dispatcher
             Route.Read => PassReads.Read(ref pass, (ReadCommand)spec, args),
             Route.Local when pass.Session.Invoker.AsksMembers(spec) => pass.Defer(spec, args),
             Route.Local => RunLocal(ref pass, (LocalCommand)spec, args),
+            Route.Alone when PassSubscribes.CanRun(ref pass, spec) => PassSubscribes.Run(ref pass, (LocalCommand)spec, args),
             Route.Alone => pass.Defer(spec, args),
             Route.Slow => pass.Defer(spec, args, isSlow: true),
             _ => throw new UnreachableException(),

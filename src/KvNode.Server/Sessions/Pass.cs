@@ -95,6 +95,14 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         return status != ReadStatus.NeedMore || _received.IsSingleSegment ? status : TryReadNextSegment(parser, out args);
     }
 
+    /// <summary>Takes a whole command off the received bytes, which the caller has parsed in <see cref="Following"/>.</summary>
+    public void TakeParsed(int bytes)
+    {
+        Following = Following[bytes..];
+        _parsedBytes += bytes;
+        Commands++;
+    }
+
     /// <summary>The size of the present command. It is found once, when somebody first asks.</summary>
     [UnscopedRef]
     public ref CallSize SizeOf(CommandSpec spec, scoped CommandArgs args)

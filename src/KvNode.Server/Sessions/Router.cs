@@ -60,7 +60,7 @@ internal static class Router
         TransactionCommand => Route.TransactionStep,
         not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
         WriteCommand => OfWrite(spec, args, size, facts),
-        ReadCommand or LocalCommand when size.HasLongArguments || WalksMuch(spec, facts) => Route.Slow,
+        ReadCommand or LocalCommand when size.HasLongArguments || WalksMuch(spec, args, facts) => Route.Slow,
         ReadCommand { Cost.Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
         LocalCommand { IsAfterWrites: false, Routing.CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
@@ -93,7 +93,8 @@ internal static class Router
         return size.IsBounded ? Route.Write : Route.EstimatedWrite;
     }
 
-    /// <summary>The command walks many keys or many subscriptions. Of a subscriber's commands, all but the independent ones may end every subscription.</summary>
-    private static bool WalksMuch(CommandSpec spec, RouteFacts facts) =>
-        spec.Flags.HasFlag(CommandFlags.Slow) || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
+    /// <summary>The command walks many keys or many subscriptions. Of a subscriber's commands, only those without arguments may end every subscription.</summary>
+    private static bool WalksMuch(CommandSpec spec, CommandArgs args, RouteFacts facts) =>
+        spec.Flags.HasFlag(CommandFlags.Slow)
+        || (facts.HasManySubscriptions && args.Count == 1 && spec.Routing.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
 }

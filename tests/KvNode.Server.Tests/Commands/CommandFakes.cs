@@ -189,7 +189,13 @@ internal sealed class FakeNode : INodeControl
 
     public long TimeMs => 0;
 
-    public IReadOnlyCollection<ClientInfo> Clients => ClientList;
+    public ClientCounts ClientCounts => new() { Connected = ClientList.Count };
+
+    public ClientMemory ClientMemory => ClientMemory.Of(ClientList);
+
+    public SharedInfo SharedInfo { get; } = new();
+
+    public IEnumerable<ClientInfo> ListClients(IEnumerable<long>? ids) => ClientList;
 
     public List<KeyValuePair<string, string>> SettingList { get; } =
     [

@@ -33,6 +33,8 @@ public sealed class RouterTests
     [InlineData("PUBLISH c m", "", nameof(Route.Write))]
     [InlineData("PUBLISH c m", "behind", nameof(Route.Alone))]
     [InlineData("SUBSCRIBE c", "", nameof(Route.Alone))]
+    [InlineData("SUBSCRIBE c", "subscriptions", nameof(Route.Alone))]
+    [InlineData("UNSUBSCRIBE c", "subscriptions", nameof(Route.Local))]
     [InlineData("UNSUBSCRIBE", "subscriptions", nameof(Route.Slow))]
     [InlineData("PING", "subscriptions outstanding", nameof(Route.Local))]
     [InlineData("CLIENT GETNAME", "", nameof(Route.Local))]

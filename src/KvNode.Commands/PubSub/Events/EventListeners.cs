@@ -37,7 +37,7 @@ internal sealed class EventListeners
         }
 
         // An open bracket would take the end of a pattern as a set of letters.
-        var name = topic.Name.AsSpan().Contains((byte)'[') ? default : topic.Name.AsSpan();
+        var name = topic.Name.Contains((byte)'[') ? default : topic.Name;
         var (isExpired, isEvicted) = (name.EndsWith(":expired"u8), name.EndsWith(":evicted"u8));
         _ofExpired += isExpired ? change : 0;
         _ofEvicted += isEvicted ? change : 0;
@@ -48,7 +48,7 @@ internal sealed class EventListeners
     {
         if (topic.Kind != TopicKind.Pattern)
         {
-            return topic.Kind == TopicKind.Channel && topic.Name.AsSpan().StartsWith(start);
+            return topic.Kind == TopicKind.Channel && topic.Name.StartsWith(start);
         }
 
         var buffer = new byte[topic.Name.Length];

@@ -37,20 +37,39 @@ internal sealed class SubscriberCounts : IFeature
 
     /// <param name="next">The registration after this report.</param>
     /// <param name="topics">By <see cref="Topic.Key"/>.</param>
-    public static byte[] EncodeSet(Registration next, List<(byte[] Key, int Subscribers)> topics) => CommandArgs.Encode(
-    [
-        "SUBSCRIBERS.SET"u8.ToArray(),
-        CommandNumbers.Text(next.Id),
-        CommandNumbers.Text(unchecked((long)next.Member)),
-        CommandNumbers.Text(next.Reports),
-        CommandNumbers.Text(next.Unlisted),
-        .. topics.SelectMany(static topic => new[] { topic.Key, CommandNumbers.Text(topic.Subscribers) }),
-    ]);
+    public static byte[] EncodeSet(Registration next, List<(byte[] Key, int Subscribers)> topics)
+    {
+        using var command = new RespWriter();
+        command.ArrayHeader(FirstTopicAt + (2 * topics.Count));
+        command.Bulk("SUBSCRIBERS.SET"u8);
+        command.Bulk(next.Id);
+        command.Bulk(unchecked((long)next.Member));
+        command.Bulk(next.Reports);
+        command.Bulk(next.Unlisted);
+        foreach (var (key, subscribers) in topics)
+        {
+            command.Bulk(key);
+            command.Bulk(subscribers);
+        }
+
+        return command.Written.ToArray();
+    }
 
     public static byte[] EncodeDrop(long registration) => CommandArgs.Encode("SUBSCRIBERS.DROP"u8.ToArray(), CommandNumbers.Text(registration));
 
     /// <summary>Any thread.</summary>
-    public Registration? Find(long id) => Array.Find(_registrations, registration => registration.Id == id);
+    public Registration? Find(long id)
+    {
+        foreach (var registration in _registrations)
+        {
+            if (registration.Id == id)
+            {
+                return registration;
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>How often a message is delivered. Apply thread.</summary>
     public long ReceiversOf(KeyspaceView view, TopicKind kind, ReadOnlySpan<byte> channel)

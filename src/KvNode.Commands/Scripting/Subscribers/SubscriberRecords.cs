@@ -68,7 +68,7 @@ internal static class SubscriberRecords
 
     public static void Set(WriteView view, long registration, TopicKind kind, ReadOnlySpan<byte> name, int subscribers)
     {
-        var record = new byte[sizeof(int)];
+        Span<byte> record = stackalloc byte[sizeof(int)];
         BinaryPrimitives.WriteInt32BigEndian(record, subscribers);
         SetOrRemove(view, KeyOf(registration, kind, name), subscribers > 0 ? record : []);
     }
@@ -124,7 +124,7 @@ internal static class SubscriberRecords
         return removed < CommandLimits.DroppedTopicsMax;
     }
 
-    private static void SetOrRemove(WriteView view, ReadOnlySpan<byte> key, byte[] record)
+    private static void SetOrRemove(WriteView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         using var system = new SystemDatabase(view);
         if (record.Length > 0)

@@ -145,6 +145,12 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IOtherNo
         }
 
         recipient.Waiting.ExceptWith(sent);
+        if (recipient.Waiting.Count == 0)
+        {
+            // An enumeration visits all slots that the set has ever used.
+            recipient.Waiting.TrimExcess();
+        }
+
         return true;
     }
 

@@ -74,7 +74,7 @@ internal sealed record ClientRequest(ClientAction Action, ClientFilter Filter)
         return ClientFilter.Read(cx, isKill) is { } filter ? new ClientRequest(action, filter) : null;
     }
 
-    public IEnumerable<ClientInfo> ClientsAt(INodeControl node) => node.Clients.Where(Filter.Includes);
+    public IEnumerable<ClientInfo> ClientsAt(INodeControl node) => node.ListClients(Filter.Ids).Where(Filter.Includes);
 
     /// <summary>Closes or unblocks connections of this node, and returns their number.</summary>
     /// <param name="caller">Null: it is at another member.</param>

@@ -43,17 +43,11 @@ internal static class MemoryCommands
         var process = ProcessMemory.Read();
         var dataset = cx.Control.DatasetBytes;
         var keys = CountKeys(cx.Control);
-        var clients = 0L;
-        foreach (var client in cx.Control.Clients)
-        {
-            clients += client.QueryBufferBytes + client.OutputBufferBytes;
-        }
-
         ReadOnlySpan<(string Name, long Value)> numbers =
         [
             ("peak.allocated", stats.HeapPeakBytes),
             ("total.allocated", heap),
-            ("clients.normal", clients),
+            ("clients.normal", cx.Control.ClientMemory.BufferBytes),
             ("write-buffer", cx.Control.StoreStatus.BufferBytes),
             ("keys.count", keys),
             ("keys.bytes-per-key", dataset / Math.Max(1, keys)),

@@ -86,32 +86,23 @@ internal static class NodeInfo
 
     public static void Clients(InfoFields to, INodeControl node)
     {
-        long queryMax = 0, outputMax = 0, blocked = 0, subscribers = 0, watching = 0, watched = 0;
-        foreach (var client in node.Clients)
-        {
-            queryMax = Math.Max(queryMax, client.QueryBufferBytes);
-            outputMax = Math.Max(outputMax, client.OutputBufferBytes);
-            blocked += client.IsBlocked ? 1 : 0;
-            subscribers += client.Subscriptions is { Total: > 0 } ? 1 : 0;
-            watching += Math.Min(1, client.WatchedKeys);
-            watched += client.WatchedKeys;
-        }
-
-        to.Add("connected_clients", node.Clients.Count);
+        var counts = node.ClientCounts;
+        var memory = node.ClientMemory;
+        to.Add("connected_clients", counts.Connected);
         if (node.Setting("maxclients") is { } clientsMax)
         {
             to.Add("maxclients", clientsMax);
         }
 
-        to.Add("client_recent_max_input_buffer", queryMax);
-        to.Add("client_recent_max_output_buffer", outputMax);
-        to.Add("blocked_clients", blocked);
+        to.Add("client_recent_max_input_buffer", memory.InputBytesMax);
+        to.Add("client_recent_max_output_buffer", memory.OutputBytesMax);
+        to.Add("blocked_clients", counts.Blocked);
         to.Add("tracking_clients", node.Channels.Tracking.Clients);
-        to.Add("pubsub_clients", subscribers);
-        to.Add("watching_clients", watching);
+        to.Add("pubsub_clients", counts.Subscribers);
+        to.Add("watching_clients", counts.Watching);
         to.Add("slow_reads_running", Volatile.Read(ref node.Stats.SlowReadsRunning));
         to.Add("slow_reads_waiting", Volatile.Read(ref node.Stats.SlowReadsWaiting));
-        to.Add("total_watched_keys", watched);
+        to.Add("total_watched_keys", counts.WatchedKeys);
         var (waitedKeys, endingWaits) = node.Stats.CountWaitedKeys();
         to.Add("total_blocking_keys", waitedKeys);
         to.Add("total_blocking_keys_on_nokey", endingWaits);
@@ -124,6 +115,7 @@ internal static class NodeInfo
         var settings = ClusterSettings.In(view);
         var heap = node.Stats.MeasureHeap();
         var process = ProcessMemory.Read();
+        var store = node.StoreStatus;
         var data = node.DatasetBytes;
         var peak = node.Stats.NoteDataset(data);
         to.AddBytes("used_memory", data);
@@ -139,13 +131,13 @@ internal static class NodeInfo
         to.AddBytes("used_memory_rss_peak", process.ResidentPeak);
         to.Add("used_memory_rss_anonymous", process.Anonymous);
         to.Add("used_memory_rss_mapped_files", process.MappedFiles);
-        to.Add("write_buffer_bytes", node.StoreStatus.BufferBytes);
+        to.Add("write_buffer_bytes", store.BufferBytes);
         to.AddBytes("total_system_memory", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
         to.AddBytes("memory_limit", node.Stats.Memory.LimitBytes);
         to.Add("memory_limit_source", node.Stats.Memory.Source);
         to.AddBytes("memory_bound", node.Stats.Memory.BoundBytes);
         to.AddBytes("memory_write_max", new WorkBudget(settings.WorkBudgetMs, node.WriteMemory).BytesMax);
-        to.AddBytes("memory_spilled", node.Store.Status.SpilledBytes);
+        to.AddBytes("memory_spilled", store.SpilledBytes);
         to.AddBytes("maxmemory", settings.MaxMemoryBytes);
         to.Add("maxmemory_policy", settings.EvictionPolicy);
         to.Add("mem_fragmentation_ratio", (double)process.Resident / Math.Max(1, data));
@@ -159,7 +151,7 @@ internal static class NodeInfo
         to.Add("number_of_cached_scripts", scripts);
         to.Add("used_memory_scripts_eval", scriptBytes);
         to.AddBytes("used_memory_scripts", scriptBytes + sourceBytes);
-        to.Add("mem_clients_normal", node.Clients.Where(static client => client.Replica is null).Sum(static client => client.HeldBytes));
+        to.Add("mem_clients_normal", node.ClientMemory.HeldBytes);
         var backlogBytes = node.State.Sink?.Status is { } stream ? stream.End - stream.First : 0;
         to.Add("mem_replication_backlog", backlogBytes);
         to.Add("mem_total_replication_buffers", backlogBytes);

@@ -46,14 +46,14 @@ internal static class ServerCommands
 
     private static void Info(ref LocalContext cx)
     {
-        var report = InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args), cx.Client.Info.IsAtBalancerPort);
-        if (report.Contains("\nrole:", StringComparison.Ordinal))
+        var report = cx.Control.SharedInfo.Get(cx.Node, cx.Client.Info, InfoReport.WantedSections(cx.Args)).AsSpan();
+        if (report.IndexOf("\nrole:"u8) is >= 0 and var roleAt)
         {
             // A leader that follows a Redis says "slave" too, and will say it again.
-            cx.Client.Info.WasToldFollower = report.Contains("\nrole:slave", StringComparison.Ordinal) && cx.Control.Status.Role != RaftRole.Leader;
+            cx.Client.Info.WasToldFollower = report[roleAt..].StartsWith("\nrole:slave"u8) && cx.Control.Status.Role != RaftRole.Leader;
         }
 
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(report));
+        cx.Reply.VerbatimText(report);
     }
 
     private static void Shutdown(ref LocalContext cx)

@@ -15,6 +15,9 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
     // A follower sends a report as one note. The last topic and the command's other words come on top.
     private const int ReportBytesSoft = IPeerNotes.BytesMax - (2 * Limits.ChannelBytesMax);
 
+    // The most that RESP adds to a key and a number of one digit.
+    private const int ShortFramingBytes = 16;
+
     private readonly Lock _lock = new();
 
     // Invariant: the log has at least these numbers, whether or not the report in flight is applied.
@@ -50,8 +53,10 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
     {
         lock (_lock)
         {
-            Compare(key);
-            return channels.OwnSubscribersOf(key) <= _logged.GetValueOrDefault(key);
+            var own = channels.OwnSubscribersOf(key);
+            var logged = _logged.GetValueOrDefault(key);
+            Compare(key, own, logged);
+            return own <= logged;
         }
     }
 
@@ -149,11 +154,11 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
             var bytes = 0;
             while (bytes < ReportBytesSoft && _round.TryDequeue(out var key))
             {
-                var wanted = WantedOf(key);
+                var wanted = channels.OwnSubscribersOf(key) + ExpectedOf(key);
                 if (TryList(key, wanted))
                 {
                     topics.Add((key, wanted));
-                    bytes += BytesOf(key);
+                    bytes += key.Length + (wanted < 10 ? ShortFramingBytes : Limits.LoggedTopicBytes);
                 }
             }
 
@@ -178,7 +183,7 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
                     _bytes -= BytesOf(key);
                 }
 
-                Compare(key);
+                Compare(key, channels.OwnSubscribersOf(key), subscribers);
             }
         }
     }
@@ -187,7 +192,7 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
 
     private static bool IsPattern(byte[] key) => (TopicKind)key[0] == TopicKind.Pattern;
 
-    private int WantedOf(byte[] key) => channels.OwnSubscribersOf(key) + _expected.GetValueOrDefault(key);
+    private int ExpectedOf(byte[] key) => _expected.Count == 0 ? 0 : _expected.GetValueOrDefault(key);
 
     private void AddExpected(byte[] key, int subscribers)
     {
@@ -206,10 +211,12 @@ internal sealed class SubscriberLedger(Channels channels, long bytesMax)
         Compare(key);
     }
 
+    private void Compare(byte[] key) => Compare(key, channels.OwnSubscribersOf(key), _logged.GetValueOrDefault(key));
+
     // A channel that comes and goes between two rounds leaves nothing behind.
-    private void Compare(byte[] key)
+    private void Compare(byte[] key, int own, int logged)
     {
-        if (WantedOf(key) != _logged.GetValueOrDefault(key) || _unlisted.Contains(key))
+        if (own + ExpectedOf(key) != logged || _unlisted.Contains(key))
         {
             _ = _changed.Add(key);
         }

@@ -69,6 +69,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
         set
         {
             field = value;
+            HasMissed |= value;
             if (value && !IsOver)
             {
                 Input?.NoteBlocked(true);
@@ -79,8 +80,15 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>It has found nothing so far, perhaps before it was fresh. It shows as blocked, and takes nothing after its client's close.</summary>
     public bool HasMissed
     {
-        get => field || IsBlocked;
-        set;
+        get;
+        set
+        {
+            if (field != value)
+            {
+                field = value;
+                Connection?.Info.Recount();
+            }
+        }
     }
 
     /// <summary>Its client's input, which must see a close while the command is blocked.</summary>

@@ -40,6 +40,8 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     private readonly WaitingMoves _moves = new();
     private long _lastNumber;
     private volatile int _count;
+    private int _keysWithQueues;
+    private int _keysWithDependents;
     private bool _isRunning;
 
     // The loop of the client that came last.
@@ -118,13 +120,7 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     {
         lock (_lock)
         {
-            var (keys, ending) = (0, 0);
-            foreach (var (_, key) in _keys)
-            {
-                (keys, ending) = (keys + Math.Min(1, key.Queues.Count), ending + Math.Min(1, key.Dependents));
-            }
-
-            return (keys, ending);
+            return (_keysWithQueues, _keysWithDependents);
         }
     }
 
@@ -429,8 +425,10 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
     // Under the lock.
     private WaitQueue NewQueue(WaitQueueName name, WaitRule rule, byte[][] args)
     {
+        _keysWithQueues += name.Key.Queues.Count == 0 ? 1 : 0;
         if (rule.WatchesLoss)
         {
+            _keysWithDependents += name.Key.Dependents == 0 ? 1 : 0;
             name.Key.Dependents++;
             Volatile.Write(ref _dependedLengths, _dependedLengths | (1UL << name.Key.Key.Length));
         }
@@ -457,7 +455,12 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
             _ = _late.Remove(queue);
             queue.Alarm?.Dispose();
             queue.Key.Queues.Remove(queue.Place);
-            queue.Key.Dependents -= queue.Rule.WatchesLoss ? 1 : 0;
+            _keysWithQueues -= queue.Key.Queues.Count == 0 ? 1 : 0;
+            if (queue.Rule.WatchesLoss && --queue.Key.Dependents == 0)
+            {
+                _keysWithDependents--;
+            }
+
             CloseIfUnused(queue.Key);
         }
     }
