@@ -4,7 +4,7 @@
 # It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. If a part fails, the others still run, but no page is written.
 # A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values etcd apps failover latency disk restart types search texts compression shards zones large
+# With names, it measures and writes only these parts: values etcd apps clients failover latency disk restart types search texts compression shards zones large
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
@@ -14,7 +14,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values etcd apps failover latency disk restart types search texts compression shards zones large"
+all_parts="values etcd apps clients failover latency disk restart types search texts compression shards zones large"
 parts=${*:-$all_parts}
 pages=(docs/performance.md docs/reference/performance.md)
 failed=''
@@ -34,6 +34,7 @@ measure_all() {
     measure values bench/run.sh values
     measure etcd bench/run.sh cluster
     measure apps BASELINE= REPS=2 PERCENT=50 bench/apps.sh
+    measure clients BASELINE= bench/clients.sh
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
     measure latency SERVERS="valkey kvnode cluster" KEYS=250000 RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure disk SERVERS="kvnode valkey" bench/disk.sh 1m-1kb 10m-100b 10m-1kb zadd
@@ -92,7 +93,7 @@ write_part() { # part
             { table values 1 | without_cpu && about_garnet; } | place throughput
             table values 1 | awk -f bench/ratios.awk >"$outputs/docs/ratios.svg"
             ;;
-        apps | search | texts | zones) table "$1" 1 | place "$1" ;;
+        apps | clients | search | texts | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
         latency) table latency 2 "1 2 3 5" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
