@@ -50,6 +50,9 @@ internal static class TransferLimits
     /// <summary>A longer value of a module, or longer groups of a stream, wait in a temporary file while they are imported.</summary>
     public const int SourceWholeValueBytesMax = 4 * MiB;
 
+    /// <summary>A sync does not unpack a longer key for a KvNode, which takes far less. The margin is for a renamed prefix.</summary>
+    public const int SyncKeyBytesMax = 1024 * KiB;
+
     /// <summary>A sync sends the entries of a longer stream as commands, and keeps them in a temporary file until then. So it does with pending entries.</summary>
     public const int SyncWholeStreamBytesMax = 8 * 1024 * KiB;
 

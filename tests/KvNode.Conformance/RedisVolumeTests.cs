@@ -121,6 +121,63 @@ public sealed class RedisVolumeTests : IDisposable
         Assert.Equal(("+OK", ":1", "bytes"), (client.Text("AUTH", "secret"), client.Text("DBSIZE"), client.Call("CONFIG", "GET", "collection-order")[1].Text));
     }
 
+    [Theory]
+    [InlineData("", "")]
+    [InlineData("", "#TS:1\r\n")]
+    [InlineData("", "*3\r\n$5\r\nRPU")]
+    [InlineData("", "*3\r\n$5")]
+    [InlineData("; MULTI; RPUSH queue b", "")]
+    public void ACorruptTailBelowItsLimitIsLeftOutAsInRedis(string open, string torn)
+    {
+        const string Flag = "--aof-load-corrupt-tail-max-size";
+        var tail = torn + new string('\0', 4096);
+        var text = Commands("RPUSH queue a" + open) + tail;
+        File.WriteAllText(Appended, text);
+        Assert.Contains($"{Flag} {tail.Length + 1}", Refusal(65, Flag, $"{tail.Length}", "--aof-load-truncated", "no"), StringComparison.Ordinal);
+        string[] flags = [Flag, $"{tail.Length + 1}", "--aof-load-truncated", "no", "--appendonly", "yes"];
+        using var node = NodeProcess.Start(_volume.Path, flags);
+        _ = node.LogWith("bytes are left out");
+        Assert.Equal(text, File.ReadAllText(Appended));
+        using var client = node.Connect(Patience);
+        using var redis = StartRedis(Oracle.Redis8, flags).Connect(Patience);
+        Assert.All([client, redis], static server => Assert.Equal("[\"a\"]", server.Text("LRANGE", "queue", "0", "-1")));
+    }
+
+    [Fact]
+    public void OnlyTheLastFileMayHaveACorruptTail()
+    {
+        string[] flags = ["--aof-load-corrupt-tail-max-size", "4"];
+        _ = Directory.CreateDirectory(_volume.Sub("appendonlydir"));
+        File.WriteAllText(_volume.Sub("appendonlydir/appendonly.aof.manifest"), "file a seq 1 type i\nfile b seq 2 type i\n");
+        File.WriteAllText(_volume.Sub("appendonlydir/a"), Commands("SET a 1") + "\0");
+        File.WriteAllText(_volume.Sub("appendonlydir/b"), "\0\0\0");
+        Assert.DoesNotContain(flags[0], Refusal(65, flags), StringComparison.Ordinal);
+        File.WriteAllText(_volume.Sub("appendonlydir/a"), Commands("SET a 1"));
+        using var node = NodeProcess.Start(_volume.Path, flags);
+        Assert.Equal(":1", TryAsk(node, "DBSIZE"));
+    }
+
+    /// <summary>The compressed bytes give a shorter text, so a node that unpacks them all calls the file damaged.</summary>
+    [Theory]
+    [InlineData("00", "0176", "a key of 396000000 bytes")]
+    [InlineData("F5", "", "a library of 396000000 bytes")]
+    [InlineData("FA", "0176", null)]
+    [InlineData("FA016E", "", null)]
+    public void AHugeCompressedTextIsJudgedByItsStatedLength(string before, string after, string? refusal)
+    {
+        const int PackedBytes = 4_500_000;
+        var head = Convert.FromHexString($"{before}C380{PackedBytes:X8}80{88 * PackedBytes:X8}");
+        File.WriteAllBytes(Dump, [.. "REDIS0011"u8, .. head, .. new byte[PackedBytes], .. Convert.FromHexString(after + "00016B0176FF"), .. new byte[sizeof(long)]]);
+        if (refusal is not null)
+        {
+            Assert.Contains(refusal, Refusal(65), StringComparison.Ordinal);
+        }
+
+        using var node = NodeProcess.Start(_volume.Path, "--replicaof-skip-unknown", refusal is null ? "no" : "yes");
+        using var client = node.Connect(Patience);
+        Assert.Equal("[\"k\"]", client.Text("KEYS", "*"));
+    }
+
     [Fact]
     public void AnOldFileWithATruncatedTailIsReadAsRedisDoes()
     {

@@ -13,10 +13,13 @@ internal static class Lzf
     // Three bytes can stand for 264.
     private const int RatioMax = 88;
 
+    /// <summary>The most bytes that one instruction stands for.</summary>
+    public const int RunBytesMax = 3 * RatioMax;
+
     /// <summary>No text that so many bytes stand for is longer.</summary>
     public static long TextBytesMax(int packedBytes) => Math.Min((long)packedBytes * RatioMax, RdbReader.StringBytesMax);
 
-    /// <summary>False when the bytes are no LZF, or not of a text of exactly this length.</summary>
+    /// <summary>False when the bytes are no LZF, or not of a text of exactly this length. The instructions before the one that fails have written their text.</summary>
     public static bool TryDecompress(ReadOnlySpan<byte> packed, Span<byte> text)
     {
         var at = 0;

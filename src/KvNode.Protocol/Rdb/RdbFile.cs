@@ -18,6 +18,9 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 {
     private const int VersionWithChecksum = 5;
 
+    // The notes that this class looks at are far shorter.
+    private const int NoteBytesMax = 1024 * 1024;
+
     private readonly RespWriter _key = new();
     private readonly RespWriter _value = new();
     private readonly RespWriter _body = new();
@@ -55,6 +58,15 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     {
         init => _value.BytesMax = _body.BytesMax = value;
     }
+
+    /// <summary>A longer key is known by its stated length and cut off, because a compressed one can be 88 times as long as its bytes in the file.</summary>
+    public long KeyBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>The same for the source of a library.</summary>
+    public long LibraryBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>The length of the key or the library in hand if it exceeds its bound, so that only its beginning is here. Else 0.</summary>
+    public long OversizeBytes { get; private set; }
 
     /// <summary>Decides about the key or library in hand; null: all are wanted.</summary>
     public Func<RdbFile, bool>? Wants { get; init; }
@@ -188,7 +200,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                 case 0xF5:
                     IsLibrary = true;
                     _key.Reset();
-                    ReadText(_value);
+                    OversizeBytes = ReadText(_value, LibraryBytesMax);
                     return true;
                 case 0xF7:
                     SkipModuleNote();
@@ -201,7 +213,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                     throw _isValkey ? RdbFormatException.OfImport() : new RdbFormatException("they hold data that a module has attached to a key (opcode 243)");
                 default:
                     _type = part;
-                    ReadText(_key);
+                    OversizeBytes = ReadText(_key, KeyBytesMax);
                     ReadValue();
                     return true;
             }
@@ -227,8 +239,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 
     private void ReadNote()
     {
-        ReadText(_key);
-        ReadText(_value);
+        _ = ReadText(_key, NoteBytesMax);
+        _ = ReadText(_value, NoteBytesMax);
         if (_key.Written.SequenceEqual("repl-stream-db"u8) && int.TryParse(_value.Written, NumberStyles.None, CultureInfo.InvariantCulture, out var database))
         {
             StreamDatabase = database;
@@ -532,45 +544,73 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
     }
 
-    private void ReadText(RespWriter target)
+    /// <returns>The length of a text that exceeds the bound and is cut off; else 0.</returns>
+    private long ReadText(RespWriter target, long bytesMax)
     {
         _raw.Reset();
-        CopyString(_raw);
+        target.Reset();
+        var (storedBytes, textBytes) = CopyStringHead(_raw);
+        if (textBytes > bytesMax)
+        {
+            ReadBeginning(target, (int)bytesMax, storedBytes, isCompressed: _raw.Written[0] == 0xC3);
+            return textBytes;
+        }
+
+        // LZF takes at most two bytes for one.
+        if (storedBytes / 2 <= textBytes)
+        {
+            input.CopyTo(_raw, storedBytes);
+        }
+
         if (!new RdbReader(_raw.Written).TryReadString(_scratch, out var text))
         {
             throw new RdbFormatException("a string is damaged");
         }
 
-        target.Reset();
         target.Raw(text);
+        return 0;
+    }
+
+    /// <summary>Skips the rest of the string. Filters of keys need only the beginning.</summary>
+    private void ReadBeginning(RespWriter target, int count, long storedBytes, bool isCompressed)
+    {
+        var roomBytes = count + Lzf.RunBytesMax;
+        var takenBytes = Math.Min(storedBytes, isCompressed ? 2L * roomBytes : count);
+        _raw.Reset();
+        input.CopyTo(isCompressed ? _raw : target, takenBytes);
+        if (isCompressed)
+        {
+            var room = _scratch.Take(roomBytes);
+            room.Clear();
+            _ = Lzf.TryDecompress(_raw.Written, room);
+            target.Raw(room[..count]);
+        }
+
+        input.CopyTo(_raw, storedBytes - takenBytes, _raw.Reset);
     }
 
     /// <summary>Copies a string in whatever form it has.</summary>
     /// <inheritdoc cref="RdbInput.CopyTo" path="/param[@name='step']"/>
-    internal void CopyString(RespWriter target, Action? step = null)
+    internal void CopyString(RespWriter target, Action? step = null) => input.CopyTo(target, CopyStringHead(target).StoredBytes, step);
+
+    /// <returns>The number of bytes that follow, and their number after decompression.</returns>
+    private (long StoredBytes, long TextBytes) CopyStringHead(RespWriter target)
     {
         input.Fill();
         var first = input.Buffered[0];
         if (first < 0xC0)
         {
-            input.CopyTo(target, CopyLength(target), step);
-            return;
+            var length = CopyLength(target);
+            return (length, length);
         }
 
         input.CopyTo(target, 1);
-        switch (first)
+        return first switch
         {
-            case 0xC0 or 0xC1 or 0xC2:
-                input.CopyTo(target, 1 << (first & 3));
-                break;
-            case 0xC3:
-                var packed = CopyLength(target);
-                _ = CopyLength(target);
-                input.CopyTo(target, packed, step);
-                break;
-            default:
-                throw new RdbFormatException("a string is in a form that is not known");
-        }
+            0xC0 or 0xC1 or 0xC2 => (1L << (first & 3), 1L << (first & 3)),
+            0xC3 => (CopyLength(target), CopyLength(target)),
+            _ => throw new RdbFormatException("a string is in a form that is not known"),
+        };
     }
 
     internal long ReadLength()

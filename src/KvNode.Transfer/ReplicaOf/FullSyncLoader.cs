@@ -36,6 +36,8 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, EncodingOf)
         {
             ValueBytesMax = valueBytesMax,
+            KeyBytesMax = CommandLimits.KeyBytesMax,
+            LibraryBytesMax = CommandLimits.FunctionsBytesMax,
             SplitsStreams = level >= ClusterLevel.Fifth,
             LongValue = level >= ClusterLevel.Fifth ? FilePieces.NewLongValue(directory) : null,
         };
@@ -88,11 +90,13 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     }
 
     /// <returns>Null: the key or the library in hand can be stored.</returns>
-    public static string? Problem(RdbFile file) =>
-        file.IsLibrary ? null
-        : file.UnknownType is { } type ? $"its key '{SourceCommands.NameOf(file.Key)}' has a type that KvNode lacks: {type}"
-        : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
-        : null;
+    public static string? Problem(RdbFile file) => file switch
+    {
+        { OversizeBytes: > 0, IsLibrary: true } => $"it has a library of {file.OversizeBytes} bytes, and here all functions have at most {file.LibraryBytesMax}",
+        { OversizeBytes: > 0 } => $"it has a key of {file.OversizeBytes} bytes, and here a key has at most {file.KeyBytesMax}",
+        { UnknownType: { } type } => $"its key '{SourceCommands.NameOf(file.Key)}' has a type that KvNode lacks: {type}",
+        _ => null,
+    };
 
     /// <summary>The nodes of level 1 read no newer stream than that of Redis 7.2, and store none newer than that of 7.0.</summary>
     private static byte[] Downgrade(RdbFile file)

@@ -43,6 +43,8 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public bool HasFieldTimes { get; init; }
 
+    public long KeyBytesMax { get; init; } = long.MaxValue;
+
     public bool HasNewestStreams { get; init; }
 
     public int Count { get; private set; }

@@ -18,6 +18,9 @@ internal interface ISyncTarget : IDisposable
     /// <summary>Has the streams of Redis 8.8, or does not say it.</summary>
     bool HasNewestStreams { get; }
 
+    /// <summary>The target is known to refuse a longer key of the source.</summary>
+    long KeyBytesMax { get; }
+
     /// <summary>Is one server and no KvNode, so it may have the modules of the source.</summary>
     bool IsRedis => false;
 

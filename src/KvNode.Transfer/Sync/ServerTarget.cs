@@ -29,6 +29,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public bool HasFieldTimes { get; init; }
 
+    public long KeyBytesMax { get; init; } = long.MaxValue;
+
     public bool HasNewestStreams { get; init; }
 
     public bool IsRedis { get; init; }

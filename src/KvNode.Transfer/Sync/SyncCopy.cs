@@ -113,6 +113,16 @@ internal sealed class SyncCopy(
             return;
         }
 
+        if (file.OversizeBytes > 0)
+        {
+            if (!file.IsFurtherPiece)
+            {
+                refusals.Add("a long key", $"its name has {file.OversizeBytes} bytes, which the target does not take");
+            }
+
+            return;
+        }
+
         var database = rules.DatabaseOf(file.Database, target);
         var key = rules.Keys.NameOf(file.Key);
         if (file.IsFurtherPiece)

@@ -91,13 +91,15 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             progress.Say("the target has collection-order bytes, so small hashes and sets lose their order. To keep it, set collection-order redis there before the copy");
         }
 
+        var keyBytesMax = isRedis ? long.MaxValue : TransferLimits.SyncKeyBytesMax;
         return ClusterNodes.IsMember(info) == true
-            ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
+            ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams, KeyBytesMax = keyBytesMax }
             : new ServerTarget(addresses, key, refusals, progress)
             {
                 HasFieldTimes = hasFieldTimes,
                 HasNewestStreams = hasNewestStreams,
                 IsRedis = isRedis,
+                KeyBytesMax = keyBytesMax,
             };
     }
 
@@ -205,6 +207,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
             CopiesUnknown = true,
+            KeyBytesMax = target.KeyBytesMax,
             RefusesImport = true,
             Spool = SyncCopy.NewSpool(directory),
             LongValue = FilePieces.NewLongValue(directory),

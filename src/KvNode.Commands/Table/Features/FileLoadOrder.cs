@@ -14,6 +14,9 @@ internal sealed record FileLoadOrder(string Path, ClusterSettings Settings, int 
     /// <summary><c>aof-load-truncated</c>.</summary>
     public required bool AllowsTruncation { get; init; }
 
+    /// <summary><c>aof-load-corrupt-tail-max-size</c>. As in Redis, only a shorter tail is left out.</summary>
+    public required long CorruptTailBytesLimit { get; init; }
+
     /// <summary>Values and commands that KvNode lacks are left out. Otherwise they end the load.</summary>
     public required bool SkipsUnknown { get; init; }
 

@@ -151,6 +151,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         {
             IsAppendOnly = isAppendOnly,
             AllowsTruncation = options.RedisFiles.AllowsTruncation,
+            CorruptTailBytesLimit = options.RedisFiles.CorruptTailBytesLimit,
             SkipsUnknown = options.Wanted.Values.GetValueOrDefault("replicaof-skip-unknown") == "yes",
             Renames = renames,
             IsClusterMode = options.IsClusterMode,

@@ -31,6 +31,9 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     private long _transactionAt = -1;
     private long _earlierBytes;
 
+    // The position after the last command that has the right form.
+    private long _soundEnd = start;
+
     /// <inheritdoc cref="SourceStream.HasFieldTimes"/>
     public bool HasFieldTimes { get; init; }
 
@@ -54,9 +57,14 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     /// <summary>The bytes of the present file before the command in hand, or before its transaction.</summary>
     public long WholeBytes => _transactionAt < 0 ? _commandAt : _transactionAt;
 
+    /// <summary>After bytes that do not have the form of a command: the rest of the present file after its last command. Else 0.</summary>
+    public long CorruptTailBytes { get; private set; }
+
     private FilePart Part => parts[_part];
 
     private long Offset => _inputAt + _input.Taken;
+
+    private long TailBytes => Part.Length - Math.Max(0, _soundEnd - _earlierBytes);
 
     public void Dispose() => _reader.Dispose();
 
@@ -161,7 +169,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
             _input.Fill();
             if (_input.Buffered[0] != '#')
             {
-                return _input.Buffered[0] == '*' ? true : throw Damage(WhatStandsHere());
+                return _input.Buffered[0] == '*' ? true : throw Corruption(WhatStandsHere());
             }
 
             do
@@ -182,12 +190,13 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
             if (status == ReadStatus.Command)
             {
                 // The reader passes over an array without words, and Redis does not load it.
-                return args.Raw.Length == Offset - _commandAt ? args : throw Damage("a command has no words");
+                _soundEnd = args.Raw.Length == Offset - _commandAt ? Position : throw Corruption("a command has no words");
+                return args;
             }
 
             if (status != ReadStatus.NeedMore)
             {
-                throw Damage($"a command is damaged ({Encoding.Latin1.GetString(_reader.Error)})");
+                throw Corruption($"a command is damaged ({Encoding.Latin1.GetString(_reader.Error)})");
             }
         }
     }
@@ -196,6 +205,12 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     {
         if (Offset == Part.Length)
         {
+            // Zeros in the place of a line's end make the reader wait for more.
+            if (Part.Read(Offset - 1, 1) is [0])
+            {
+                CorruptTailBytes = TailBytes;
+            }
+
             throw Truncation();
         }
 
@@ -212,6 +227,12 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     };
 
     private InvalidDataException Damage(string problem) => new($"{Place}: {PrintableText.Of(problem)}");
+
+    private InvalidDataException Corruption(string problem)
+    {
+        CorruptTailBytes = TailBytes;
+        return Damage(problem);
+    }
 
     private EndOfStreamException Truncation() =>
         new($"{Part.Name} is truncated: it ends within a {(_transactionAt < 0 ? "command" : "transaction")}. "

@@ -21,6 +21,8 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 
     public bool HasFieldTimes => real.HasFieldTimes;
 
+    public long KeyBytesMax => real.KeyBytesMax;
+
     public bool HasNewestStreams => real.HasNewestStreams;
 
     public bool IsRedis => real.IsRedis;

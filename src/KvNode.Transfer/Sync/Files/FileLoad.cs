@@ -72,7 +72,7 @@ internal sealed class FileLoad : IDisposable
         var commandsAt = !_order.IsAppendOnly || RdbFile.NameBytesOf(first.Head) > 0 ? LoadDump(first) : 0;
         if (_order.IsAppendOnly)
         {
-            HideTruncatedTail(commandsAt);
+            HideBrokenTail(commandsAt);
             LoadCommands(commandsAt);
         }
 
@@ -89,6 +89,8 @@ internal sealed class FileLoad : IDisposable
         var input = part.From(0);
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
+            KeyBytesMax = CommandLimits.KeyBytesMax,
+            LibraryBytesMax = CommandLimits.FunctionsBytesMax,
             SplitsStreams = true,
             LongValue = FilePieces.NewLongValue(_order.SpoolDirectory),
             Wants = item => _order.IsAppendOnly || item.ExpireAtMs == 0 || item.ExpireAtMs > _order.NowMs,
@@ -139,8 +141,8 @@ internal sealed class FileLoad : IDisposable
         return isGiven && isStored ? null : SourceCommands.ProblemOf(file.Key, file.Value, new RdbRules(_order.Level));
     }
 
-    /// <summary>A crash of Redis leaves a part of a command or of a transaction at the end of the last file.</summary>
-    private void HideTruncatedTail(long commandsAt)
+    /// <summary>A crash of Redis leaves a part of a command or of a transaction at the end of the last file. A power loss can leave zeros or other bytes there.</summary>
+    private void HideBrokenTail(long commandsAt)
     {
         using var commands = new AofCommands(_files.Parts, commandsAt) { Renames = _order.Renames };
         var bytes = _files.Length;
@@ -155,6 +157,19 @@ internal sealed class FileLoad : IDisposable
         {
             var last = _files.Parts[^1];
             _order.Warn($"{last.Name} is truncated. As in Redis with aof-load-truncated, its last {last.Length - commands.WholeBytes} bytes are left out");
+            last.Length = commands.WholeBytes;
+        }
+        catch (Exception e) when (e is InvalidDataException or EndOfStreamException && commands is { CorruptTailBytes: > 0 and var tail, IsInLastFile: true })
+        {
+            if (tail >= _order.CorruptTailBytesLimit)
+            {
+                // Without a sound byte before it, the file is more likely of another kind.
+                var advice = tail < bytes ? $". With --aof-load-corrupt-tail-max-size {tail + 1} the node starts, and loses all writes in the file's last {tail} bytes" : "";
+                throw new InvalidDataException(e.Message + advice, e);
+            }
+
+            var last = _files.Parts[^1];
+            _order.Warn($"{e.Message}. As in Redis with aof-load-corrupt-tail-max-size, the file's last {last.Length - commands.WholeBytes} bytes are left out");
             last.Length = commands.WholeBytes;
         }
     }

@@ -111,7 +111,12 @@ internal sealed class FilePlan
     private void ReadDump(FilePart part, SyncKeys keys)
     {
         var input = part.From(0);
-        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { SplitsStreams = true, SkipsModules = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
+        {
+            KeyBytesMax = TransferLimits.SyncKeyBytesMax,
+            SplitsStreams = true,
+            SkipsModules = true,
+        };
         try
         {
             file.Open();

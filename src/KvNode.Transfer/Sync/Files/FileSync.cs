@@ -136,6 +136,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
             CopiesUnknown = true,
+            KeyBytesMax = target.KeyBytesMax,
             Spool = SyncCopy.NewSpool(directory),
             LongValue = FilePieces.NewLongValue(directory),
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Commands;
 using KvNode.Raft.Engine;
 
@@ -6,6 +7,8 @@ namespace KvNode.Server.Hosting;
 /// <summary>The files in which a Redis keeps its keys, as its settings name them.</summary>
 internal sealed record RedisFiles
 {
+    private const string CorruptTailName = "aof-load-corrupt-tail-max-size";
+
     public static RedisFiles Default { get; } = new();
 
     /// <summary>The directory of that Redis; empty without its settings.</summary>
@@ -13,6 +16,9 @@ internal sealed record RedisFiles
 
     /// <summary><c>aof-load-truncated</c>.</summary>
     public bool AllowsTruncation { get; private init; } = true;
+
+    /// <summary><c>aof-load-corrupt-tail-max-size</c>. A value that is no plain number allows no such tail.</summary>
+    public long CorruptTailBytesLimit { get; private init; }
 
     /// <summary>The one that Redis would load comes first.</summary>
     public string[] Names => IsAppendOnly == false ? [DumpName, AppendDirectory, AppendName] : [AppendDirectory, AppendName, DumpName];
@@ -36,6 +42,7 @@ internal sealed record RedisFiles
         {
             Directory = lines.Last("dir") is null ? "." : lines.RedisDirectory,
             AllowsTruncation = IsYes("aof-load-truncated") ?? true,
+            CorruptTailBytesLimit = long.TryParse(lines.Last(CorruptTailName)?.Value(), CultureInfo.InvariantCulture, out var bytes) ? bytes : 0,
             IsAppendOnly = IsYes("appendonly") ?? (isComplete ? false : null),
             DumpName = lines.Last("dbfilename")?.Value() ?? Default.DumpName,
             AppendName = lines.Last("appendfilename")?.Value() ?? Default.AppendName,
@@ -61,7 +68,7 @@ internal sealed record RedisFiles
 
     /// <summary>These settings have an effect only in a directory that has files of a Redis.</summary>
     public string[] SettingsInUse(string directory) =>
-        FindAny(directory) is null ? [] : ["aof-load-truncated", "appendonly", "dbfilename", "appendfilename", "appenddirname"];
+        FindAny(directory) is null ? [] : ["aof-load-truncated", CorruptTailName, "appendonly", "dbfilename", "appendfilename", "appenddirname"];
 
     /// <summary>Any file or directory of such a name; null: there is none.</summary>
     public string? FindAny(string directory) => FindAll(directory).FirstOrDefault();
