@@ -9,10 +9,21 @@ internal static class FileReplacement
     public static bool IsForbidden(Exception failure) =>
         failure is UnauthorizedAccessException || (failure is IOException error && SystemError.Of(error) is Linux.EBUSY or Linux.EROFS);
 
-    /// <summary>The file keeps its mode, and a symbolic link keeps its target. On Windows it gets the access list of its directory.</summary>
-    public static void Write(string path, byte[] bytes)
+    /// <exception cref="IOException">The path names a pipe, a device or a directory.</exception>
+    public static void RequireRegular(string path)
     {
-        var target = File.Exists(path) ? File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path : path;
+        if (FileStatus.Of(path) is { IsRegular: false })
+        {
+            throw new IOException($"'{path}' is not a regular file");
+        }
+    }
+
+    /// <summary>The file keeps its mode, and on Linux its owner. A symbolic link keeps its target. On Windows the file gets the access list of its directory.</summary>
+    /// <param name="warn">Hears that this process may not keep the owner.</param>
+    public static void Write(string path, byte[] bytes, Action<string>? warn)
+    {
+        RequireRegular(path);
+        var target = RealPath.Of(path);
         var mode = PrivateFiles.OwnerOnly;
         if (File.Exists(target))
         {
@@ -32,12 +43,17 @@ internal static class FileReplacement
                     File.SetUnixFileMode(file.SafeFileHandle, mode);
                 }
 
+                if (FileStatus.Of(target) is { } owner && !FileOwner.TryCopy(owner, file.SafeFileHandle))
+                {
+                    warn?.Invoke($"The new '{target}' belongs to the node's user, who may not give it to user {owner.User} and group {owner.Group}");
+                }
+
                 file.Write(bytes);
                 Libc.SyncAll(file.SafeFileHandle, aside);
             }
 
             Rename.File(aside, target, overwrite: true);
-            Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
+            Libc.SyncDirectory(Path.GetDirectoryName(target)!);
         }
         finally
         {

@@ -228,6 +228,7 @@ public sealed class ConfigChangeTests
         var file = line.Directory.Sub("redis.conf");
         var head = $"bind 127.0.0.1\nport {line.Port}\nuser same on >same ~* +@all\n";
         File.WriteAllText(file, head + "requirepass old\nuser app on >revoked ~* +@all\nuser gone on >gone +@all\n");
+        string[] names;
         using (RedisLine.WhenReady(line.Spawn("redis.conf")))
         using (var client = new RespClient(line.Port, RedisLine.Patience))
         {
@@ -235,7 +236,7 @@ public sealed class ConfigChangeTests
             Assert.All(commands, command => Assert.DoesNotMatch("^-", Ask(client, command)));
 
             // Redis refuses a file with a name that it does not know.
-            var names = client.Call("COMMAND", "LIST").Texts().Concat(client.Call("ACL", "CAT").Texts().Select(static name => "@" + name));
+            names = [.. client.Call("COMMAND", "LIST").Texts(), .. client.Call("ACL", "CAT").Texts().Select(static name => "@" + name)];
             Assert.All(names, name => Assert.Equal("+OK", client.Text("ACL", "SETUSER", "for-" + name, "+" + name)));
             Assert.Equal(("+OK", "+OK"), (client.Text("CONFIG", "REWRITE"), client.Text("CONFIG", "SET", "requirepass", "later")));
         }
@@ -245,6 +246,11 @@ public sealed class ConfigChangeTests
         using (RedisLine.WhenReady(new ChildProcess(start)))
         {
             Assert.Equal(("+OK", "+OK", "+OK"), (line.Ask("AUTH", "app", "next"), line.Ask("AUTH", "same", "same"), line.Ask("AUTH", "new")));
+            using var client = new RespClient(line.Port, RedisLine.Patience);
+            Assert.Equal("+OK", client.Text("AUTH", "new"));
+            Assert.Empty(names.Select(static name => "for-" + name).Except(client.Call("ACL", "USERS").Texts(), StringComparer.Ordinal));
+            Assert.All(names.Intersect(client.Call("COMMAND", "LIST").Texts(), StringComparer.Ordinal),
+                name => Assert.Contains($"+{name}\"", client.Text("ACL", "GETUSER", "for-" + name), StringComparison.Ordinal));
             Assert.All([line.Ask("AUTH", "app", "revoked"), line.Ask("AUTH", "gone", "gone")], static reply => Assert.StartsWith("-WRONGPASS", reply, StringComparison.Ordinal));
         }
 
@@ -257,6 +263,95 @@ public sealed class ConfigChangeTests
         File.WriteAllLines(file, [.. others, "user default on >third ~* &* +@all"]);
         using var edited = RedisLine.WhenReady(line.Spawn("redis.conf"));
         Assert.Equal("+OK", line.Ask("AUTH", "third"));
+    }
+
+    [Fact]
+    public void AUserKeepsItsLineAndGainsNoRight()
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        File.WriteAllText(file, $"bind 127.0.0.1\nport {line.Port}\nuser a on\nuser b on\nuser c on +@all\nuser d on (+json.get)\n");
+        using var node = RedisLine.WhenReady(line.Spawn("redis.conf"));
+        using var client = new RespClient(line.Port, RedisLine.Patience);
+        string[] commands = ["ACL SETUSER a +cluster|slots", "ACL SETUSER b +set +getrev (+get +pdel)", "ACL SETUSER c -pdel", "ACL SETUSER d off", "CONFIG REWRITE"];
+        Assert.All(commands, command => Assert.Equal("+OK", Ask(client, command)));
+        Assert.Matches(@"user a .*\+cluster\|slots\nuser b .*\+set \(.*\+get\)\nuser c .*-pdel\nuser d off .*\+json.get\)\n", File.ReadAllText(file));
+        Assert.Contains("the user b without +getrev +pdel", node.LogWith("writes -pdel for the user c"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("new")]
+    [InlineData("")]
+    public void ThePasswordOfAnIncludedFileIsOverridden(string password)
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        File.WriteAllText(line.Directory.Sub("more.conf"), "requirepass old\n");
+        File.WriteAllText(file, $"bind 127.0.0.1\nport {line.Port}\ninclude more.conf\n");
+        using (RedisLine.WhenReady(line.Spawn("redis.conf")))
+        using (var client = new RespClient(line.Port, RedisLine.Patience))
+        {
+            string[] commands = ["AUTH old", "CONFIG SET requirepass between", "CONFIG REWRITE", $"CONFIG SET requirepass {password}", "CONFIG REWRITE"];
+            Assert.All(commands, command => Assert.Equal("+OK", Ask(client, command)));
+        }
+
+        var redis = new ChildStart { Program = RedisProcess.ProgramOf(Oracle.Redis8), Arguments = [file], WorkingDirectory = line.Directory.Path };
+        Func<ChildProcess>[] starts = [() => line.Spawn("redis.conf"), () => line.Spawn("redis.conf", "--data", "other"), () => new ChildProcess(redis)];
+        Assert.All(starts, start =>
+        {
+            using var server = RedisLine.WhenReady(start());
+            Assert.Equal("+OK", line.Ask("AUTH", "default", password));
+            Assert.StartsWith("-", line.Ask("AUTH", "old"), StringComparison.Ordinal);
+        });
+    }
+
+    [Fact]
+    public void AChangedUserThatTheFileCannotOverrideIsNamed()
+    {
+        using var line = new RedisLine(isRedis: false);
+        var file = line.Directory.Sub("redis.conf");
+        File.WriteAllText(line.Directory.Sub("more.conf"), "user app on\n");
+        File.WriteAllText(file, $"bind 127.0.0.1\nport {line.Port}\ninclude more.conf\n");
+        using var node = RedisLine.WhenReady(line.Spawn("redis.conf", "--requirepass", "old"));
+        using var client = new RespClient(line.Port, RedisLine.Patience);
+        string[] commands = ["AUTH old", "CONFIG SET requirepass new", "CONFIG REWRITE", "ACL SETUSER app off", "CONFIG SET maxclients 50"];
+        Assert.All(commands, command => Assert.Equal("+OK", Ask(client, command)));
+        Assert.Matches("^-ERR Rewriting config file: .*more.conf:1$", client.Text("CONFIG", "REWRITE"));
+        _ = node.LogWith("leaves out the changed user default");
+        Assert.EndsWith("maxclients 50\n", File.ReadAllText(file), StringComparison.Ordinal);
+        File.WriteAllText(line.Directory.Sub("more.conf"), "");
+        Assert.Equal("+OK", client.Text("CONFIG", "REWRITE"));
+        Assert.Contains("user app off", File.ReadAllText(file), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheRealFilesOfLinksAreReplacedWithTheirOwnerAndMode()
+    {
+        using var line = new RedisLine(isRedis: false);
+        _ = Shell($"""
+            mkdir -p app/releases/1 app/shared shared
+            ln -s releases/1 app/current
+            ln -s ../../shared/redis.conf app/current/
+            ln -s current/../../shared/users.acl app/
+            printf 'bind 127.0.0.1\nport {line.Port}\naclfile app/users.acl\n' >app/shared/redis.conf
+            echo 'user default on nopass +@all' >app/shared/users.acl
+            echo other | tee shared/redis.conf shared/users.acl
+            chmod 664 app/shared/*
+            [ "$UID" != 0 ] || chown 1234:5678 app/shared/*
+            """);
+        const string Facts = "stat -c '%n %F %u %g %a' app/* app/*/*; cat shared/*";
+        var before = Shell(Facts);
+        using var node = RedisLine.WhenReady(line.Spawn("app/current/redis.conf"));
+        using var client = new RespClient(line.Port, RedisLine.Patience);
+        string[] commands = ["CONFIG SET maxclients 50", "CONFIG REWRITE", "ACL SETUSER app", "ACL SAVE"];
+        Assert.All(commands, command => Assert.Equal("+OK", Ask(client, command)));
+        Assert.Equal(before, Shell(Facts));
+        Assert.Matches("(?s)maxclients 50.*user app", Shell("cat app/shared/*"));
+
+        _ = Shell("rm app/shared/*; mkfifo app/shared/redis.conf app/shared/users.acl");
+        Assert.All(["CONFIG REWRITE", "ACL SAVE"], command => Assert.EndsWith("is not a regular file", Ask(client, command), StringComparison.Ordinal));
+
+        string Shell(string script) => Tool.RunOk("bash", ["-ec", "cd \"$0\"\n" + script, line.Directory.Path]).Text;
     }
 
     [Fact]

@@ -79,7 +79,7 @@ public sealed class ServiceTests : IDisposable
         Assert.Equal(":1", machine.Start().Ask("EXISTS", "key"));
     }
 
-    /// <summary>The program executes itself again for that.</summary>
+    /// <summary>The program executes itself again for that, and hands its settings over in a file in memory.</summary>
     [Fact]
     public void AMemberWhoseStoreDoesNotOpenRepairsItselfAndScrubs()
     {

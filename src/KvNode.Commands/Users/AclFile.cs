@@ -20,11 +20,11 @@ internal static class AclFile
 
     /// <summary>Replaces the file in one step.</summary>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
-    public static void Write(string path, IReadOnlyList<ListedUser> users)
+    public static void Write(string path, IReadOnlyList<ListedUser> users, Action<string>? warn = null)
     {
         var text = Encoding.Latin1.GetBytes(string.Concat(users.Select(static user => $"user {user.Name} {user.Rights.Written}\n")));
         CheckSame(path, text, users);
-        FileReplacement.Write(path, text);
+        FileReplacement.Write(path, text, warn);
     }
 
     /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>
@@ -45,7 +45,7 @@ internal static class AclFile
         }
     }
 
-    private static IReadOnlyList<ListedUser> Parse(TextFile file, bool grantsAllChannels)
+    public static IReadOnlyList<ListedUser> Parse(TextFile file, bool grantsAllChannels)
     {
         var users = new UserList(grantsAllChannels);
         foreach (var line in file.Lines.Where(static line => !line.IsBlankOrComment))

@@ -70,7 +70,7 @@ internal static class AclFileCommands
         var users = cx.Node.Users;
         try
         {
-            await Task.Run(() => AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))]));
+            await Task.Run(() => AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))], users.Warn));
             cx.Reply.Ok();
         }
         catch (Exception e) when (FileReplacement.IsForbidden(e))

@@ -21,7 +21,7 @@ internal static unsafe class CallFilter
 
     private static readonly delegate* unmanaged<int, int*, int, int> WaitPointer = (delegate* unmanaged<int, int*, int, int>)Libc.Export("waitpid");
 
-    /// <summary>Call it while the process is small and has opened no file.</summary>
+    /// <summary>The copy costs by the size of the process, and holds its files for a moment. So call it early, or only in a rare case.</summary>
     /// <param name="function">Of the C library. It must fail for the first argument 1, whatever the others are.</param>
     /// <returns>False too if the system allows no copy.</returns>
     public static bool Kills(nint function)

@@ -1,15 +1,19 @@
+using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Native;
 
-/// <summary>The process of this program. A restart uses execv(3): the process keeps its id, so a supervisor or a container sees no exit.</summary>
+/// <summary>The process of this program. A restart uses execve(2): the process keeps its id, so a supervisor or a container sees no exit.</summary>
 public static unsafe class OwnProgram
 {
     private const int FirstOwnDescriptor = 3;
 
-    /// <summary>False on the portable path, and if the arguments cannot be used twice.</summary>
-    public static bool CanRestart => !Platform.IsPortable && !Array.Exists(Environment.GetCommandLineArgs(), NamesPipe);
+    // Has the descriptor of a file in memory. The bytes may hold passwords, so they belong neither on a disk nor into the environment.
+    private const string HandoverVariable = "__KVNODE_HANDOVER";
+
+    public static bool CanRestart => !Platform.IsPortable;
 
     /// <summary>The name by which the program was called, which may be that of a link. Null on the portable path.</summary>
     public static string? CalledName
@@ -48,28 +52,67 @@ public static unsafe class OwnProgram
     }
 
     /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, and without <see cref="CanRestart"/>.</summary>
-    public static void TryRestart()
+    /// <param name="handover">For <see cref="TakeHandover"/> of the next program.</param>
+    /// <param name="paths">A descriptor that one of them names stays open, as for a shell's <c>/dev/fd/63</c>. That path would otherwise lead to a file of the next program.</param>
+    public static void TryRestart(ReadOnlySpan<byte> handover, IEnumerable<string> paths)
     {
-        if (!CanRestart)
+        var create = (delegate* unmanaged<byte*, uint, int>)Libc.TryExport("memfd_create");
+        if (create is null)
         {
             return;
         }
 
-        byte[] line;
         try
         {
-            line = File.ReadAllBytes("/proc/self/cmdline");
-            CloseDescriptorsOnExec();
+            CloseDescriptorsOnExec([.. paths]);
+            fixed (byte* name = "handover\0"u8)
+            {
+                if (create(name, 0) is >= 0 and var descriptor)
+                {
+                    using var file = new SafeFileHandle(descriptor, ownsHandle: true);
+                    RandomAccess.Write(file, handover, fileOffset: 0);
+                    Execute(File.ReadAllBytes("/proc/self/cmdline"), descriptor);
+                }
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return;
+            // The caller ends the process, and asks for a new start.
+        }
+    }
+
+    /// <summary>The bytes that <see cref="TryRestart"/> has got; null if this is the first program of the process. Call it once.</summary>
+    public static byte[]? TakeHandover()
+    {
+        if (!CanRestart || !int.TryParse(Environment.GetEnvironmentVariable(HandoverVariable), CultureInfo.InvariantCulture, out var descriptor))
+        {
+            return null;
         }
 
-        // Each argument ends with a zero byte, and the list with a null pointer.
+        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
+        using var file = new FileStream(handle, FileAccess.Read);
+        var bytes = new byte[file.Length];
+        file.ReadExactly(bytes);
+        return bytes;
+    }
+
+    /// <param name="line">Each argument ends with a zero byte.</param>
+    private static void Execute(byte[] line, int handover)
+    {
+        var prefix = Encoding.ASCII.GetBytes(HandoverVariable + "=");
+        var variables = new List<nint>();
+        for (var entry = *(byte***)Libc.Export("environ"); *entry is not null; entry++)
+        {
+            if (!MemoryMarshal.CreateReadOnlySpanFromNullTerminated(*entry).StartsWith(prefix))
+            {
+                variables.Add((nint)(*entry));
+            }
+        }
+
+        // Both lists end with a null pointer.
         var arguments = new nint[line.AsSpan().Count((byte)0) + 1];
-        fixed (byte* path = Encoding.UTF8.GetBytes(Environment.ProcessPath + '\0'), text = line)
-        fixed (nint* list = arguments)
+        fixed (byte* path = Encoding.UTF8.GetBytes(Environment.ProcessPath + '\0'), text = line, own = Encoding.ASCII.GetBytes($"{HandoverVariable}={handover}\0"))
+        fixed (nint* list = arguments, environment = variables.Append((nint)own).Append(0).ToArray())
         {
             for (int i = 0, offset = 0; i < arguments.Length - 1; i++)
             {
@@ -77,19 +120,17 @@ public static unsafe class OwnProgram
                 offset += MemoryMarshal.CreateReadOnlySpanFromNullTerminated(text + offset).Length + 1;
             }
 
-            _ = ((delegate* unmanaged<byte*, nint*, int>)Libc.Export("execv"))(path, list);
+            _ = ((delegate* unmanaged<byte*, nint*, nint*, int>)Libc.Export("execve"))(path, list, environment);
         }
     }
 
-    /// <summary>A shell's <c>&lt;(command)</c> gives such a path. The first start has read it to its end.</summary>
-    private static bool NamesPipe(string argument) => argument.Contains("/dev/stdin", StringComparison.Ordinal) || argument.Contains("/fd/", StringComparison.Ordinal);
-
     /// <summary>LMDB opens its file without that flag. The next program would keep the file's space after its deletion.</summary>
-    private static void CloseDescriptorsOnExec()
+    private static void CloseDescriptorsOnExec(string[] keptPaths)
     {
-        foreach (var path in Directory.GetFileSystemEntries("/proc/self/fd"))
+        foreach (var name in Directory.GetFileSystemEntries("/proc/self/fd").Select(Path.GetFileName))
         {
-            if (int.TryParse(Path.GetFileName(path), out var descriptor) && descriptor >= FirstOwnDescriptor)
+            var isKept = Array.Exists(keptPaths, path => path.EndsWith($"/fd/{name}", StringComparison.Ordinal));
+            if (int.TryParse(name, out var descriptor) && descriptor >= FirstOwnDescriptor && !isKept)
             {
                 Libc.CloseOnExec(descriptor);
             }

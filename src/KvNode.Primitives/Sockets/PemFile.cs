@@ -13,28 +13,26 @@ public sealed class PemFile
     private const string Ed25519 = "1.3.101.112";
     private const string Ed448 = "1.3.101.113";
 
-    private readonly string _path;
-
     /// <summary>Reads the file.</summary>
     /// <exception cref="CryptographicException">The file is too large.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public PemFile(string path)
+        : this(path, Read(path))
     {
-        _path = path;
-        using var file = File.OpenRead(path);
-        using var bytes = new MemoryStream();
-        var buffer = new byte[16 * 1024];
-        while (file.Read(buffer) is > 0 and var count)
-        {
-            bytes.Write(buffer, 0, bytes.Length + count <= BytesMax ? count : throw new CryptographicException($"'{path}' is larger than {BytesMax} bytes"));
-        }
+    }
+
+    public PemFile(string path, byte[] bytes)
+    {
+        Path = path;
 
         // PEM is ASCII, so UTF-16 and UTF-32 only add zero bytes and a byte order mark. `cat` leaves a mark at the start of each part,
         // and joins two lines where a part has no last line end.
-        Text = Encoding.ASCII.GetString([.. bytes.ToArray().Where(static letter => letter is > 0 and < 0x80)])
+        Text = Encoding.ASCII.GetString([.. bytes.Where(static letter => letter is > 0 and < 0x80)])
             .Replace("-----" + Begin, "----- " + Begin, StringComparison.Ordinal)
             .ReplaceLineEndings("\n");
     }
+
+    public string Path { get; }
 
     /// <summary>The content, mended.</summary>
     public string Text { get; }
@@ -54,12 +52,12 @@ public sealed class PemFile
             else if (Text.AsSpan(0, at).TrimEnd(" \t") is [] or [.., '\n' or '-'])
             {
                 // Other text before the start makes the block a comment.
-                throw new CryptographicException($"{_path}:{Text.AsSpan(0, at).Count('\n') + 1}: the certificate that begins here is damaged or cut off");
+                throw new CryptographicException($"{Path}:{Text.AsSpan(0, at).Count('\n') + 1}: the certificate that begins here is damaged or cut off");
             }
         }
 
         return certificates.Count > 0 ? certificates
-            : throw new CryptographicException($"'{_path}' holds no certificate in PEM form, which begins with {Start}");
+            : throw new CryptographicException($"'{Path}' holds no certificate in PEM form, which begins with {Start}");
     }
 
     /// <summary>The first certificate, with its key from another file or the same one.</summary>
@@ -74,15 +72,28 @@ public sealed class PemFile
         {
             if (Certificates()[0].GetKeyAlgorithm() is Ed25519 or Ed448)
             {
-                throw new CryptographicException($"'{_path}' has an Ed25519 or Ed448 key, and only RSA and ECDSA are supported", e);
+                throw new CryptographicException($"'{Path}' has an Ed25519 or Ed448 key, and only RSA and ECDSA are supported", e);
             }
 
             throw new CryptographicException(
-                key.Text.Contains("ENCRYPTED", StringComparison.Ordinal) ? $"'{key._path}' has a passphrase. This writes the key without it: openssl pkey -in FILE"
-                : !key.Text.Contains("PRIVATE KEY-----", StringComparison.Ordinal) ? $"'{key._path}' holds no private key in PEM form"
-                : $"'{key._path}' is not the key of '{_path}', or it is damaged. The key's own certificate must be the first in its file",
+                key.Text.Contains("ENCRYPTED", StringComparison.Ordinal) ? $"'{key.Path}' has a passphrase. This writes the key without it: openssl pkey -in FILE"
+                : !key.Text.Contains("PRIVATE KEY-----", StringComparison.Ordinal) ? $"'{key.Path}' holds no private key in PEM form"
+                : $"'{key.Path}' is not the key of '{Path}', or it is damaged. The key's own certificate must be the first in its file",
                 e);
         }
+    }
+
+    private static byte[] Read(string path)
+    {
+        using var file = File.OpenRead(path);
+        using var bytes = new MemoryStream();
+        var buffer = new byte[16 * 1024];
+        while (file.Read(buffer) is > 0 and var count)
+        {
+            bytes.Write(buffer, 0, bytes.Length + count <= BytesMax ? count : throw new CryptographicException($"'{path}' is larger than {BytesMax} bytes"));
+        }
+
+        return bytes.ToArray();
     }
 
     /// <summary>The TLS of Windows works in another process, which cannot use a key that lives only in this one's memory.</summary>

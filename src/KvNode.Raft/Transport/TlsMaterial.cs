@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using KvNode.Sockets;
 
 namespace KvNode.Raft.Transport;
@@ -20,10 +19,9 @@ public sealed class TlsMaterial : IDisposable
     private const int SubjectCharsMax = 200;
 
     // Certificate, key and perhaps authorities; empty if they came from elsewhere.
-    private string[] _files;
+    private PemFile[] _files;
     private readonly bool _hasSecret;
     private readonly Lock _renewing = new();
-    private byte[] _digest = [];
     private volatile Content _now;
 
     /// <param name="certificate">With its private key. Disposed with this.</param>
@@ -35,7 +33,7 @@ public sealed class TlsMaterial : IDisposable
     {
     }
 
-    private TlsMaterial(string[] files, Content content, bool hasSecret)
+    private TlsMaterial(PemFile[] files, Content content, bool hasSecret)
     {
         _files = files;
         _now = content;
@@ -47,6 +45,9 @@ public sealed class TlsMaterial : IDisposable
 
     /// <summary>The whole validity period of the present certificate.</summary>
     public TimeSpan Lifetime => _now.Last - _now.First;
+
+    /// <summary>The files with the content that is in use.</summary>
+    public IReadOnlyList<PemFile> Files => _files;
 
     /// <summary>Grows when other files were read.</summary>
     public int Generation { get; private set; }
@@ -67,11 +68,12 @@ public sealed class TlsMaterial : IDisposable
     /// <inheritdoc cref="Load(string, string, string)"/>
     /// <param name="authorityFile">Empty: the machine's authorities count for servers, and no caller is a certified client.</param>
     /// <param name="hasSecret">Peers prove a secret too, so their certificates need only <c>serverAuth</c>.</param>
-    public static TlsMaterial Load(string certificateFile, string keyFile, string authorityFile, bool hasSecret)
+    /// <param name="open">Gives the first content of a file; null: the disk does.</param>
+    public static TlsMaterial Load(string certificateFile, string keyFile, string authorityFile, bool hasSecret, Func<string, PemFile>? open = null)
     {
         string[] files = authorityFile.Length > 0 ? [certificateFile, keyFile, authorityFile] : [certificateFile, keyFile];
-        var opened = Open(files);
-        return new TlsMaterial(files, Read(opened), hasSecret) { _digest = DigestOf(opened) };
+        var opened = Array.ConvertAll(files, file => open?.Invoke(file) ?? new PemFile(file));
+        return new TlsMaterial(opened, Read(opened), hasSecret);
     }
 
     /// <summary>Reads the files again if they have changed. Connections that are open keep what they have.</summary>
@@ -107,7 +109,7 @@ public sealed class TlsMaterial : IDisposable
     {
         lock (_renewing)
         {
-            (_files, _digest, _now) = (other._files, other._digest, other._now);
+            (_files, _now) = (other._files, other._now);
             HasFailedRenewal = false;
             Generation++;
         }
@@ -209,11 +211,6 @@ public sealed class TlsMaterial : IDisposable
 
     public void Dispose() => _now.Certificate.Dispose();
 
-    private static PemFile[] Open(string[] files) => Array.ConvertAll(files, static file => new PemFile(file));
-
-    private static byte[] DigestOf(PemFile[] files) =>
-        [.. files.SelectMany(static file => SHA256.HashData(Encoding.ASCII.GetBytes(file.Text)))];
-
     private static Content Read(PemFile[] files)
     {
         var (certificate, key, authorities) = (files[0], files[1], files.ElementAtOrDefault(2)?.Certificates());
@@ -232,9 +229,8 @@ public sealed class TlsMaterial : IDisposable
     private bool TryReplace(Func<TlsMaterial, string?> objection)
     {
         // By what is in them: names and times tell little where a file is a link into a directory that is replaced.
-        var opened = Open(_files);
-        var digest = DigestOf(opened);
-        if (digest.AsSpan().SequenceEqual(_digest))
+        var opened = Array.ConvertAll(_files, static file => new PemFile(file.Path));
+        if (opened.Zip(_files).All(static pair => pair.First.Text == pair.Second.Text))
         {
             return false;
         }
@@ -248,7 +244,7 @@ public sealed class TlsMaterial : IDisposable
 
         // The old certificate is not disposed: a handshake may be using it.
         _now = candidate._now;
-        _digest = digest;
+        _files = opened;
         Generation++;
         return true;
     }

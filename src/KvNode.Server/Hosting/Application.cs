@@ -9,8 +9,7 @@ internal static class Application
     {
         try
         {
-            var line = new CommandLine(Environment.GetEnvironmentVariable);
-            return await RunAsync(line, arguments);
+            return await RunAsync(arguments, RestartSettings.Inherit());
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {
@@ -22,8 +21,9 @@ internal static class Application
     public static Invocation Parse(CommandLine line, string[] arguments) =>
         arguments is [CliArguments.ShardsName, .. var words] ? ShardsCommand.Parse(line, words) : line.Parse(arguments);
 
-    private static async Task<int> RunAsync(CommandLine line, string[] arguments)
+    private static async Task<int> RunAsync(string[] arguments, RestartSettings kept)
     {
+        var line = new CommandLine(Environment.GetEnvironmentVariable, kept.Files);
         var words = RedisStandIn.ArgumentsOf(arguments);
         switch (RedisStandIn.VersionFor(arguments) is { } version ? new Invocation.Say(version + "\n") : Parse(line, words))
         {
@@ -31,7 +31,7 @@ internal static class Application
                 return await Daemon.StartAsync(line.Keep(words));
             case Invocation.RunNode run:
                 var unknown = line.UnknownVariables(Environment.GetEnvironmentVariables().Keys.Cast<string>());
-                return await KvNodeHost.RunAsync(run.Options with { Line = line.Keep(words) }, unknown);
+                return await KvNodeHost.RunAsync(run.Options with { Line = line.Keep(words) }, kept, unknown);
             case Invocation.ParseSnapshot parse:
                 using (var input = Console.OpenStandardInput())
                 using (var output = Console.OpenStandardOutput())

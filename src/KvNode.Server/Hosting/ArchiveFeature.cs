@@ -65,9 +65,9 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
 
     public void ReadSecurityFiles()
     {
-        if (_setup is { Options.Archive: var archive, Log: var log })
+        if (_setup is { Options: { Archive: var archive, Security.Files: var files }, Log: var log })
         {
-            BackupKeyFile.Renew(archive.KeyFile, archive.Keys, log);
+            BackupKeyFile.Renew(archive.KeyFile, archive.Keys, files, log);
         }
     }
 

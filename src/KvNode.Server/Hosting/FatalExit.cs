@@ -10,7 +10,7 @@ namespace KvNode.Server.Hosting;
 /// invariant. Nothing is acknowledged after that.
 /// </summary>
 /// <param name="ordersRepair">See <see cref="NewHandler"/>.</param>
-internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null)
+internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null, Action? restart = null)
 {
     // Standard error may be a pipe that nobody reads; the node ends all the same.
     private const int MessageMillisecondsMax = 500;
@@ -19,8 +19,9 @@ internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null)
 
     /// <summary>The handler of fatal errors for the current node. That of a guest returns.</summary>
     /// <param name="ordersRepair">True: the next start repairs the cause, so the program starts again in the place of an exit.</param>
-    public static Action<Exception> NewHandler(Func<Exception, bool>? ordersRepair = null) =>
-        NodeScope.Current.IsGuest ? NodeScope.Current.Fail : new FatalExit(ordersRepair).End;
+    /// <param name="restart">Starts the program again, and returns only if that fails.</param>
+    public static Action<Exception> NewHandler(Func<Exception, bool>? ordersRepair = null, Action? restart = null) =>
+        NodeScope.Current.IsGuest ? NodeScope.Current.Fail : new FatalExit(ordersRepair, restart).End;
 
     /// <summary>Any thread; does not return.</summary>
     [DoesNotReturn]
@@ -43,12 +44,12 @@ internal sealed class FatalExit(Func<Exception, bool>? ordersRepair = null)
     }
 
     [DoesNotReturn]
-    private static void RestartToRepair(string finding, int exitCode)
+    private void RestartToRepair(string finding, int exitCode)
     {
-        if (OwnProgram.CanRestart)
+        if (OwnProgram.CanRestart && restart is not null)
         {
             Say(Journal.WithPriority(LogLevel.Error, $"kvnode: {finding}. The node restarts, and repairs the store from another member"));
-            OwnProgram.TryRestart();
+            restart();
         }
 
         Say(Journal.WithPriority(LogLevel.Critical, $"kvnode: fatal: {finding}. Start the node again, and it repairs the store from another member (exit code {exitCode})"));

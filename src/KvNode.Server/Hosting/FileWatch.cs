@@ -18,7 +18,7 @@ namespace KvNode.Server.Hosting;
 internal sealed class FileWatch(string dataDirectory, Action<Exception> fatal, ILogger log)
 {
     // The working directory may be deleted too, and a link may lead nowhere then.
-    private readonly string _directory = BackupPlaces.RealPath(dataDirectory);
+    private readonly string _directory = RealPath.Of(dataDirectory);
     private readonly NodeScope _scope = NodeScope.Current;
 
     // The program's thread that handles a fatal error never releases it.

@@ -44,7 +44,7 @@ internal sealed class FirstUsers
         {
             try
             {
-                return new FirstUsers(AclFile.Read(options.UserFile, options.GrantsAllChannels), password: null, options.UserFile);
+                return new FirstUsers(ReadFile(options), password: null, options.UserFile);
             }
             catch (TextFileException e)
             {
@@ -99,6 +99,27 @@ internal sealed class FirstUsers
         var ofDefault = new ListedUser(User.DefaultName, _default ?? users.Default.Rights);
         var bytes = users.Bytes + ofDefault.Bytes + added.Where(static user => !IsDefault(user)).Sum(static user => user.Bytes);
         return bytes <= CommandLimits.UsersBytesMax ? commands : null;
+    }
+
+    /// <summary>ACL LOAD and ACL SAVE keep the file in step with the cluster. So a restart reads it again, and takes the kept bytes only if it is unusable.</summary>
+    private static IReadOnlyList<ListedUser> ReadFile(SecurityOptions options)
+    {
+        var (kept, path) = (options.Files, options.UserFile);
+        try
+        {
+            if (kept.Has(path) && !kept.Pipes.Contains(Path.GetFullPath(path), StringComparer.Ordinal) && new FileInfo(path).Length > 0)
+            {
+                return kept.Renew(UsersIn);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or TextFileException)
+        {
+            // The node has run without this version of the file so far.
+        }
+
+        return UsersIn(kept);
+
+        IReadOnlyList<ListedUser> UsersIn(SettingFiles files) => AclFile.Parse(files.ReadText(path, CommandLimits.UserFileBytesMax), options.GrantsAllChannels);
     }
 
     private static bool IsDefault(ListedUser? user) => user?.Name == User.DefaultName;

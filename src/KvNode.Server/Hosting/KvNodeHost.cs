@@ -10,7 +10,7 @@ internal static class KvNodeHost
 {
     /// <param name="unknownVariables">See <see cref="CommandLine.UnknownVariables"/>.</param>
     /// <returns>The process's exit code.</returns>
-    public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
+    public static async Task<int> RunAsync(NodeOptions options, RestartSettings kept, string[] unknownVariables)
     {
         Malloc.KeepLessThan(ProtocolLimits.PooledBufferBytesMax);
         var isCacheHidden = PageCache.AvoidFatalCall();
@@ -18,7 +18,7 @@ internal static class KvNodeHost
         var (sink, logging) = LogSink.Open(options.LogFormat, standIn?.WriteLog);
         using var sinkEnd = sink;
         using var loggingEnd = logging;
-        var runner = new NodeRunner(options, logging.CreateLogger("kvnode"));
+        var runner = new NodeRunner(options, logging.CreateLogger("kvnode"), kept);
         var log = runner.Log;
         if (isCacheHidden)
         {

@@ -5,15 +5,16 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Runs a node from its start to its stop, for the program and for the library. It replaces a stranded node by a new one, and
 /// does the restarts of a <see cref="StoreRepair"/>.</summary>
-internal sealed class NodeRunner(NodeOptions options, ILogger target)
+/// <param name="kept">Null: nothing has been read or changed yet.</param>
+internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSettings? kept = null)
 {
-    private readonly SettingChanges _changes = new();
+    private readonly RestartSettings _kept = kept ?? RestartSettings.New();
     private readonly TaskCompletionSource<string> _stop = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly RepairFiles _repair = new(options.DataDirectory);
     private volatile Node? _node;
     private volatile bool _isRepairing;
 
-    public LogFilter Log { get; } = new(target) { LevelMin = options.LogLevel };
+    public LogFilter Log { get; } = new(target) { LevelMin = (kept?.ApplyTo(options) ?? options).LogLevel };
 
     /// <summary>Null while a node starts, and after the last one has stopped. Any thread.</summary>
     public Node? Node => _node;
@@ -45,7 +46,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target)
                 // A guest goes on in a new scope. The program cannot tell what the damage has left of its state, so it starts again.
                 if (!options.IsGuest)
                 {
-                    FatalExit.NewHandler(static _ => true)(e);
+                    FatalExit.NewHandler(static _ => true, _kept.TryRestart)(e);
                 }
             }
         }
@@ -68,8 +69,8 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target)
     private async Task<Node> RunOneAsync(Node? earlier, Action listening)
     {
         _isRepairing = _repair.ReadMark() is { Stage: RepairStage.Due };
-        var owner = new NodeOwner(Log, _changes, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair));
-        var node = await Node.StartAsync(_changes.ApplyTo(options), owner);
+        var owner = new NodeOwner(Log, _kept.Changes, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair, _kept.TryRestart));
+        var node = await Node.StartAsync(_kept.ApplyTo(options), owner);
         await using (node)
         {
             _node = node;

@@ -13,7 +13,7 @@ internal static class Preflight
     /// <returns>The options, completed by what the files say.</returns>
     public static async Task<NodeOptions> RunAsync(NodeOptions options, ILogger log)
     {
-        options = options with { Archive = options.Archive with { Keys = BackupKeyFile.Read(options.Archive.KeyFile) } };
+        options = options with { Archive = options.Archive with { Keys = BackupKeyFile.Read(options.Archive.KeyFile, options.Security.Files) } };
         Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
         Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
         Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);

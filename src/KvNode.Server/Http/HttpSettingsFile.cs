@@ -30,8 +30,9 @@ internal sealed class HttpSettingsFile
     }
 
     /// <summary>For the flag <c>--http-config</c>.</summary>
+    /// <param name="read">Takes the place of <see cref="TextFile.Read"/>.</param>
     /// <returns>Null when sound, otherwise what is wrong.</returns>
-    public static string? TryRead(string path, out HttpSettings settings)
+    public static string? TryRead(string path, out HttpSettings settings, Func<string, int, TextFile>? read = null)
     {
         settings = HttpSettings.Default;
         if (path.Length == 0)
@@ -41,7 +42,7 @@ internal sealed class HttpSettingsFile
 
         try
         {
-            using var json = JsonDocument.Parse(JsonOf(TextFile.Read(path, Limits.SettingsFileBytesMax)), Lenient);
+            using var json = JsonDocument.Parse(JsonOf((read ?? TextFile.Read)(path, Limits.SettingsFileBytesMax)), Lenient);
             var file = new HttpSettingsFile();
             settings = file.Read(json.RootElement) with { Warnings = [.. file._warnings.Select(warning => $"{path}: {warning}")] };
             return null;

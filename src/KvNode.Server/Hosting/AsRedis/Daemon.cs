@@ -25,7 +25,7 @@ internal static class Daemon
     /// <exception cref="TextFileException">The daemon could not read the settings.</exception>
     public static async Task<int> StartAsync(StartLine line)
     {
-        if (line.Files.Pipes.Keys.FirstOrDefault(static path => path != RedisArguments.StandardInput) is { } pipe)
+        if (line.Files.Pipes.FirstOrDefault(static path => path != RedisArguments.StandardInput) is { } pipe)
         {
             throw new TextFileException($"daemonize: the daemon cannot read '{pipe}' again. Give the settings in a file, or on standard input");
         }
@@ -34,7 +34,7 @@ internal static class Daemon
         var errors = daemon.StandardError.ReadToEndAsync();
         await using (var input = daemon.StandardInput.BaseStream)
         {
-            await input.WriteAsync(line.Files.Pipes.GetValueOrDefault(RedisArguments.StandardInput));
+            await input.WriteAsync(line.Files.Has(RedisArguments.StandardInput) ? line.Files.ReadBytes(RedisArguments.StandardInput) : []);
         }
 
         if (await daemon.StandardOutput.ReadLineAsync() is not null)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Transport;
@@ -41,7 +42,7 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
     /// <exception cref="SecurityFileException">The files are unusable.</exception>
     public TlsMaterial Prepare(SecurityOptions files, NodeStatus status)
     {
-        var next = files.LoadTls();
+        var next = files.LoadTls(new SettingFiles());
         if (Examine(next, DateTimeOffset.UtcNow, status) is { } reason)
         {
             next.Dispose();
@@ -58,11 +59,21 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
         {
             tls.Adopt(next);
             (_problem, _nextLook, _nextWarning) = (null, DateTimeOffset.MinValue, DateTimeOffset.MinValue);
-            Log.CertificatesRenewed(log, $"{tls.ExpiresAt:u}");
+            OnRenewed();
         }
     }
 
     private bool HasPeers(NodeStatus status) => status.Members.Count > 1 || options.HasJoin || options.IsClusterMode;
+
+    private void OnRenewed()
+    {
+        foreach (var file in tls.Files)
+        {
+            options.Security.Files.Keep(file.Path, Encoding.ASCII.GetBytes(file.Text));
+        }
+
+        Log.CertificatesRenewed(log, $"{tls.ExpiresAt:u}");
+    }
 
     private void Renew(DateTimeOffset now, NodeStatus status)
     {
@@ -71,7 +82,7 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
             if (tls.TryRenew(next => Examine(next, now, status)))
             {
                 _nextWarning = DateTimeOffset.MinValue;
-                Log.CertificatesRenewed(log, $"{tls.ExpiresAt:u}");
+                OnRenewed();
             }
 
             _problem = null;

@@ -14,11 +14,12 @@ internal static class BackupKeyFile
 
     private static readonly SearchValues<byte> HexDigits = SearchValues.Create("0123456789abcdefABCDEF"u8);
 
+    /// <param name="files">Null: the file is read as it is.</param>
     /// <returns>Null for an empty path.</returns>
     /// <exception cref="TextFileException">The content is wrong.</exception>
     /// <exception cref="IOException">The file is missing or cannot be read.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read it.</exception>
-    public static ArchiveKeys? Read(string path)
+    public static ArchiveKeys? Read(string path, SettingFiles? files = null)
     {
         if (path.Length == 0)
         {
@@ -27,7 +28,7 @@ internal static class BackupKeyFile
 
         try
         {
-            ArchiveKey[] keys = [.. TextFile.Read(path, Limits.SettingsFileBytesMax).Lines.Select(KeyIn).OfType<ArchiveKey>().DistinctBy(static key => key.Id)];
+            ArchiveKey[] keys = [.. (files ?? new SettingFiles()).ReadText(path).Lines.Select(KeyIn).OfType<ArchiveKey>().DistinctBy(static key => key.Id)];
             return keys.Length > 0 ? new ArchiveKeys(keys) : throw new TextFileException($"{path}: the file has no key");
         }
         catch (TextFileException e)
@@ -47,11 +48,11 @@ internal static class BackupKeyFile
     }
 
     /// <summary>Reads the file again, if there is one. A file that cannot be used changes nothing.</summary>
-    public static void Renew(string path, ArchiveKeys? keys, ILogger log)
+    public static void Renew(string path, ArchiveKeys? keys, SettingFiles files, ILogger log)
     {
         try
         {
-            if (keys is not null && Read(path) is { } renewed)
+            if (keys is not null && files.Renew(present => Read(path, present)) is { } renewed)
             {
                 keys.Replace(renewed);
                 Log.BackupKeys(log, keys.Ids);

@@ -15,9 +15,9 @@ internal sealed record ClusterSecret(byte[][] Forms, int Count)
 
     /// <exception cref="SecurityFileException">The secret is too short.</exception>
     /// <exception cref="TextFileException">The file is too large.</exception>
-    public static ClusterSecret OfFile(string path)
+    public static ClusterSecret OfFile(string path, SettingFiles files)
     {
-        var bytes = TextFile.ReadBytes(path, Limits.SettingsFileBytesMax);
+        var bytes = files.ReadBytes(path);
         var literal = bytes.AsSpan().TrimEnd("\r\n"u8).ToArray();
         if (TooShort(literal.Length) is { } problem)
         {

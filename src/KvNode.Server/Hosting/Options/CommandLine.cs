@@ -31,7 +31,7 @@ internal sealed class CommandLine
         _environment = environment;
         _files = files ?? new SettingFiles();
         _sources = new FlagSources(environment);
-        _flags = new FlagTable(_sources);
+        _flags = new FlagTable(_sources, _files);
         var servers = new ServerTools(environment);
         Tools =
         [
@@ -107,7 +107,7 @@ internal sealed class CommandLine
         try
         {
             var flags = Settings.Where(static setting => !RedisSettings.ReadsFlag(setting.Flag)).ToDictionary(static setting => setting.Flag[2..], StringComparer.Ordinal);
-            var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word));
+            var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word), _files);
             var own = _spelling.Normalize(ofRedis.Rest);
             var path = ConfigFile.Find(own, _flags.Config.Flag, _environment(_flags.Config.Variable));
             _sources.File = ConfigFile.Read(path, ofRedis, _environment, _files, flags, out var problem);

@@ -14,13 +14,15 @@ internal sealed class FlagTable
     private readonly List<ISetting> _settings = [];
     private readonly List<Func<NodeOptions, ParseResult, NodeOptions>> _takes = [];
     private readonly FlagSources _sources;
+    private readonly SettingFiles _files;
 
     // The heading of the rows that the constructor is adding.
     private readonly string _group;
 
-    public FlagTable(FlagSources sources)
+    public FlagTable(FlagSources sources, SettingFiles files)
     {
         _sources = sources;
+        _files = files;
 
         _group = "General";
         Config = Add<string>("--config", "FILE", "",
@@ -209,7 +211,8 @@ internal sealed class FlagTable
         var address = Add<ListenAddress?>("--http", "HOST:PORT", "",
             "Address for HTTP: commands as in Webdis, health and metrics. Without it there is no web server.", ListenAddress.TryParseOptional);
         var settings = Add<HttpSettings?>("--http-config", "FILE", "",
-            "Settings of the HTTP port: a `webdis.json`. Its address counts if `--http` is not set.", HttpSettingsFile.TryRead);
+            "Settings of the HTTP port: a `webdis.json`. Its address counts if `--http` is not set.",
+            (string path, out HttpSettings? value) => HttpSettingsFile.TryRead(path, out value, _files.ReadText));
         _ = Add<ListenAddress?>("--sync-http", "HOST:PORT", "",
             "Address for redis-GunYu's HTTP interface, which controls the jobs of `sync-pairs` and of `REPLICAOF`.", ListenAddress.TryParseOptional,
             static (options, value) => options with { SyncHttp = value });

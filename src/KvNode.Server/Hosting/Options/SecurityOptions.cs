@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Hosting;
 
@@ -50,6 +51,9 @@ internal sealed record SecurityOptions
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; init; } = true;
 
+    /// <summary>The files as the node uses them. Unless it is set, each use reads them anew.</summary>
+    public SettingFiles Files { get => field ?? new SettingFiles(); init; }
+
     public bool HasTls => CertificateFile.Length > 0;
 
     public bool HasSecret => Secret.Length > 0 || SecretFile.Length > 0;
@@ -93,32 +97,34 @@ internal sealed record SecurityOptions
         return HasTls == KeyFile.Length > 0 ? null : "--tls-cert and --tls-key need each other";
     }
 
-    /// <summary>Reads the files.</summary>
+    /// <summary>Reads the files that <see cref="Files"/> lacks.</summary>
     /// <exception cref="SecurityFileException">One of them is not what it should be.</exception>
     /// <exception cref="IOException">One of them cannot be read; the message names its flag.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read one of them; the message names its flag.</exception>
     public TransportSecurity Load()
     {
-        CheckReadable("--cluster-secret-file", SecretFile);
-        CheckReadable("--tls-cert", CertificateFile);
-        CheckReadable("--tls-key", KeyFile);
-        CheckReadable("--tls-ca", AuthorityFile);
-        CheckReadable("--acl-file", UserFile);
-        var secrets = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile).Forms
+        (string Flag, string Path)[] named =
+            [("--cluster-secret-file", SecretFile), ("--tls-cert", CertificateFile), ("--tls-key", KeyFile), ("--tls-ca", AuthorityFile), ("--acl-file", UserFile)];
+        foreach (var (flag, path) in named.Where(file => !Files.Has(file.Path)))
+        {
+            CheckReadable(flag, path);
+        }
+
+        var secrets = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile, Files).Forms
             : RefusesPeers || HasTlsForClientsOnly ? [RandomNumberGenerator.GetBytes(SecretRing.SecretBytesMin)]
             : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret).Forms;
-        return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? LoadTls() : null };
+        return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? LoadTls(Files) : null };
     }
 
     /// <summary>Reads only the certificate, its key and the authorities.</summary>
     /// <inheritdoc cref="Load" path="/exception"/>
-    public TlsMaterial LoadTls()
+    public TlsMaterial LoadTls(SettingFiles files)
     {
         try
         {
-            return TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret);
+            return TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret, path => new PemFile(path, files.ReadBytes(path)));
         }
-        catch (CryptographicException e)
+        catch (Exception e) when (e is CryptographicException or TextFileException)
         {
             throw new SecurityFileException(
                 $"--tls-cert '{CertificateFile}', --tls-key '{KeyFile}', --tls-ca '{AuthorityFile}': {e.Message}", e);
@@ -136,7 +142,7 @@ internal sealed record SecurityOptions
         try
         {
             CheckReadable("--cluster-secret-file", SecretFile);
-            var secret = ClusterSecret.OfFile(SecretFile);
+            var secret = Files.Renew(present => ClusterSecret.OfFile(SecretFile, present));
             ring.Replace(secret.Forms);
             Log.SecretsRenewed(log, secret.Count);
         }

@@ -28,10 +28,12 @@ internal sealed class ConfigRewrite
     private readonly ConfigLines _lines;
     private readonly ConfigText _text;
     private readonly NodeOptions _before;
+    private readonly Action<string> _warn;
 
-    public ConfigRewrite(string path, StartLine start)
+    public ConfigRewrite(string path, StartLine start, Action<string> warn)
     {
-        (_path, _start) = (path, start);
+        (_path, _start, _warn) = (path, start, warn);
+        FileReplacement.RequireRegular(path);
         var bytes = TextFile.ReadBytes(path, Limits.SettingsFileBytesMax);
         _before = Parse(bytes);
         _lines = ConfigLines.Read(start.Files.With(path, bytes), [path], []);
@@ -110,24 +112,25 @@ internal sealed class ConfigRewrite
         }
     }
 
-    public void PutUsers(UserDirectory users)
+    /// <inheritdoc cref="UserRewrite.Put"/>
+    public List<ConfigLine> PutUsers(UserDirectory users)
     {
         var password = _before.Security.Password;
         var hasFlag = (password.Length > 0 && password != _lines.Last("requirepass")?.Value())
             || _start.Environment(ISetting.VariableOf("requirepass")) is { Length: > 0 }
             || _start.Arguments.Any(static word => word.Contains("-requirepass", StringComparison.Ordinal));
-        new UserRewrite(_lines, _text, _before.Security) { HasPasswordFlag = hasFlag }.Put(users);
+        return new UserRewrite(_lines, _text, _before.Security, _warn) { HasPasswordFlag = hasFlag }.Put(users);
     }
 
     /// <summary>Replaces the file in one step, unless the node could not start with the new one.</summary>
-    /// <returns>The settings of the cluster as the next start will find them.</returns>
-    public WantedSettings Write()
+    /// <returns>The options as the next start will find them.</returns>
+    public NodeOptions Write()
     {
         var bytes = _text.ToBytes();
         var after = Parse(bytes);
         _ = FirstUsers.Read(after.Security);
-        FileReplacement.Write(_path, bytes);
-        return after.Wanted;
+        FileReplacement.Write(_path, bytes, _warn);
+        return after;
     }
 
     /// <param name="value">In Latin-1 characters, as the cluster keeps it.</param>
@@ -161,7 +164,7 @@ internal sealed class ConfigRewrite
 
     private NodeOptions Parse(byte[] bytes) => _start.ParseWith(_path, bytes) switch
     {
-        Invocation.RunNode run => run.Options,
+        Invocation.RunNode run => run.Options with { Security = run.Options.Security with { Files = _start.Files.With(_path, bytes) } },
         var other => throw new TextFileException($"the node would not start with it: {(other as Invocation.Refuse)?.Reason}"),
     };
 }

@@ -138,12 +138,18 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
 
     private void Rewrite(StartLine line)
     {
-        var rewrite = new ConfigRewrite(_options.ConfigFile, line);
+        var rewrite = new ConfigRewrite(_options.ConfigFile, line, warning => Log.SettingWarning(parts.Log, warning));
         rewrite.PutOfNode(_options, changes.Changed);
         rewrite.PutOfCluster(ClusterSettings.Of(Control.Store));
         rewrite.PutSource(Control.State.Primary);
-        rewrite.PutUsers(Control.State.Users);
-        changes.Wanted = parts.Watch.NoteRewritten(rewrite.Write());
+        var outdated = rewrite.PutUsers(Control.State.Users);
+        var next = rewrite.Write();
+        changes.Rewritten = new RewrittenSettings(parts.Watch.NoteRewritten(next.Wanted), next.Security.Password, next.Security.UserLines);
+        if (outdated is not [])
+        {
+            var places = string.Join(", ", outdated.Select(static old => old.Source));
+            throw new TextFileException($"all is written except for changed users of included files. Delete their lines, and repeat the command: {places}");
+        }
     }
 
     /// <param name="Certificates">Null: the node serves no TLS.</param>

@@ -10,10 +10,9 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
 {
     private const string Name = "snapshots";
     private const string Unfinished = ".tmp";
-    private const int LinksMax = 40;
 
-    private readonly string _data = Path.Combine(RealPath(dataDirectory), Name);
-    private readonly string _log = Path.Combine(RealPath(logDirectory), Name);
+    private readonly string _data = Path.Combine(RealPath.Of(dataDirectory), Name);
+    private readonly string _log = Path.Combine(RealPath.Of(logDirectory), Name);
 
     /// <summary>The folder that gets new backups.</summary>
     public string Root => Directory.Exists(_data) || !Directory.Exists(_log) ? _data : _log;
@@ -21,7 +20,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
     /// <summary>Each folder that may have backups, once.</summary>
     public string[] Roots => IsJoined ? [_data] : [_data, _log];
 
-    private bool IsJoined => RealPath(_data) == RealPath(_log);
+    private bool IsJoined => RealPath.Of(_data) == RealPath.Of(_log);
 
     /// <summary>Makes both names lead to all backups. The caller holds the locks of both directories.</summary>
     /// <returns>The link that was made, and its target; null when none was needed.</returns>
@@ -65,7 +64,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
     private static void RemoveIfStale(string place, string other)
     {
         if (IsLink(place) && Directory.Exists(other) && Path.GetFileName(new FileInfo(place).LinkTarget) == Name
-            && (!Directory.Exists(place) || File.Exists(Path.Combine(Path.GetDirectoryName(RealPath(place))!, "LOCK"))))
+            && (!Directory.Exists(place) || File.Exists(Path.Combine(Path.GetDirectoryName(RealPath.Of(place))!, "LOCK"))))
         {
             File.Delete(place);
         }
@@ -131,18 +130,4 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
     private static bool IsLink(string path) => new FileInfo(path).LinkTarget is not null;
 
     private static bool IsEmpty(string directory) => Directory.GetFileSystemEntries(directory).Length == 0;
-
-    /// <summary>The absolute path without symbolic links, as far as it exists.</summary>
-    internal static string RealPath(string path, int links = 0)
-    {
-        var full = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
-        if (Path.GetDirectoryName(full) is not { } parent)
-        {
-            return full;
-        }
-
-        parent = RealPath(parent, links);
-        full = Path.Combine(parent, Path.GetFileName(full));
-        return links < LinksMax && new FileInfo(full).LinkTarget is { } target ? RealPath(Path.Combine(parent, target), links + 1) : full;
-    }
 }

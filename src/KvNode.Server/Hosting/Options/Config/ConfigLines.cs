@@ -80,7 +80,7 @@ internal sealed class ConfigLines
     private void Add(string path)
     {
         _files++;
-        foreach (var text in _source.Read(path).Lines)
+        foreach (var text in _source.ReadText(path).Lines)
         {
             if (!text.IsBlankOrComment && text.Text.Trim() is not ([] or ['#', ..]))
             {
@@ -105,7 +105,7 @@ internal sealed class ConfigLines
     {
         try
         {
-            foreach (var file in FilesOf(Resolve(line.Parse<string>(ValueParsers.Path))))
+            foreach (var file in _source.Match(Resolve(line.Parse<string>(ValueParsers.Path)), FilesOf))
             {
                 Add(_files < Limits.IncludedFilesMax ? file
                     : throw line.Error($"more than {Limits.IncludedFilesMax} files are included. Does a file include itself?"));

@@ -18,12 +18,12 @@ internal sealed record RedisArguments(string[] Rest)
 
     /// <summary>A line of only KvNode's flags, and that of a subcommand, stay as they are.</summary>
     /// <param name="flags">KvNode's, by their names without dashes.</param>
-    public static RedisArguments Split(string[] arguments, IReadOnlyDictionary<string, ISetting> flags, Func<string, bool> isSubcommand)
+    public static RedisArguments Split(string[] arguments, IReadOnlyDictionary<string, ISetting> flags, Func<string, bool> isSubcommand, SettingFiles known)
     {
         var namesRedis = arguments is [var program, ..] && IsServerName(program);
         var words = namesRedis ? arguments[1..] : arguments;
         var (files, lines, rest) = (new List<string>(), new List<ConfigLine>(), new List<string>());
-        if (words is [var first, ..] && !isSubcommand(first) && IsFile(first, namesRedis))
+        if (words is [var first, ..] && !isSubcommand(first) && (IsFile(first, namesRedis) || known.Has(first)))
         {
             files.Add(first == "-" ? StandardInput : first);
             words = words[1..];
