@@ -210,9 +210,9 @@ public sealed class SyncFileTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         var key = isCompressed ? $"C380{3 + (3 * Runs):X8}80{KeyBytes:X8}017879" + string.Concat(Enumerable.Repeat("E0FF00", Runs))
             : $"80{KeyBytes:X8}78" + string.Concat(Enumerable.Repeat("79", KeyBytes - 1));
         var file = Write(Dump.Insert("REDIS0009".Length, Encoding.Latin1.GetString(Convert.FromHexString($"00{key}0176"))));
-        Assert.Contains($"its name has {KeyBytes} bytes", Sync(74, file), StringComparison.Ordinal);
         _ = Sync(0, file, "--except", "xyyy");
         Assert.Equal("[\"a\"]", _target.Text("KEYS", "*"));
+        Assert.Contains($"its name has {KeyBytes} bytes", Sync(74, file), StringComparison.Ordinal);
     }
 
     private static void Do(RespClient server, params string[] commands)

@@ -53,7 +53,8 @@ public static unsafe class OwnProgram
 
     /// <summary>Ends all threads where they are, as an exit would. It returns if the system refuses, and without <see cref="CanRestart"/>.</summary>
     /// <param name="handover">For <see cref="TakeHandover"/> of the next program.</param>
-    /// <param name="paths">A descriptor that one of them names stays open, as for a shell's <c>/dev/fd/63</c>. That path would otherwise lead to a file of the next program.</param>
+    /// <param name="paths">A descriptor that one of them names stays open, as for a shell's <c>/dev/fd/63</c>.
+    /// That path would otherwise lead to a file of the next program.</param>
     public static void TryRestart(ReadOnlySpan<byte> handover, IEnumerable<string> paths)
     {
         var create = (delegate* unmanaged<byte*, uint, int>)Libc.TryExport("memfd_create");
