@@ -65,8 +65,13 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? WriteRefusal { get; }
 
-    /// <summary>The <see cref="WriteRefusal"/> does not hold for this payload, because it frees space. Asked only during a refusal, within a turn.</summary>
-    bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => false;
+    /// <summary>The <see cref="WriteRefusal"/> spares the payloads that <see cref="TryAdmit"/> chooses, such as those that free space. Any thread.</summary>
+    bool AdmitsSomeWrites => false;
+
+    /// <summary>The leader asks once for each proposal while the machine <see cref="AdmitsSomeWrites"/>. Within a turn.</summary>
+    /// <param name="payload">The machine may replace it by a longer one with its verdict, which then enters the log.</param>
+    /// <param name="level">Of the cluster.</param>
+    bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term) => false;
 
     /// <summary>The leader does not hand over for its <see cref="WriteRefusal"/>, because its own work will end that. Any thread.</summary>
     bool IsMakingRoom => false;

@@ -468,6 +468,27 @@ internal static class Limits
     /// <summary>A larger log gives up what it can while the store uses its reserve, because the flushes of deletions need the space.</summary>
     public const long LogBytesOnReserve = 3 * MiB;
 
+    /// <summary>On the disk reserve, a worker may write so many times the length of each job that it has taken.</summary>
+    public const int JobCreditCopies = 3;
+
+    /// <summary>The worker may also write so much more. Sidekiq keeps 10,000 characters of an error with a retry.</summary>
+    public const int JobCreditBytes = 16 * KiB;
+
+    /// <summary>A connection saves the credit of so many jobs, because workers prefetch.</summary>
+    public const int JobCreditsOfClientMax = 32;
+
+    /// <summary>A node that is short of disk remembers between so many and twice as many IDs of taken jobs.</summary>
+    public const int TakenJobIdsMax = 30_000;
+
+    /// <summary>Such a node reads the jobs of other nodes' clients up to this length.</summary>
+    public const int TakenJobBytesMax = 16 * MiB;
+
+    /// <summary>The longest command with which a worker may register on the disk reserve.</summary>
+    public const int RegistrationBytesMax = 4 * KiB;
+
+    /// <summary>The rate limit of these commands.</summary>
+    public const int RegistrationBytesPerSecond = 64 * KiB;
+
     /// <summary><c>--scrub-interval</c>.</summary>
     public static Bounds ScrubSeconds { get; } = new(0, 86_400, 366 * 86_400);
 

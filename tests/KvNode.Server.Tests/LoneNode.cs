@@ -46,7 +46,7 @@ internal sealed class LoneNode : IDisposable
         _engine = new Engine(_machine, readsLocally, () => Store.Status.BufferBytes, Store.AppliedIndex);
         _services = new SessionServices(
             table, Store, _engine,
-            new Proposer(_engine, new FailureReplies(table, moved: false)) { Latency = new BatchLatency(table, stats) },
+            new Proposer(_engine, new FailureReplies(table, moved: false)) { Latency = new BatchLatency(table, stats), Credit = executor.Credit },
             executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store, Stats = stats }, stats, new RespLimits(),
             new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero) { HandOverWait = TimeSpan.FromMinutes(5) },
             new ChunkedReplies(Store, static () => 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
@@ -118,6 +118,12 @@ internal sealed class LoneNode : IDisposable
     public string? LeaderRefusal
     {
         set => _engine.LeaderRefusal = value;
+    }
+
+    /// <summary>Another node leads, and has used so much of its disk reserve. Null: it has space.</summary>
+    public ReserveUse? Reserve
+    {
+        set => _engine.Reserve = value is { } use ? (new ReserveAdmission(_services.Executor.Credit, TimeProvider.System), use) : null;
     }
 
     /// <summary>What becomes of a read that must be fresh.</summary>
@@ -434,6 +440,8 @@ internal sealed class LoneNode : IDisposable
 
         public string? WriteRefusal { get; set; }
 
+        public (ReserveAdmission Admission, ReserveUse Use)? Reserve { get; set; }
+
         public string? LeaderRefusal { get; set; }
 
         public ProposalStatus? WriteFailure { get; set; }
@@ -570,7 +578,8 @@ internal sealed class LoneNode : IDisposable
                 return;
             }
 
-            if ((WriteRefusal ?? LeaderRefusal) is { } refusal)
+            var isAdmitted = Reserve is not var (admission, use) || admission.TryAdmit(ref payload, new ReserveState(ClusterLevel, use, IsLogAhead: false));
+            if ((isAdmitted ? WriteRefusal ?? LeaderRefusal : DiskReserve.Refusal) is { } refusal)
             {
                 batch.Complete(new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal));
                 return;

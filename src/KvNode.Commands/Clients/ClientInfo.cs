@@ -42,6 +42,9 @@ internal sealed class ClientInfo : IErrorCounter
 
     public string User { get; set; } = "default";
 
+    /// <summary>The client may write so much on the disk reserve, because it has taken jobs. The apply thread sets it; any thread reads.</summary>
+    public long ReserveCreditBytes { get; set; }
+
     public bool NoEvict { get; set; }
 
     public bool NoTouch { get; set; }

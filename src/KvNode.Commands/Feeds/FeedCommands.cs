@@ -43,6 +43,7 @@ internal static class FeedCommands
                     Reach = new() { NeedsAllKeys = static _ => true },
                     Cost = new() { LeavesItems = true },
                     Event = KeyEvent.Plain("feed-drop"),
+                    Space = SpaceUse.Frees,
                 },
                 new ReadCommand("FEED|LIST", -3, KeySpec.At(2), CommandFlags.NoScript, "stream",
                     "Returns the last id of a feed, and a page of the keys that it follows.", List)

@@ -18,6 +18,7 @@ internal static class EvictionCommands
         {
             Syntax = "key revision",
             Event = Notify,
+            Space = SpaceUse.Frees,
         },
     ];
 

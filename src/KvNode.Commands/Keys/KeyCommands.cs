@@ -26,6 +26,7 @@ internal static class KeyCommands
             KeyAccess = KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
             Check = NeedleFits,
             Event = KeyEvent.Deleted,
+            Space = SpaceUse.Frees,
         },
         ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
         ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, and notes a use of them for eviction."),
@@ -62,6 +63,7 @@ internal static class KeyCommands
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -84,6 +86,7 @@ internal static class KeyCommands
             Check = FlushOptionsFit,
             Reach = new() { HasUnnamedKeys = true },
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         };
 
     private static void Delete(ref WriteContext cx)

@@ -32,6 +32,7 @@ internal static class ScanCommands
             Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true },
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         },
     ];
 

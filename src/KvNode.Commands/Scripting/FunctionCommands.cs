@@ -51,6 +51,7 @@ internal static class FunctionCommands
             Cost = new() { AppliesSlowly = true },
             Tips = OfShards,
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("FUNCTION|FLUSH", -2, KeySpec.None, OfChanges, "scripting", "Deletes all libraries.", Replicated(Flush))
         {
@@ -59,6 +60,7 @@ internal static class FunctionCommands
             Cost = new() { AppliesSlowly = true },
             Tips = OfShards,
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("FUNCTION|RESTORE", -3, KeySpec.None, OfChanges | CommandFlags.DenyOutOfSpace, "scripting",
             "Keeps the libraries that FUNCTION DUMP returned, here or at a Redis.", Replicated(FunctionPayload.Restore))

@@ -80,6 +80,7 @@ internal static class ScriptCommands
             KeyRules = new() { CountAt = KeyCountAt, Notes = NotesOf(named, "RW and UPDATE") },
             Check = check,
             Event = KeyEvent.None,
+            Space = SpaceUse.Delegates,
         };
 
     /// <summary>The same for one that only reads.</summary>
@@ -115,6 +116,7 @@ internal static class ScriptCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = static (args, reply) => IsShort(args[2], reply),
             Event = KeyEvent.None,
+            Space = SpaceUse.Registers,
         },
         new ReadCommand("SCRIPT|EXISTS", -3, KeySpec.None, CommandFlags.NoScript, "scripting", "Says of each SHA-1 whether EVALSHA would find it.", Exist)
         {
@@ -140,6 +142,7 @@ internal static class ScriptCommands
             Check = FlushOptionsFit,
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         },
         new LocalCommand("SCRIPT|KILL", 2, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",
             "Answers that no script is running: a script that takes too long ends by itself.",

@@ -318,7 +318,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         IsInScript = true,
                     };
                     _reply.BeginWrite();
-                    write.RunAndNotify(ref writing);
+                    state.Space.Run(write, ref writing);
                     _ = _reply.TryEndWrite();
                     if (write.Flags.HasFlag(CommandFlags.PubSub))
                     {

@@ -91,6 +91,13 @@ internal sealed class WriteCommand(
         init;
     }
 
+    public SpaceUse Space { get; init; }
+
+    /// <summary>Replaces <see cref="Space"/> for a write whose options decide. Null for most.</summary>
+    public Func<CommandArgs, SpaceUse>? SpaceOfCall { get; init; }
+
+    public SpaceUse SpaceOf(CommandArgs args) => SpaceOfCall?.Invoke(args) ?? Space;
+
     /// <summary>Runs the write within the meter's budget, or beyond it if it is <see cref="BudgetRule.Exempt"/>.</summary>
     public void RunMetered(ref WriteContext cx)
     {

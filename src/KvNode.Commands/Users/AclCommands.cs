@@ -63,6 +63,7 @@ internal static class AclCommands
             Event = KeyEvent.None,
             IsSecret = static (_, at) => at > 2,
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
             "Deletes users, and closes their connections.", DeleteUsers)
@@ -73,6 +74,7 @@ internal static class AclCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, form: null, user),
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         },
     ];
 

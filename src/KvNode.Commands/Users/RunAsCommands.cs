@@ -24,6 +24,7 @@ internal static class RunAsCommands
             IsSecret = static (args, at) => at >= CommandAt && CommandTable.Default.TryFindRow(args.From(CommandAt), out var inner)
                 && inner.IsSecret?.Invoke(args.From(CommandAt), at - CommandAt) == true,
             Budget = BudgetRule.Always,
+            Space = SpaceUse.Delegates,
         },
         new WriteCommand("NOSPACE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
             "Runs a script whose commands cannot take more space.", RunWithoutSpace)
@@ -32,6 +33,7 @@ internal static class RunAsCommands
             HiddenFlags = CommandFlags.Write,
             Cost = new() { Work = CommandCost.OfScript },
             Budget = BudgetRule.Always,
+            Space = SpaceUse.Delegates,
         },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)

@@ -41,7 +41,10 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public int BytesMax { get; set; } = ProtocolLimits.ReplyBytesMax;
 
     /// <summary>The reply to a write is lost beyond this too. Handlers do not look at it.</summary>
-    public int WriteBytesMax { get; init; } = int.MaxValue;
+    public int WriteBytesMax { get; set; } = int.MaxValue;
+
+    /// <summary>The reply since <see cref="BeginWrite"/> was too long, so its bytes mean nothing.</summary>
+    public bool HasLostWrite => _isLost;
 
     /// <summary>A handler throws the same rather than write a reply of more items: short ones take longer than their bytes.</summary>
     public int ItemsMax { get; set; } = int.MaxValue;

@@ -60,6 +60,7 @@ internal sealed class IndexChange
             HiddenFlags = CommandFlags.Write,
             Cost = new() { AppliesSlowly = true },
             Level = ClusterLevel.Third,
+            SpaceOfCall = static args => IndexCommands.DropsOnlyIndex(args.From(2)) ? SpaceUse.Frees : SpaceUse.Adds,
         },
     ];
 

@@ -23,6 +23,10 @@ internal static class IndexCommands
         Row("FT.ALIASDEL", 2, "alias", "Removes a further name of an index."),
     ];
 
+    /// <summary>The command drops an index in one step. Deleting its documents takes further steps, which a leader on its disk reserve refuses.</summary>
+    public static bool DropsOnlyIndex(CommandArgs args) =>
+        System.Text.Encoding.ASCII.GetString(args[0]) is ("FT.DROP" or "FT.DROPINDEX") and var verb && !DeletesDocuments(verb, args);
+
     private static AsyncCommand Row(string name, int arity, string syntax, string summary, AclCategories acl = AclCategories.None) =>
         new(name, arity, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, summary, cx => RunAsync(cx, name))
         {

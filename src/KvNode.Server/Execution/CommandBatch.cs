@@ -215,8 +215,11 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     public override bool IsUrgent => _isUrgent;
 
-    /// <summary>The leader may take this batch while it refuses others, so its outcome says nothing about them.</summary>
-    public bool MayUseReserve { get; set; }
+    /// <inheritdoc cref="EntryHeader.HasVerdicts"/>
+    public bool HasVerdicts { get; set; }
+
+    /// <summary>The largest <see cref="WorkerCredit"/> of its connections and writes.</summary>
+    public long CreditBytes { get; private set; }
 
     public override bool IsIndependent => _isIndependent;
 
@@ -234,7 +237,14 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         {
             var isLong = _isLong || Math.Max(_estimate, ExpectedLoad) > CommandLimits.PromptCostMax || ReadsAreLong;
             var isPaced = Backlogs.Count > 0 && level >= ClusterLevel.Fourth;
-            new EntryHeader(Writes, isLong) { HasUsers = hasUsers, HasLogins = hasLogins, IsPaced = isPaced, RepeatsWrites = RepeatsWrites }.Write(_payload);
+            var header = new EntryHeader(Writes, isLong) { HasUsers = hasUsers, HasLogins = hasLogins, IsPaced = isPaced, RepeatsWrites = RepeatsWrites };
+            if (level >= ClusterLevel.Fourth && owner.Credit is { } credit)
+            {
+                CreditBytes = credit.Claim(Commands, CreditBytes);
+                header = header with { CreditBytes = CreditBytes };
+            }
+
+            header.Write(_payload);
         }
 
         var trailerBytes = hasUsers ? _users.WriteTrailer(_payload.AsSpan(_payloadLength), hasLogins) : 0;
@@ -431,7 +441,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         IsLarge = false;
         _mayBeOvertaken = false;
         _isUrgent = false;
-        MayUseReserve = false;
+        HasVerdicts = false;
+        CreditBytes = 0;
         _isIndependent = false;
         _times = default;
         _writesDatabase = 0;
@@ -551,6 +562,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         }
 
         _loop = _runCount == 0 || _loop is not null ? sink.Loop : null;
+        CreditBytes = Math.Max(CreditBytes, sink.Waiter?.ReserveCreditBytes ?? 0);
         var login = sink.Login;
         _login = _users.NoteLogin(login, sink.UsersRevision);
         _runs[_runCount++] = new Run

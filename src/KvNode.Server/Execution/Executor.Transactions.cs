@@ -69,6 +69,7 @@ internal sealed partial class Executor
         var before = new UndoPoint(view, State, Channels, level);
         State.Users.BeginTransaction();
         var hasRefused = RunCommands(commands, ref count, ref rest, view, replies, level, before.Budget, out var refusal);
+        refusal ??= State.Space.IsExceeded ? OutcomeError.OnReserve : null;
         if (refusal is null)
         {
             before.Keep();

@@ -54,6 +54,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public WatchTracker Watches { get; } = new();
 
+    public WorkerCredit Credit { get; } = new(table);
+
     public RightsRecheck Rights => field ??= new RightsRecheck(table, State.Users);
 
     /// <summary>Given to all commands.</summary>
@@ -70,6 +72,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     /// <summary>Damage has undone a write since the start. Any thread may read it.</summary>
     public bool HasRefusedWrites { get; set; }
+
+    private EntryVerdicts Verdicts => field ??= new EntryVerdicts(State.Space, Credit);
 
     /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
     public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null, long? waitedMs = null)
@@ -161,6 +165,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         _writes.Begin();
         _users.Begin(payload, header, State.Users.StoredRevision);
         State.FindSender ??= _users.FindSender;
+        Verdicts.Begin(payload, header);
+        batch?.HasVerdicts = header.HasVerdicts;
         _loadMax = header.IsPaced ? Load + CommandLimits.BatchLoadMax : long.MaxValue;
         var rest = EntryHeader.CommandsOf(payload);
         int postponed;
@@ -320,6 +326,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             var firstDatabase = _reads.Database;
             var ofRun = reads;
             var load = Load;
+            var (restBytes, changes) = (rest.Length, writes?.KeyChanges);
             var began = batch.Backlogs.Count > 0 ? Stopwatch.GetTimestamp() : 0;
             for (var i = 0; i < batch.Runs[r].Operations; i++)
             {
@@ -347,6 +354,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
                     // The client is gone or was cut off, or another batch has these reads: they are not worth running.
                     SkipRead(ref reads, view);
                 }
+            }
+
+            if (writes is not null && (batch.CreditBytes | Credit.EarnedBytes) != 0)
+            {
+                Credit.Settle(sink.Waiter, spentBytes: writes.KeyChanges == changes ? 0 : restBytes - rest.Length);
             }
 
             batch.EndRun(r, Load - load, began == 0 ? default : Stopwatch.GetElapsedTime(began));
@@ -394,8 +406,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var load = Load;
         _users.Advance();
+        var isRefused = !Verdicts.TryBeginStep();
         if (_users.AreStale && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
         {
+            _writes.SkipInner(spec, args, ref rest, view);
+        }
+        else if (isRefused)
+        {
+            replies.Writer.Error(OutcomeError.OnReserve);
             _writes.SkipInner(spec, args, ref rest, view);
         }
         else if (spec is TransactionCommand)
@@ -406,7 +424,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             // Nothing is executed, and no revision is taken.
         }
-        else if (level >= ClusterLevel.Second && command.Budget.AppliesTo(args))
+        else if (State.Space.IsLimited || (level >= ClusterLevel.Second && command.Budget.AppliesTo(args)))
         {
             WriteWithinBudget(command, args, view, replies, level);
         }
@@ -433,18 +451,25 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var replyAt = replies.Writer.Length;
         var before = new UndoPoint(view, State, Channels, level);
+        var refusal = OutcomeError.OnReserve;
         try
         {
             Write(command, args, view, replies, level);
-            before.Keep();
+            if (!State.Space.IsExceeded)
+            {
+                before.Keep();
+                return;
+            }
         }
         catch (OverBudgetException e)
         {
-            Undo(before, view);
-            _ = replies.Writer.TryEndWrite();
-            replies.Writer.Truncate(replyAt);
-            replies.Writer.Error(RefusalOf(command, args, replies, before.Budget, e, BudgetStep.Write));
+            refusal = RefusalOf(command, args, replies, before.Budget, e, BudgetStep.Write);
         }
+
+        Undo(before, view);
+        _ = replies.Writer.TryEndWrite();
+        replies.Writer.Truncate(replyAt);
+        replies.Writer.Error(refusal);
     }
 
     /// <summary>A refused step is the last of a paced batch, wherever within a command the meter has ended it.</summary>
@@ -452,6 +477,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         Load += Math.Max(view.Meter.Work, CommandLimits.BatchLoadMax);
         before.Undo(Stats);
+        Credit.UndoStep();
     }
 
     /// <summary>Counts the command as failed.</summary>
@@ -527,7 +553,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private static long RunAndMeasure(WriteCommand command, ref WriteContext cx)
     {
         var before = cx.Db.Meter.Load;
-        command.RunAndNotify(ref cx);
+        cx.State.Space.Run(command, ref cx);
 
         // A change of the settings or the users makes each node read what it has in memory of them.
         return command.Flags.HasFlag(CommandFlags.Admin) && command.Budget.IsExempt ? 0 : cx.Db.Meter.Load - before;

@@ -21,7 +21,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     private readonly EntryWarmer _warmer = new(store, executor.Table);
 
     private readonly EntryCheck _check = new(executor.Table);
-    private readonly ReserveWrites _reserveWrites = new(executor.Table);
+    private readonly ReserveAdmission _admission = new(executor.Credit, TimeProvider.System);
+    private readonly ReserveGrowth _growth = new();
 
     // Of the last applied entry.
     private ulong _term;
@@ -104,7 +105,13 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? WriteRefusal => store.WriteRefusal;
 
-    public bool IsExemptFromRefusal(ReadOnlySpan<byte> payload) => store.Reserve.AdmitsDeletions && _reserveWrites.AreAllOf(payload);
+    public bool AdmitsSomeWrites => store.Reserve.AdmitsDeletions;
+
+    public bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term)
+    {
+        var use = _growth.Measure(store.Reserve.Sample, term, store.AppliedIndex);
+        return _admission.TryAdmit(ref payload, new ReserveState(level, use, store.Reserve.IsLogAhead));
+    }
 
     public bool IsMakingRoom => store.IsMakingRoom;
 
@@ -243,6 +250,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         {
             var messages = executor.Channels.Mark();
             var payload = batch is null ? AsApplied(entry.Id, entry.Part, entry.Payload) : entry.Payload;
+            WatchReserve(payload.Span);
             executor.Apply(payload.Span, batch, view, _discard, entry.Stamp);
             if (entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term)
             {
@@ -258,6 +266,17 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         catch (Exception e) when (EntryFailedException.IsDefect(e))
         {
             throw new EntryFailedException(entry.Id, e);
+        }
+    }
+
+    private void WatchReserve(ReadOnlySpan<byte> payload)
+    {
+        store.Reserve.NoteLogged(payload.Length);
+        var isShort = store.Reserve.IsNear || EntryHeader.MarksVerdicts(payload);
+        if (executor.Credit.RemembersJobs != isShort)
+        {
+            executor.Credit.RemembersJobs = isShort;
+            _discard.WriteBytesMax = isShort ? Limits.TakenJobBytesMax : (int)Limits.OutputBufferBytes.Min;
         }
     }
 

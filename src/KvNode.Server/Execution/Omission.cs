@@ -43,8 +43,9 @@ internal readonly record struct Omission(int Bytes, int BytesBehind)
         }
 
         var bytes = cut.WrittenSpan.ToArray();
-        (header with { Count = kept.Count }).Write(bytes);
-        return bytes;
+        (header with { Count = kept.Count, HasVerdicts = false }).Write(bytes);
+        var verdicts = ReserveVerdicts.Read(payload, header);
+        return header.HasVerdicts ? ReserveVerdicts.Insert(bytes, [.. kept.ConvertAll(number => verdicts[number])]) : bytes;
     }
 
     /// <param name="bytesLeft">From the beginning of a command to the end of all.</param>

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
@@ -8,6 +9,12 @@ namespace KvNode.Server.Execution;
 internal static class OutcomeError
 {
     private const string NoLeaderInTime = "no leader was found in time";
+
+    // Redis's answer when its append-only file fails.
+    private const string DiskFull = "MISCONF Errors writing to the AOF file: ";
+
+    /// <summary>The leader's verdict in the log has refused the write, or the write has exceeded its allowance.</summary>
+    public static byte[] OnReserve { get; } = Encoding.ASCII.GetBytes(DiskFull + DiskReserve.Refusal);
 
     /// <summary>Why a command has no answer of its own.</summary>
     public static void NotExecuted(RespWriter reply, ProposalOutcome outcome)
@@ -18,8 +25,7 @@ internal static class OutcomeError
                 TryLeader(reply, outcome.LeaderHint);
                 break;
             case ProposalStatus.Dropped:
-                // The log does not take writes now: Redis's answer when its append-only file fails.
-                RespError.Say(reply, $"MISCONF Errors writing to the AOF file: {outcome.Reason ?? "not accepted"}");
+                RespError.Say(reply, $"{DiskFull}{outcome.Reason ?? "not accepted"}");
                 break;
             case ProposalStatus.NoLeader:
                 ClusterDown(reply, outcome.Reason);

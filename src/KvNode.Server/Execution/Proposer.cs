@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
@@ -29,6 +30,9 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>The node has no memory for a longer reply of one operation. Its client is cut off.</summary>
     public int ReplyBytesMax { get; init; } = int.MaxValue;
+
+    /// <summary>Null: batches claim no credit.</summary>
+    public WorkerCredit? Credit { get; init; }
 
     /// <summary>Null: nobody measures.</summary>
     public BatchLatency? Latency { get; init; }
@@ -102,6 +106,15 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             return;
         }
 
+        if (ExpectsRefusal && sink.Waiter is not null)
+        {
+            // In a shared batch, a producer's write would have a worker's credit, and its bytes would enter the log.
+            var batch = Lane().RentBatch();
+            batch.AddWrite(sink, raw, cost);
+            ProposeAlone(batch);
+            return;
+        }
+
         var lane = Lane(sink.Lane);
         lane.BeginTurn();
         lane.AddWrite(sink, raw, cost);
@@ -113,21 +126,6 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     {
         var batch = new CommandBatch(this);
         batch.AddUrgentWrite(sink, raw, cost);
-        ProposeAlone(batch);
-    }
-
-    /// <summary>As <see cref="AddLoneWrite"/>, for one of the <see cref="ReserveWrites"/>. A leader that is short of disk would refuse it together with
-    /// another client's SET, so it gets a batch of its own then.</summary>
-    public void AddReserveWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
-    {
-        if (!ExpectsRefusal || raw.Length >= CommandLimits.LargeCommandBytes)
-        {
-            AddLoneWrite(sink, raw, cost);
-            return;
-        }
-
-        var batch = new CommandBatch(this) { MayUseReserve = true };
-        batch.AddWrite(sink, raw, cost);
         ProposeAlone(batch);
     }
 
@@ -149,7 +147,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void End(CommandBatch batch, ProposalOutcome outcome)
     {
         // Each loop reads it for each write, so it is written only when it changes.
-        if (batch.PayloadBytes > 0 && !batch.MayUseReserve && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
+        if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped || HasUsedReserve(batch)))
         {
             _wasRefused = !_wasRefused;
         }
@@ -161,6 +159,19 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void NoteBytes(long bytes, bool isLarge = false) => Interlocked.Add(ref isLarge ? ref _largeBytesInFlight : ref _bytesInFlight, bytes);
 
     public void NoteBacklog(long bytes) => Interlocked.Add(ref _backlogBytes, bytes);
+
+    /// <summary>Below cluster level 6 the log does not tell. Only a write that the reserve would not have admitted then shows that it has ended.</summary>
+    private bool HasUsedReserve(CommandBatch batch)
+    {
+        if (!_wasRefused || batch.Writes == 0 || Credit is null || engine.ClusterLevel >= ClusterLevel.Sixth)
+        {
+            return batch.HasVerdicts;
+        }
+
+        var commands = batch.Commands;
+        var first = Credit.TakeStep(ref commands);
+        return batch.CreditBytes > 0 || !(first.Has(SpaceUse.Adds) || first.Has(SpaceUse.Delegates));
+    }
 
     private void ProposeAlone(CommandBatch batch)
     {

@@ -520,6 +520,7 @@ internal sealed class Node : IAsyncDisposable
         {
             ReplyBytesMax = Math.Max(_options.OutputBufferBytes, _options.Memory.BufferBytesMax),
             Latency = new BatchLatency(CommandTable.Default, _stats),
+            Credit = _executor.Credit,
         };
     }
 

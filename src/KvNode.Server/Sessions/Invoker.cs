@@ -191,15 +191,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     public void Propose(PendingCommand write, IReplySink sink)
     {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
-        var cost = CostOf(write.Spec, write.Args, write.Size);
-        if (ReserveWrites.Includes(write.Spec))
-        {
-            services.Proposer.AddReserveWrite(sink, form ?? write.Raw, cost);
-        }
-        else
-        {
-            services.Proposer.AddLoneWrite(sink, form ?? write.Raw, cost);
-        }
+        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, CostOf(write.Spec, write.Args, write.Size));
     }
 
     /// <summary>False: the asynchronous command may wait for an event, or have another node write. The commands behind it must see that.</summary>

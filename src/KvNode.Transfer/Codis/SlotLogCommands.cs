@@ -22,6 +22,7 @@ internal static class SlotLogCommands
         new WriteCommand("SLOTS.DEL", 2, KeySpec.None, CommandFlags.AnyKey, Group, "Deletes some keys of a slot.", Delete)
         {
             Event = KeyEvent.Deleted,
+            Space = SpaceUse.Frees,
         },
         .. SlotBatchCommands.Table,
     ];

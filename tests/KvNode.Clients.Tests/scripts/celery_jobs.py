@@ -1,10 +1,13 @@
 """Celery: its jobs, and the program that enqueues them."""
 
+import base64
 import os
 import sys
+import time
 
 import celery
 import redis
+from survive import wait_for
 from workers import Workers, note, survive
 
 
@@ -39,6 +42,13 @@ def count(number):
     note(number)
 
 
+@celery.shared_task(bind=True, ignore_result=True, default_retry_delay=0)
+def bulky(self, number, _ballast):
+    if number % 10 == 0 and self.request.retries == 0:
+        raise self.retry()
+    note(number)
+
+
 def worker(port):
     return [sys.executable, "-m", "celery", "-A", "celery_jobs", "worker", "--pool", "threads", "--concurrency", "4",
             "--hostname", f"worker@{port}", "--loglevel", "WARNING"]
@@ -56,7 +66,35 @@ def everyday(node):
         assert app.control.ping(timeout=100, limit=1)
 
 
-if __name__ == "__main__":
+def drain(ports):
+    """See FullDiskQueueTests."""
+    connect(ports[-1])
+    jobs = refusals = 0
+
+    def add():
+        nonlocal jobs, refusals
+        try:
+            bulky.delay(jobs, base64.b64encode(os.urandom(30_000)).decode())
+            jobs, refusals = jobs + 1, 0
+        except Exception as error:  # Celery wraps some errors of the client
+            assert "MISCONF" in str(error), error
+            refusals += 1
+            time.sleep(0.01)
+
+    while refusals < 200:
+        add()
+    queued = jobs
+    with Workers(worker, ports) as workers:
+        while jobs < queued * 5 // 4:
+            workers.ran()
+            add()
+        wait_for(lambda: len(workers.ran()) == jobs)
+    print(f"{queued} queued, {jobs} ran")
+
+
+if __name__ == "__main__" and sys.argv[1] == "drain":
+    drain(sys.argv[2:])
+elif __name__ == "__main__":
     node, *cluster = map(int, sys.argv[1:])
     everyday(node)
     connect(cluster[0])

@@ -4,6 +4,7 @@
 
 require "sidekiq"
 require "tempfile"
+require "tmpdir"
 
 PORT = ENV["PORT"]
 
@@ -13,7 +14,7 @@ Redis.silence_deprecations = true
 Sidekiq.configure_server do |config|
   config.redis = { url: "redis://127.0.0.1:#{PORT}" }
   config.options[:poll_interval_average] = 0.5
-  config.logger.level = Logger::WARN
+  config.logger.level = ENV["FAILED"] ? Logger::ERROR : Logger::WARN
 end
 
 # Each run is one line, written at once.
@@ -34,6 +35,23 @@ class FailOnce
   def perform(job)
     count = Sidekiq.redis { |redis| redis.incr("sidekiq:#{job}") }
     raise "once" if count == 1
+
+    Note.new.perform(job)
+  end
+end
+
+# Each tenth one fails once. A file notes that, because a job's own write could be refused.
+class Bulky
+  include Sidekiq::Worker
+  sidekiq_options retry: 1
+  sidekiq_retry_in { 1 }
+
+  def perform(job, _ballast)
+    failed = File.join(ENV["FAILED"], job.to_s)
+    if (job % 10).zero? && !File.exist?(failed)
+      File.write(failed, "")
+      raise "once"
+    end
 
     Note.new.perform(job)
   end
@@ -130,7 +148,35 @@ def through_failover(client)
   end
 end
 
-unless Sidekiq.server?
+# See FullDiskQueueTests.
+def drain(ports)
+  connect(ports.last)
+  jobs = refusals = 0
+  add = lambda do
+    Bulky.perform_async(jobs, SecureRandom.base64(40_000))
+    jobs += 1
+    refusals = 0
+  rescue Redis::CommandError => e
+    raise unless e.message.include?("MISCONF")
+
+    refusals += 1
+    sleep(0.01)
+  end
+  add.call while refusals < 200
+  queued = jobs
+  workers = Workers.new(ports)
+  add.call while jobs < queued * 5 / 4
+  wait_for { workers.ran.uniq.size == jobs }
+  workers.stop
+  puts "#{queued} queued, #{jobs} ran"
+end
+
+if ARGV.first == "drain"
+  Dir.mktmpdir do |directory|
+    ENV["FAILED"] = directory
+    drain(ARGV.drop(1))
+  end
+elsif !Sidekiq.server?
   $stdout.sync = true
   node, *cluster = ARGV
   everyday(node)

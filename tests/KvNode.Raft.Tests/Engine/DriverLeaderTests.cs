@@ -466,6 +466,23 @@ public sealed class DriverLeaderTests : IDisposable
         Assert.Contains(_sent, static message => message.Type == MessageType.TimeoutNow);
     }
 
+    [Fact]
+    public void ALeaderOnItsReserveHandsOverOnlyToAMemberThatIsBetterOff()
+    {
+        Lead();
+        _machine.WriteRefusal = "the store is on its reserve";
+        _machine.AdmitsSomeWrites = true;
+        Reports(2, declines: true);
+        Reports(3, declines: true);
+        Hold(30_000);
+        Assert.DoesNotContain(_sent, static message => message.Type == MessageType.TimeoutNow);
+        Reports(2, declines: false);
+        Hold(100);
+        Assert.Equal(2UL, _sent.First(static message => message.Type == MessageType.TimeoutNow).To);
+
+        void Reports(ulong member, bool declines) => Says((Standing.Unknown with { Declines = declines }).Into(new Message { Type = MessageType.Pong, From = member }));
+    }
+
     /// <summary>A learner that writes as fast as the voters becomes one, however slow that is and however much is written.</summary>
     [Fact]
     public void ALearnerIsPromotedWhereAllDisksAreSlow()

@@ -77,6 +77,8 @@ internal sealed class FakeMachine : IReplicatedStateMachine
 
     public string? WriteRefusal { get; set; }
 
+    public bool AdmitsSomeWrites { get; set; }
+
     public bool ApplyMayWait { get; set; }
 
     public bool IsLongAlways { get; set; }

@@ -52,9 +52,12 @@ public sealed class ForwardGapTests
     }
 
     [Fact]
+    public void AProposalWithTheLeadersVerdictIsSentWhole() => Assert.Equal(1, Append(Entry(Forward(1) with { Payload = new byte[Bytes + 4] })) / Bytes);
+
+    [Fact]
     public void AProposalOfAnotherStartOfThePeerIsSentWhole()
     {
-        _pair.One.Connection.Gaps.NoteKept(incarnation: 0, sequence: 1);
+        _pair.One.Connection.Gaps.NoteKept(incarnation: 0, sequence: 1, Bytes);
         Assert.True(_pair.Two.Connection.Kept.TryKeep(1, new byte[Bytes]));
         Assert.Equal(1, Append(Entry(Part(1) with { Incarnation = 0 })) / Bytes);
     }

@@ -86,14 +86,6 @@ public class CommandTableTests
         }
     }
 
-    /// <summary>The leader sees only writes in a payload, so the name of another kind of row would promise a way out of a full disk in vain.</summary>
-    [Fact]
-    public void EachWriteThatMayUseTheReserveNeedsNoSpace() => Assert.All(ReserveWrites.Names, static name =>
-    {
-        Assert.True(CommandTable.Default.TryFindRow(CommandReader.Parse(CommandArgs.Encode([.. name.Split('|').Select(Wire.Bytes)])), out var row));
-        Assert.False(Assert.IsType<WriteCommand>(row).Flags.HasFlag(CommandFlags.DenyOutOfSpace));
-    });
-
     [Fact]
     public void AllRowsShareFewPropertiesAndEachKindAddsAtMostFive()
     {

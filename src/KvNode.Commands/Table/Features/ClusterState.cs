@@ -41,6 +41,8 @@ internal sealed class ClusterState
 
     public KeyIndexes Indexes { get; }
 
+    public SpaceTally Space { get; } = new();
+
     /// <summary>In the order of the program's list.</summary>
     public IReadOnlyList<IFeature> Features => _features;
 

@@ -40,6 +40,7 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
             Since = "7.0.0",
             KeyRules = new() { CountAt = countAt },
             KeyAccess = Takes,
+            Space = SpaceUse.Takes,
             Cost = new()
             {
                 LeavesItems = true,
@@ -59,6 +60,7 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
             Complexity = complexity,
             Since = since,
             KeyAccess = Takes,
+            Space = SpaceUse.Takes,
             Budget = budget,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
             Wait = Wait,

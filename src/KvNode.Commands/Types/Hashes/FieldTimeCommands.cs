@@ -56,6 +56,7 @@ internal static class FieldTimeCommands
             Budget = BudgetRule.WithOption(NamesManyFields),
             Cost = new() { OptionWork = new(NamesManyFields, static (args, _) => (long)args.Count * CommandCost.StepCost) },
             Level = ClusterLevel.Second,
+            Space = access.HasFlag(KeyAccess.Delete) ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
     // PERSISTED: the answer decides whether the write has a budget.

@@ -62,6 +62,7 @@ internal static class HashCommands
             Budget = BudgetRule.Never,
             Check = check,
             Event = keyEvent,
+            Space = access == KeyAccess.Delete ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
     private static ReadCommand Read(

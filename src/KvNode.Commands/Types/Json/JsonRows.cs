@@ -37,6 +37,7 @@ internal static class JsonRows
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | (removes ? KeyAccess.Delete : KeyAccess.Update),
             Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Event = events ?? KeyEvent.Plain(name),
+            Space = removes ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
     /// <param name="namesRoot">True: the command asks for whole documents, which can leave in pieces.</param>

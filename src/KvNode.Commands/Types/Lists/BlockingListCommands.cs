@@ -39,6 +39,7 @@ internal static class BlockingListCommands
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
             Wait = new(ListType.Tag, tryReadTime, Pops.Wait.Count) { LosesNothing = static _ => true },
             Event = ListMoveCommands.NotifyMove,
+            Space = SpaceUse.Takes,
         };
 
     private static void Move(ref WriteContext cx, WriteHandler move)

@@ -39,9 +39,9 @@ internal static class ListCommands
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",
             CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfInsert, "2.2.0", level1Work: WholeLists.OfMiddle),
         Long("LREM", 4, "key count element", "Removes elements that are equal to this one; returns how many.",
-            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfRemove, level1Work: WholeLists.OfMiddle),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfRemove, level1Work: WholeLists.OfMiddle, space: SpaceUse.Takes),
         Long("LTRIM", 4, "key start stop", "Removes the elements outside of two indexes.", CommandFlags.None, KeyAccess.Delete, Trim, NotifyTrim,
-            ListCost.OfTrim, passesRemovedOnly: static _ => true),
+            ListCost.OfTrim, passesRemovedOnly: static _ => true, space: SpaceUse.Frees),
         new ReadCommand("LPOS", -3, KeySpec.At(1), CommandFlags.None, "list", "Returns the indexes of elements that are equal to this one.", ListSearch.Run)
         {
             Syntax = "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
@@ -104,7 +104,7 @@ internal static class ListCommands
     /// <summary>A write whose work depends on the list's length.</summary>
     private static WriteCommand Long(
         string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null, CommandWork? level1Work = null) =>
+        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null, CommandWork? level1Work = null, SpaceUse space = SpaceUse.Adds) =>
         new(name, arity, KeySpec.At(1), flags, "list", summary, run)
         {
             Syntax = syntax,
@@ -114,6 +114,7 @@ internal static class ListCommands
             Cost = new() { LeavesItems = true, PassesRemovedOnly = passesRemovedOnly, PlainArgumentsMax = 0, Work = work },
             Level1 = new() { Work = level1Work },
             Event = keyEvent,
+            Space = space,
         };
 
     private static WriteCommand PopRow(string name, string summary, WriteHandler run) =>
@@ -131,6 +132,7 @@ internal static class ListCommands
                 Work = static (args, view) => args.Count == 3 ? ListCost.OfPop(view, args[1], args[2]) : 0,
             },
             Event = KeyEvent.Emptying(name),
+            Space = SpaceUse.Takes,
         };
 
     private static ReadCommand Read(

@@ -32,6 +32,7 @@ internal static class ListMoveCommands
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
             Cost = new() { LeavesItems = true },
             Event = NotifyMove,
+            Space = SpaceUse.Takes,
         };
 
     /// <summary>The two sides of LMOVE. False after the error.</summary>

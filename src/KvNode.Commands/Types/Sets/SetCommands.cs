@@ -27,6 +27,7 @@ internal static class SetCommands
             Cost = new() { Work = EstimateDraw },
             Level1 = new() { Work = DrawsByName.EstimateWork },
             Event = KeyEvent.Emptying("spop"),
+            Space = SpaceUse.Takes,
         },
         new WriteCommand("SMOVE", 4, new KeySpec(1, 2, 1), CommandFlags.Fast, "set", "Moves a member from one set to another.", Move)
         {
@@ -35,6 +36,7 @@ internal static class SetCommands
             Budget = BudgetRule.Never,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
             Event = NotifyMove,
+            Space = SpaceUse.Takes,
         },
         Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
         Read("SMISMEMBER", -3, "key member [member ...]", "Tells of each member whether a set has it.",
@@ -65,6 +67,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | access,
             Budget = BudgetRule.Never,
             Event = keyEvent,
+            Space = access == KeyAccess.Delete ? SpaceUse.Frees : SpaceUse.Registers,
         };
 
     private static ReadCommand Read(

@@ -39,6 +39,7 @@ internal static class SortedSetCommands
             Budget = BudgetRule.Never,
             Cost = new() { MemberStep = access.HasFlag(KeyAccess.Update) ? 2 : 0 },
             Event = keyEvent,
+            Space = access == KeyAccess.Delete ? SpaceUse.Takes : SpaceUse.Adds,
         };
 
     private static ReadCommand Read(

@@ -122,6 +122,7 @@ internal static class SortedSetPopCommands
                     : PopCost,
             },
             Event = KeyEvent.Emptying(name),
+            Space = SpaceUse.Takes,
         };
 
     private static void PopOfOne(ref WriteContext cx, bool isLast)

@@ -91,6 +91,7 @@ internal static class SortedSetRangeCommands
             },
             Level1 = new() { Work = (args, db) => MemberRange.EstimateMembers(args, db, ordered) },
             Event = KeyEvent.Emptying(name),
+            Space = SpaceUse.Frees,
         };
     }
 

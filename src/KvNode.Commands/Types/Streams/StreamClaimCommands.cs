@@ -29,6 +29,7 @@ internal static class StreamClaimCommands
             Budget = BudgetRule.Never,
             Tips = ["nondeterministic_output"],
             Event = StreamGroupCommands.NotifyNewConsumer,
+            Space = SpaceUse.Takes,
         },
         new WriteCommand("XAUTOCLAIM", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
             "Gives a consumer the pending entries that nobody has had for some time.", ClaimAll)
@@ -41,6 +42,7 @@ internal static class StreamClaimCommands
             Cost = new() { PlainArgumentsMax = 0, Work = EstimateClaims },
             Level1 = new() { Work = StreamEstimates.OfClaims },
             Event = StreamGroupCommands.NotifyNewConsumer,
+            Space = SpaceUse.Takes,
         },
     ];
 

@@ -57,6 +57,7 @@ internal static class StreamCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Budget = BudgetRule.Never,
             Event = KeyEvent.Plain("xdel"),
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("XTRIM", -4, KeySpec.At(1), CommandFlags.None, "stream", "Deletes the first entries; returns how many.", Trim)
         {
@@ -78,6 +79,7 @@ internal static class StreamCommands
                 LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: false),
             },
             Event = KeyEvent.Plain("xtrim"),
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
             "Sets the id after which the next entry comes.", SetId)

@@ -27,6 +27,7 @@ internal static class StreamDeleteCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
             Event = Notify,
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("XACKDEL", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
             "Acknowledges entries and deletes them. For each id it returns 1, or -1 if it was not pending, or 2 if another group needs it.",
@@ -39,6 +40,7 @@ internal static class StreamDeleteCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update | KeyAccess.Delete,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
             Event = Notify,
+            Space = SpaceUse.Frees,
         },
     ];
 

@@ -43,6 +43,7 @@ internal static class StreamGroupCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain("xgroup-create"),
+            Space = SpaceUse.Registers,
         },
         new WriteCommand("XGROUP|CREATECONSUMER", 5, KeySpec.At(2), CommandFlags.DenyOutOfSpace, "stream",
             "Makes a consumer; returns 0 if it is there already.", CreateConsumer)
@@ -52,6 +53,7 @@ internal static class StreamGroupCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             Cost = new() { LeavesItems = true },
             Event = NotifyNewConsumer,
+            Space = SpaceUse.Registers,
         },
         new WriteCommand("XGROUP|DELCONSUMER", 5, KeySpec.At(2), CommandFlags.None, "stream",
             "Removes a consumer, and returns how many entries were pending for it. Nobody gets them.", DeleteConsumer)
@@ -61,6 +63,7 @@ internal static class StreamGroupCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimatePending },
             Event = KeyEvent.Plain("xgroup-delconsumer"),
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("XGROUP|DESTROY", 4, KeySpec.At(2), CommandFlags.None, "stream", "Removes a group.", Destroy)
         {
@@ -69,6 +72,7 @@ internal static class StreamGroupCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimatePending },
             Event = KeyEvent.Plain("xgroup-destroy"),
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("XGROUP|SETID", -5, KeySpec.At(2), CommandFlags.None, "stream",
             "Makes a group read on after another id.", SetId)

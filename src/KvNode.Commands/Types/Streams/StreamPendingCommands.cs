@@ -20,6 +20,7 @@ internal static class StreamPendingCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         },
         new ReadCommand("XPENDING", -3, KeySpec.At(1), CommandFlags.None, "stream",
             "Returns what is pending in a group: a summary, or entries within a range of ids.", Pending)

@@ -37,6 +37,7 @@ internal static class StreamReadCommands
             Level1 = new() { Work = StreamEstimates.OfDeliveries, LacksOption = StreamReadRequest.HasClaim },
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,
+            Space = SpaceUse.Takes,
         },
     ];
 

@@ -20,6 +20,7 @@ internal static class StreamReleaseCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         },
     ];
 

@@ -30,6 +30,7 @@ internal static class CompareCommands
             {
                 AccessWith = static (args, level) => KeyCondition.Compares(args, 2, level) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
             },
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("DELIFEQ", 3, KeySpec.At(1), CommandFlags.Fast, "string", "Deletes a key if it has a value; returns 1 if it did.",
             static (ref cx) => Delete(ref cx, new KeyCondition(KeyConditionKind.HasValue, OperandAt: 2), RespError.WrongType))
@@ -42,6 +43,7 @@ internal static class CompareCommands
             Budget = BudgetRule.Never,
             Event = KeyEvent.Deleted,
             KeyRules = new() { AccessWith = static (_, _) => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete },
+            Space = SpaceUse.Frees,
         },
         new ReadCommand("DIGEST", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", Digest)
         {

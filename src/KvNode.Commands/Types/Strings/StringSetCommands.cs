@@ -36,6 +36,7 @@ internal static class StringSetCommands
                 IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
             },
             Event = NotifySet,
+            SpaceOfCall = static args => IsLock(args) ? SpaceUse.Registers : SpaceUse.Adds,
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Sets the string value of a key that does not exist.", SetMissing)
@@ -66,6 +67,7 @@ internal static class StringSetCommands
             Budget = BudgetRule.Never,
             Event = KeyEvent.Deleted,
             Cost = new() { ReturnsString = static _ => true },
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("GETEX", -2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key, and changes when the key expires.", GetAndExpire)
@@ -259,4 +261,6 @@ internal static class StringSetCommands
             }
         }
     }
+
+    private static bool IsLock(CommandArgs args) => args.HasWord(3, "NX"u8) && (args.HasWord(3, "PX"u8) || args.HasWord(3, "EX"u8));
 }

@@ -25,6 +25,7 @@ internal static class SeriesRows
             Cost = new() { LeavesItems = true },
             Event = EventOf(name == "TS.MADD" ? "TS.ADD" : name),
             Reach = reach,
+            Space = removes ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
     /// <returns>False after the error has been written.</returns>

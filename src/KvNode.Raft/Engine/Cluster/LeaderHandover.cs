@@ -46,6 +46,9 @@ internal sealed class LeaderHandover(
     /// goes round slowly, and reads go on.</summary>
     private bool IsStoreFull => machine is { WriteRefusal: not null, IsMakingRoom: false } && time.Now - _leaderSince > FullLeaderTimeouts * _electionTimeoutNs;
 
+    /// <summary>A leader on its disk reserve still takes deletions. A successor that declines the lead would do no better.</summary>
+    private bool HasNoBetterSuccessor => machine.AdmitsSomeWrites && core.Standings.Of(BestSuccessor()).Declines;
+
     public void OnElected() => _leaderSince = time.Now;
 
     /// <summary>Hands the lead to a node, or to the best successor.</summary>
@@ -132,7 +135,7 @@ internal sealed class LeaderHandover(
         }
 
         var isOutpaced = _race.IsLost(core, time.RunningNs, _electionTimeoutNs);
-        var isFull = persist.Refusal is not null || IsStoreFull;
+        var isFull = persist.Refusal is not null || (IsStoreFull && !HasNoBetterSuccessor);
         if (!isOutpaced && !isFull)
         {
             _isLeavingForDisk = false;

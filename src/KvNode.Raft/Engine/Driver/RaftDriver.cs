@@ -75,7 +75,7 @@ internal sealed class RaftDriver
         _entry = new EntryBuilder(options, _core, _cluster, _arena, machine, _links);
         _reads = new ReadRequests(options, _core, _time, pending, CatchUp, _applier);
         _writes = new WriteRequests(options, parts.Start, _core, _time, pending, Commits, _entry, _links, _applier);
-        _intake = new ProposalIntake(options, _core, _cluster, _time, _mailbox, pending, _persist, machine, CatchUp, _reads, _writes);
+        _intake = new ProposalIntake(options, _core, _cluster, _time, _mailbox, pending, _persist, machine, _entry, CatchUp, _reads, _writes);
         _largeWrites = new LargeWrites(options, parts.Start, _core, _cluster, _time, pending, _links, CatchUp, _intake);
         _expiry = new ProposalExpiry(options, _core, _cluster, _time, pending, _persist, Commits, Lag, _reads, _applier);
         _steps = new ProposalSteps(pending, parts.Start);

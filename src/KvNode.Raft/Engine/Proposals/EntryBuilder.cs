@@ -39,7 +39,8 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
             return;
         }
 
-        var (kind, refusal) = RefusalOf(item.Peer, item.Payload.Span);
+        var payload = item.Payload;
+        var (kind, refusal) = RefusalOf(item.Peer, ref payload);
         if (refusal is not null)
         {
             links.SendForwardRefused(item.Peer, item.Incarnation, item.Sequence, (byte)kind, refusal);
@@ -47,7 +48,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
             return;
         }
 
-        _forwards.Add((new EntryPart(item.Peer, item.Incarnation, item.Sequence, item.Payload), item.Buffer));
+        _forwards.Add((new EntryPart(item.Peer, item.Incarnation, item.Sequence, payload), item.Buffer));
     }
 
     /// <summary>The leader or the term has changed. The followers send these proposals again.</summary>
@@ -118,8 +119,27 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     }
 
     /// <summary>Why the leader's state machine takes no such payload now; null if it does.</summary>
-    public static string? WriteRefusalOf(IReplicatedStateMachine machine, ReadOnlySpan<byte> payload) =>
-        machine.WriteRefusal is { } refusal && !machine.IsExemptFromRefusal(payload) ? refusal : null;
+    /// <param name="payload">Gets the form in which the machine admits it.</param>
+    public string? WriteRefusalOf(ref ReadOnlyMemory<byte> payload)
+    {
+        if (machine.WriteRefusal is not { } refusal)
+        {
+            return null;
+        }
+
+        // The refusal may have ended between the two questions.
+        if (!machine.AdmitsSomeWrites)
+        {
+            return machine.WriteRefusal;
+        }
+
+        var proposed = payload;
+        var isAdmitted = machine.TryAdmit(ref payload, cluster.Membership.Level, core.Term);
+
+        // A follower fills its own proposals into the entries that it receives, unless their length differs (ForwardGaps).
+        Invariant.Check(payload.Equals(proposed) || payload.Length > proposed.Length, "a verdict makes a proposal longer");
+        return isAdmitted ? null : refusal;
+    }
 
     /// <summary>Empties the entry. Its forwarded proposals wait for the next one.</summary>
     public void Discard()
@@ -130,9 +150,9 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     }
 
     /// <returns>The text is null if the proposal may go into the log.</returns>
-    private (ForwardRefusal Kind, string? Text) RefusalOf(ulong peer, ReadOnlySpan<byte> payload)
+    private (ForwardRefusal Kind, string? Text) RefusalOf(ulong peer, ref ReadOnlyMemory<byte> payload)
     {
-        var flaw = payload.Length > ProposalBytesMax ? TooLarge(payload.Length) : machine.Check(payload);
+        var flaw = payload.Length > ProposalBytesMax ? TooLarge(payload.Length) : machine.Check(payload.Span);
         if (flaw is not null)
         {
             return (ForwardRefusal.ForGood, flaw);
@@ -144,7 +164,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
             return (ForwardRefusal.AsStranger, "the leader does not know this node as a member");
         }
 
-        return (ForwardRefusal.ForNow, WriteRefusalOf(machine, payload));
+        return (ForwardRefusal.ForNow, WriteRefusalOf(ref payload));
     }
 
     /// <summary>A large payload is an entry by itself, so that the entry can be made of it and be sent as a reference.</summary>

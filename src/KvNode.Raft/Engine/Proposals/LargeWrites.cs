@@ -41,8 +41,8 @@ internal sealed class LargeWrites(
         for (var i = 0; i < _ahead.Count;)
         {
             var ahead = _ahead[i];
-            var refusal = intake.RefusalNow(ahead.Payload.Body.Span);
-            if (IsWaiting(ahead, refusal is not null))
+            var refusal = intake.RefusalNow();
+            if (IsWaiting(ahead, refusal is not null || intake.ExpectsRefusal))
             {
                 if (!ahead.IsSent && ahead.FitsEntry)
                 {

@@ -18,12 +18,16 @@ internal sealed class ProposalIntake(
     PendingProposals pending,
     PersistStage persist,
     IReplicatedStateMachine machine,
+    EntryBuilder entry,
     CatchUp catchUp,
     ReadRequests reads,
     WriteRequests writes)
 {
     // Since then the mailbox has had proposals in each turn; 0: it has none.
     private long _queuedSince;
+
+    /// <summary>This node leads, and its state machine refuses most writes.</summary>
+    public bool ExpectsRefusal => core.IsLeader && machine.WriteRefusal is not null;
 
     /// <summary>Not the leader, and what the leader would make of a proposal could not be applied here. Not where the leader is
     /// named anyway: there the client can go on.</summary>
@@ -46,7 +50,7 @@ internal sealed class ProposalIntake(
         while (mailbox.ProposalCount > 0 && MaySeal() && mailbox.TryTakeProposal(out var proposal))
         {
             var payload = proposal!.Seal();
-            Add(proposal, payload, RefusalNow(payload.Span, proposal.IsUrgent));
+            Add(proposal, payload, RefusalNow());
         }
     }
 
@@ -84,7 +88,7 @@ internal sealed class ProposalIntake(
         options.Follower != FollowerMode.Refuse && time.Now - Math.Max(since, time.NoLeaderSince) <= options.LeaderWaitNs;
 
     /// <summary>Why a proposal cannot be executed now, certainly; null when it can be tried.</summary>
-    public ProposalOutcome? RefusalNow(ReadOnlySpan<byte> payload, bool isUrgent = false)
+    public ProposalOutcome? RefusalNow()
     {
         if (cluster.Exclusion is { } reason)
         {
@@ -94,7 +98,6 @@ internal sealed class ProposalIntake(
         if (core.IsLeader)
         {
             var refusal = cluster.IsAlone ? persist.Refusal : null;
-            refusal ??= isUrgent ? null : EntryBuilder.WriteRefusalOf(machine, payload);
             return refusal is null ? null : new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal);
         }
 
@@ -119,6 +122,11 @@ internal sealed class ProposalIntake(
     /// <summary>Gives a sealed proposal its place among this node's: from here on they stay in order.</summary>
     public void Add(Proposal proposal, ReadOnlyMemory<byte> payload, ProposalOutcome? refusal)
     {
+        if (refusal is null && core.IsLeader && !proposal.IsUrgent && entry.WriteRefusalOf(ref payload) is { } reason)
+        {
+            refusal = new ProposalOutcome(ProposalStatus.Dropped, Reason: reason);
+        }
+
         if (payload.IsEmpty)
         {
             reads.Add(proposal, time.Now, refusal);

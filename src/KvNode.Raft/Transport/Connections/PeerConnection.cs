@@ -560,7 +560,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
             case FrameType.Forward:
                 if (header.Slots[3] != 0)
                 {
-                    Gaps.NoteKept(header.Slots[1], header.Slots[2]);
+                    Gaps.NoteKept(header.Slots[1], header.Slots[2], bytes.Length);
                 }
 
                 sink.OnForward(Peer.NodeId, header.Slots[0], header.Slots[1], header.Slots[2], bytes, payload);

@@ -27,14 +27,14 @@ internal sealed class ForwardGaps(ulong peer)
     public const int TicksMax = 20;
 
     private readonly Lock _lock = new();
-    private readonly Queue<(ulong Sequence, long Tick)> _kept = new();
+    private readonly Queue<(ulong Sequence, int Bytes, long Tick)> _kept = new();
     private ulong _incarnation;
     private long _ticks;
 
     /// <summary>A hint, without the lock.</summary>
     public bool IsEmpty => _kept.Count == 0;
 
-    public void NoteKept(ulong incarnation, ulong sequence)
+    public void NoteKept(ulong incarnation, ulong sequence, int bytes)
     {
         lock (_lock)
         {
@@ -44,7 +44,7 @@ internal sealed class ForwardGaps(ulong peer)
                 _kept.Clear();
             }
 
-            _kept.Enqueue((sequence, _ticks));
+            _kept.Enqueue((sequence, bytes, _ticks));
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class ForwardGaps(ulong peer)
         _ = EntryStamp.Read(ref rest);
         while (!IsEmpty && EntryPart.TryRead(ref rest, out var part))
         {
-            if (part.Origin == peer && part.Incarnation == _incarnation && part.Payload.Length >= ProposalBytesMin && TryTake(part.Sequence))
+            if (part.Origin == peer && part.Incarnation == _incarnation && part.Payload.Length >= ProposalBytesMin && TryTake(part.Sequence, part.Payload.Length))
             {
                 var end = payload.Length - rest.Length;
                 written += WriteRun(payload.Span[start..(end - part.Payload.Length)], part.Sequence, target[written..]);
@@ -114,13 +114,14 @@ internal sealed class ForwardGaps(ulong peer)
         return start == payload.Length ? written : written + WriteRun(payload.Span[start..], sequence: 0, target[written..]);
     }
 
-    private bool TryTake(ulong sequence)
+    /// <param name="bytes">The length in the entry. A proposal to which a leader has added its verdict is longer than the peer's copy.</param>
+    private bool TryTake(ulong sequence, int bytes)
     {
         while (_kept.TryPeek(out var first) && first.Sequence <= sequence)
         {
             if (_kept.Dequeue().Sequence == sequence)
             {
-                return true;
+                return first.Bytes == bytes;
             }
         }
 

@@ -34,6 +34,7 @@ internal static class PubSubCommands
             Routing = new() { Publishes = TopicKind.Channel },
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
+            Space = SpaceUse.Frees,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
             "Sends a message to all that listen to the shard channel, at any node.",
@@ -47,6 +48,7 @@ internal static class PubSubCommands
             Check = static (args, reply) => Fits(args[1], TopicKind.ShardChannel, reply),
             Routing = new() { Publishes = TopicKind.ShardChannel },
             Event = KeyEvent.None,
+            Space = SpaceUse.Frees,
         },
         new ContainerCommand("PUBSUB", "pubsub", "Channels and their subscribers.")
         {

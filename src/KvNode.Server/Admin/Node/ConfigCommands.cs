@@ -66,6 +66,7 @@ internal static class ConfigCommands
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
             Budget = BudgetRule.Exempt,
+            Space = SpaceUse.Frees,
         };
         ofNode = new AsyncCommand(row.Name, row.Arity, KeySpec.None, Flags, "server", Summary, OwnConfigCommands.SetAsync)
         {

@@ -50,7 +50,9 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
     {
         try
         {
-            if (payload.Length > Limits.PreviewedBytesMax || EntryHeader.Read(payload).Count > Limits.PreviewedCommandsMax || !TryRead(EntryHeader.CommandsOf(payload), isOwn))
+            // A push with a verdict may be refused.
+            var isPlain = payload.Length <= Limits.PreviewedBytesMax && EntryHeader.Read(payload) is { Count: <= Limits.PreviewedCommandsMax, HasVerdicts: false };
+            if (!isPlain || !TryRead(EntryHeader.CommandsOf(payload), isOwn))
             {
                 UnknownAt = LastIndex;
             }

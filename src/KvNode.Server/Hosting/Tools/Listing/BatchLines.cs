@@ -33,6 +33,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
         var header = EntryHeader.Read(payload);
         var rest = EntryHeader.CommandsOf(payload);
         var users = header.HasUsers ? BatchUsers.Read(payload, header) : null;
+        var verdicts = ReserveVerdicts.Read(payload, header);
         var (database, command, leftOfTransaction) = ("0", -1, 0u);
         while (!rest.IsEmpty)
         {
@@ -57,7 +58,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
 
             var user = users?.ElementAtOrDefault(command).Name ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
             row = RunAsCommands.SentBy(row, ref args);
-            if (IsWanted(row, args))
+            if (verdicts.ElementAtOrDefault(command) != ReserveVerdicts.Refused && IsWanted(row, args))
             {
                 Count++;
                 InRepeatingBatches += header.RepeatsWrites ? 1 : 0;
