@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using KvNode.Testing;
 
 namespace KvNode.Conformance;
 

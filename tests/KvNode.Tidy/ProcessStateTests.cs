@@ -52,6 +52,7 @@ public sealed class ProcessStateTests
         ["ReplyQueue.t_messages"] = Scratch,
         ["ScriptRun._spare"] = Scratch,
         ["TrackingClient.t_writer"] = Scratch,
+        ["WorkerCredit.t_ranges"] = Scratch,
     };
 
     [Fact]

@@ -5,7 +5,6 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
