@@ -474,13 +474,16 @@ internal static class Limits
     /// <summary>The worker may also write so much more. Sidekiq keeps 10,000 characters of an error with a retry.</summary>
     public const int JobCreditBytes = 16 * KiB;
 
+    /// <summary>Writes that name a job's ID get so much more. RQ pops only the ID and stores the whole job again, and a job may create many others.</summary>
+    public const int JobIdCreditBytes = 256 * KiB;
+
     /// <summary>A connection saves the credit of so many jobs, because workers prefetch.</summary>
     public const int JobCreditsOfClientMax = 32;
 
-    /// <summary>A node that is short of disk remembers between so many and twice as many IDs of taken jobs.</summary>
+    /// <summary>A node remembers between so many and twice as many IDs of taken jobs.</summary>
     public const int TakenJobIdsMax = 30_000;
 
-    /// <summary>Such a node reads the jobs of other nodes' clients up to this length.</summary>
+    /// <summary>A node that is short of disk reads the jobs of other nodes' clients up to this length.</summary>
     public const int TakenJobBytesMax = 16 * MiB;
 
     /// <summary>The longest command with which a worker may register on the disk reserve.</summary>

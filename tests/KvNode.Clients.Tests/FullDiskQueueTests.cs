@@ -22,4 +22,14 @@ public sealed class FullDiskQueueTests
         Assert.True(program.WaitForExit(Nodes.Patience) == 0, program.ErrorText + program.OutputText);
         Assert.Matches(@"\d{3} queued, \d+ ran", program.OutputText);
     }
+
+    [Fact]
+    public void AWorkerOfRqGoesOnWhenTheDiskFillsDuringItsJob()
+    {
+        Libraries.RequireInstalled();
+        using var disks = new SmallDisks();
+        disks.Start(members: 1);
+        using var program = Libraries.Run(0, "/usr/bin/python3", "rq_jobs.py", ["drain", $"{disks.Nodes[0].Port}"]);
+        Assert.True(program.WaitForExit(Nodes.Patience) == 0, program.ErrorText + program.OutputText);
+    }
 }

@@ -273,9 +273,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     {
         store.Reserve.NoteLogged(payload.Length);
         var isShort = store.Reserve.IsNear || EntryHeader.MarksVerdicts(payload);
-        if (executor.Credit.RemembersJobs != isShort)
+        if (executor.Credit.IsDiskShort != isShort)
         {
-            executor.Credit.RemembersJobs = isShort;
+            executor.Credit.IsDiskShort = isShort;
             _discard.WriteBytesMax = isShort ? Limits.TakenJobBytesMax : (int)Limits.OutputBufferBytes.Min;
         }
     }

@@ -46,7 +46,10 @@ def count(number):
 def bulky(self, number, _ballast):
     if number % 10 == 0 and self.request.retries == 0:
         raise self.retry()
-    note(number)
+    if number % 5 == 0:
+        count.delay(number)
+    else:
+        note(number)
 
 
 def worker(port):

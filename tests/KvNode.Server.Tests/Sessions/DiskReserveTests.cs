@@ -98,11 +98,13 @@ public sealed class DiskReserveTests : IDisposable
     [Fact]
     public void AnotherConnectionWritesOnlyWhatNamesATakenJob()
     {
+        Assert.Equal(":4\r\n", _other.Ask("LPUSH", "earlier", JobOf(11), JobOf(12), JobOf(13), JobOf(14)));
         _node.Reserve = ReserveUse.Little;
         Assert.Equal(Refused, _other.Ask("HSET", "unacked", Id, Job));
-        _ = _worker.Ask(Lines("BRPOP q 0", "BRPOP q 0"));
-        Assert.Equal(Refused, _other.Ask("LPUSH", "q", Job.Replace("c001", "c003", StringComparison.Ordinal)));
-        Assert.Equal(Refused, _other.Ask("SET", Id, $"{Large}y"));
+        _ = _worker.Ask(Lines("RPOP earlier 4", "BRPOP q 0", "BRPOP q 0"));
+        Assert.Equal(Refused, _other.Ask("LPUSH", "q", JobOf(15)));
+        Assert.Equal(":1\r\n", _other.Ask("LPUSH", "follow-ups", $"{JobOf(16)},tag:{17:x32},parent:{Id},{Large}"));
+        Assert.Equal(Refused, _other.Ask("SET", Id, Large + Large));
         Assert.Equal(":1\r\n+OK\r\n:2\r\n:3\r\n", _other.Ask(Lines($"HSET unacked {Id} [{Job}]", $"SET task-meta-{Id} done", $"LPUSH q {Job}", $"LPUSH q {Large}")));
     }
 
@@ -172,6 +174,9 @@ public sealed class DiskReserveTests : IDisposable
 
         ReserveUse Measure(long period, ulong durable, long live, long room) => growth.Measure(new ReserveSample(period, durable, live, room), term: 1, durable + 10);
     }
+
+    /// <summary>Another job of the same producer.</summary>
+    private static string JobOf(int number) => Job.Replace(Id, $"{number:x32}", StringComparison.Ordinal);
 
     private static byte[][] Lines(params string[] lines) => Array.ConvertAll(lines, static line => Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]).Raw);
 

@@ -6,7 +6,7 @@ namespace KvNode.Commands.Table.Features;
 internal interface IJobWatcher
 {
     /// <param name="reply">Empty if it was too long to keep.</param>
-    void NoteTaken(CommandArgs args, ReadOnlySpan<byte> reply);
+    void NoteTaken(WriteCommand command, CommandArgs args, ReadOnlySpan<byte> reply);
 }
 
 /// <summary>Counts the bytes that a write, script or transaction stores, while the leader is on its disk reserve. The leader cannot see from the
@@ -73,7 +73,7 @@ internal sealed class SpaceTally
             var reply = cx.Reply.HasLostWrite ? default : cx.Reply.Written[replyAt..];
             _hasTaken = true;
             _leftBytes += CopiesOfJob * ((long)cx.Args.Raw.Length + (cx.IsInScript ? reply.Length : 0));
-            Jobs?.NoteTaken(cx.Args, reply);
+            Jobs?.NoteTaken(command, cx.Args, reply);
         }
     }
 }

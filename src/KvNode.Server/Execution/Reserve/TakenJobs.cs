@@ -11,7 +11,8 @@ internal sealed class TakenJobs
     // A job without an ID is known by its whole text, unless it is as short as a number or a field's name.
     private const int WholeJobBytesMin = 16;
 
-    // A job that is retried comes again. An ID that comes more often names something else, such as a tenant, and new jobs have it too.
+    // An ID comes again with a retry or a follow-up job. One that comes more often may name a producer or a tenant, and new jobs have it too.
+    private const int GrantsOfRareIdMax = 4;
     private const int GrantsOfIdMax = 32;
 
     private readonly Lock _lock = new();
@@ -47,8 +48,9 @@ internal sealed class TakenJobs
         }
     }
 
-    /// <summary>Charges commands to the jobs that they name. At least half of their IDs must be known: a new job of Celery has one of five in
-    /// common with the earlier jobs of its producer, and a retry has all but one.</summary>
+    /// <summary>Charges commands to the jobs that they name. One rare ID is enough: RQ's notes also have the worker's name, and a follow-up job has
+    /// its own IDs beside its parent's. Otherwise at least half of the IDs must be known: a new job of Celery has one of five in common with the
+    /// earlier jobs of its producer, and a tenth retry has all but one.</summary>
     /// <returns>False: they are no worker's, or the jobs' credit is too small.</returns>
     public bool TryCharge(ReadOnlySpan<byte> commands)
     {
@@ -71,10 +73,14 @@ internal sealed class TakenJobs
         var creditBytes = 0L;
         foreach (var id in _named)
         {
-            creditBytes = Math.Max(creditBytes, Find(id).CreditBytes);
+            var job = Find(id);
+            if (balance >= 0 || job.Grants <= GrantsOfRareIdMax)
+            {
+                creditBytes = Math.Max(creditBytes, job.CreditBytes);
+            }
         }
 
-        if (balance < 0 || creditBytes < commands.Length)
+        if (creditBytes < commands.Length)
         {
             return false;
         }
@@ -121,22 +127,23 @@ internal sealed class TakenJobs
         {
             if (_named.Count < Limits.TakenJobIdsMax && _named.Add(id))
             {
-                Grant(id, job.Length, GrantsOfIdMax);
+                Store(id, Grant(Find(id), job.Length));
             }
         }
 
-        if (_named.Count == 0 && job.Length >= WholeJobBytesMin)
+        // A whole text earns only once, because a producer may push it again and again.
+        if (_named.Count == 0 && job.Length >= WholeJobBytesMin && JobIds.HashOf(job) is var whole && Find(whole).Grants == 0)
         {
-            // Only once, because a producer may push the same text again and again.
-            Grant(JobIds.HashOf(job), job.Length, grantsMax: 1);
+            Store(whole, new Job(CreditFor(job.Length), Grants: 1));
         }
     }
 
-    private void Grant(int id, int jobBytes, int grantsMax)
+    private static Job Grant(Job job, int jobBytes) => job.Grants switch
     {
-        var job = Find(id);
-        Store(id, job.Grants < grantsMax ? new Job(Math.Max(job.CreditBytes, CreditFor(jobBytes)), job.Grants + 1) : job);
-    }
+        0 => new Job(CreditFor(jobBytes) + Limits.JobIdCreditBytes, Grants: 1),
+        < GrantsOfIdMax => new Job(Math.Max(job.CreditBytes, CreditFor(jobBytes)), job.Grants + 1),
+        _ => job,
+    };
 
     private Job Find(int id) => _newer.TryGetValue(id, out var job) ? job : _older.GetValueOrDefault(id);
 

@@ -15,14 +15,14 @@ internal sealed class WorkerCredit(CommandTable table) : IJobWatcher
     private static ArgRange[]? t_ranges;
 
     private readonly CommandsAhead _parser = new(table);
-    private volatile bool _remembersJobs;
+    private volatile bool _isDiskShort;
     private long _earnedBeforeStep;
 
-    /// <summary>This node's disk or the leader's is short of space. At other times the search for IDs would only slow the queues.</summary>
-    public bool RemembersJobs
+    /// <summary>This node's disk or the leader's is short of space. At other times no write is searched for IDs, and only the replies of blocking pops are.</summary>
+    public bool IsDiskShort
     {
-        get => _remembersJobs;
-        set => _remembersJobs = value;
+        get => _isDiskShort;
+        set => _isDiskShort = value;
     }
 
     public TakenJobs Jobs { get; } = new();
@@ -35,10 +35,12 @@ internal sealed class WorkerCredit(CommandTable table) : IJobWatcher
     /// <summary>The present script or transaction is undone, so its jobs are back in their queues.</summary>
     public void UndoStep() => EarnedBytes = _earnedBeforeStep;
 
-    public void NoteTaken(CommandArgs args, ReadOnlySpan<byte> reply)
+    public void NoteTaken(WriteCommand command, CommandArgs args, ReadOnlySpan<byte> reply)
     {
         EarnedBytes += TakenJobs.CreditFor((long)args.Raw.Length + reply.Length);
-        if (_remembersJobs)
+
+        // Libraries wait for their jobs, and a job may run for longer than the disk takes to fill. A job that stays stored needs no such care.
+        if (_isDiskShort || command.Wait is { LosesNothing: null })
         {
             Jobs.Add(args, reply);
         }
@@ -63,7 +65,7 @@ internal sealed class WorkerCredit(CommandTable table) : IJobWatcher
     /// <returns>A credit that covers these writes too.</returns>
     public long Claim(ReadOnlySpan<byte> commands, long creditBytes)
     {
-        while (_remembersJobs && !commands.IsEmpty)
+        while (_isDiskShort && !commands.IsEmpty)
         {
             var step = TakeStep(ref commands);
             if (!step.OnlyFrees && step.Raw.Length > creditBytes && Jobs.TryCharge(step.Raw))
