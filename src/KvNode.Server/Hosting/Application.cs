@@ -18,8 +18,22 @@ internal static class Application
         }
     }
 
-    public static Invocation Parse(CommandLine line, string[] arguments) =>
-        arguments is [CliArguments.ShardsName, .. var words] ? ShardsCommand.Parse(line, words) : line.Parse(arguments);
+    public static Invocation Parse(CommandLine line, string[] arguments)
+    {
+        if (arguments is [CliArguments.ShardsName, .. var words])
+        {
+            return ShardsCommand.Parse(line, words);
+        }
+
+        return line.Parse(arguments) switch
+        {
+            Invocation.Sync sync => WithSuggestion(TransferFeatures.Sync(sync.Words, sync.Environment)),
+            Invocation.Compare compare => WithSuggestion(TransferFeatures.Compare(compare.First, compare.Second, compare.IsOneMaster, compare.Password)),
+            var other => other,
+        };
+
+        Invocation WithSuggestion(Invocation parsed) => parsed is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, line.Pages) : parsed;
+    }
 
     private static async Task<int> RunAsync(string[] arguments, RestartSettings kept)
     {

@@ -11,8 +11,7 @@ namespace KvNode.Server.Tests;
 public sealed class CommandLineTests
 {
     private static Invocation Parse(string arguments, params (string Name, string Value)[] environment) =>
-        new CommandLine(name => Array.Find(environment, pair => pair.Name == name).Value)
-            .Parse([.. arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(static word => word.Replace("''", "", StringComparison.Ordinal))]);
+        Application.Parse(new CommandLine(name => Array.Find(environment, pair => pair.Name == name).Value), [.. arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(static word => word.Replace("''", "", StringComparison.Ordinal))]);
 
     private static NodeOptions Options(string arguments, params (string Name, string Value)[] environment) =>
         Assert.IsType<Invocation.RunNode>(Parse(arguments, environment)).Options;

@@ -50,6 +50,12 @@ internal abstract record Invocation
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
+    /// <param name="Password">For the one server that asks for a password which its address lacks.</param>
+    public sealed record Compare(string First, string Second, bool IsOneMaster, string? Password) : Invocation;
+
+    /// <param name="Words">The words after the subcommand. They are not checked yet, because their parser is in the project Transfer.</param>
+    public sealed record Sync(string[] Words, Func<string, string?> Environment) : Invocation;
+
     /// <summary>A tool of a feature.</summary>
     /// <param name="Run">Returns the exit code.</param>
     public sealed record Tool(Func<int> Run) : Invocation;

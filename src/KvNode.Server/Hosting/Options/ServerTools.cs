@@ -14,7 +14,7 @@ internal sealed class ServerTools(Func<string, string?> environment)
         Options = { ToolCommand.Switch("--one-master", "A node of a Redis Cluster stands for itself, and not for the whole cluster.") },
         Details = "REDISCLI_AUTH is the password if exactly one server asks for one that its address lacks. The exit code is 1 if they differ. See docs/reference/sync.md.",
         Examples = ["compare 10.0.0.9:6379 10.0.0.1:4920"],
-        Read = (result, _) => TransferFeatures.Compare(
+        Read = (result, _) => new Invocation.Compare(
             result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue<bool>("--one-master"), environment("REDISCLI_AUTH")),
     };
 
@@ -57,7 +57,7 @@ internal sealed class ServerTools(Func<string, string?> environment)
         ],
         Details = "KVNODE_SOURCE_USER, KVNODE_SOURCE_PASSWORD, KVNODE_TARGET_USER and KVNODE_TARGET_PASSWORD keep logins off the command line. See docs/sync.md.",
         Examples = ["sync 10.0.0.9:6379 10.0.0.1:4920", "sync 10.0.0.9:6379 10.0.0.1:4920 --only session: --once"],
-        Read = (result, _) => TransferFeatures.Sync([.. result.UnmatchedTokens], environment),
+        Read = (result, _) => new Invocation.Sync([.. result.UnmatchedTokens], environment),
     };
 
     private Invocation ReadBackup(ParseResult result)
