@@ -45,7 +45,7 @@ internal static class Metrics
             WriteProcess(text);
         }
 
-        WriteRaft(text, node.Status, isReady: Health.Problem(node) is null);
+        WriteRaft(text, node.Status, isReady: HealthCheck.Problem(node) is null);
         WriteMembers(text, node.Status);
         text.Counter("kvnode_raft_copies_seen_total", "Processes that have started on a copy of a member's directory, and have asked this node in vain.", node.Metrics.CopiesSeen);
         if (node.Part<MemberProbes>() is { } probes)

@@ -9,8 +9,8 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
     public Task AnswerAsync(HttpContext context) => context.Request.Path.Value switch
     {
         // Without a login, as those who ask have none: an orchestrator, a load balancer.
-        "/livez" => Health.AnswerAsync(context.Response, problem: null),
-        "/readyz" => Health.AnswerAsync(context.Response, Health.Problem(node)),
+        "/livez" => HealthCheck.AnswerAsync(context.Response, problem: null),
+        "/readyz" => HealthCheck.AnswerAsync(context.Response, HealthCheck.Problem(node)),
         "/metrics" => MeasureAsync(context),
         _ when sockets.IsFor(context.Request) => sockets.AnswerAsync(context),
         _ => RunAsync(context),

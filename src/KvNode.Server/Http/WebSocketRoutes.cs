@@ -22,7 +22,7 @@ internal sealed class WebSocketRoutes
     {
         _settings = settings;
         _gate = gate;
-        _handshake = new WebSocketMiddleware(ServeAsync, Options.Create(new WebSocketOptions()), NullLoggerFactory.Instance);
+        _handshake = new WebSocketMiddleware(ServeAsync, new OptionsWrapper<WebSocketOptions>(new()), NullLoggerFactory.Instance);
     }
 
     public bool IsFor(HttpRequest request) =>

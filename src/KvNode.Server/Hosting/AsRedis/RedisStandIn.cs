@@ -104,7 +104,7 @@ internal sealed class RedisStandIn : IDisposable
             Daemon.Release();
         }
 
-        while (!runner.IsStopping && (runner.Node is not { } node || Health.Problem(node.Control) is not null))
+        while (!runner.IsStopping && (runner.Node is not { } node || HealthCheck.Problem(node.Control) is not null))
         {
             await Task.Delay(Pause);
         }

@@ -63,7 +63,7 @@ internal sealed class LibraryNode : IAsyncDisposable
             return "the node has stopped";
         }
 
-        return _runner.Node is { } node ? Health.Problem(node.Control) : "the node is starting";
+        return _runner.Node is { } node ? HealthCheck.Problem(node.Control) : "the node is starting";
     }
 
     /// <summary>Stays true after the stop. Any thread.</summary>

@@ -40,7 +40,7 @@ internal static class StartWait
 
     private static bool IsOver(NodeOptions options, INodeControl node, bool isLate)
     {
-        var problem = Health.Problem(node);
+        var problem = HealthCheck.Problem(node);
         if (isLate && options.Join is not null && node.Status.ClusterId == 0)
         {
             throw new TimeoutException(problem);

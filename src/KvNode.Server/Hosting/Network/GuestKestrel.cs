@@ -19,7 +19,7 @@ internal static class GuestKestrel
         return builder.Services
             .RemoveAll<IConnectionListenerFactory>()
             .AddSingleton(transport)
-            .AddSingleton(Options.Create(settings))
+            .AddSingleton<IOptions<KestrelServerOptions>>(new OptionsWrapper<KestrelServerOptions>(settings))
             .AddSingleton<ILoggerFactory>(NullLoggerFactory.Instance)
             .AddSingleton<IMeterFactory, MutedMeters>()
             .BuildServiceProvider();

@@ -44,7 +44,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
         }
         else
         {
-            _server = new KestrelServer(Options.Create(settings), transport, NullLoggerFactory.Instance);
+            _server = new KestrelServer(new OptionsWrapper<KestrelServerOptions>(settings), transport, NullLoggerFactory.Instance);
             _owner = _server;
         }
     }

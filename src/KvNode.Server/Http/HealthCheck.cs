@@ -6,7 +6,7 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Http;
 
 /// <summary>Answers whether the node lives, and whether clients should be sent to it.</summary>
-internal static class Health
+internal static class HealthCheck
 {
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
     /// <remarks>The first cluster of <c>--meet</c> may be an empty one that gets the flag node by node. Nobody can meet it before that restart has ended.</remarks>
