@@ -12,7 +12,7 @@ internal sealed class ProgramContext() : AssemblyLoadContext("KvNode")
     private static readonly Assembly Package = typeof(ProgramContext).Assembly;
 
     private static readonly Lazy<Type> Entry = new(static () =>
-        new ProgramContext().LoadFromAssemblyName(new AssemblyName("kvnode")).GetType("KvNode.Server.Hosting.LibraryEntry", throwOnError: true)!);
+        new ProgramContext().LoadFromAssemblyName(new AssemblyName("kvnode")).GetType("KvNode.Server.Tools.LibraryEntry", throwOnError: true)!);
 
     private readonly Dictionary<string, Assembly> _loaded = new(StringComparer.Ordinal);
 

@@ -11,7 +11,7 @@ namespace KvNode.Server;
 /// </summary>
 /// <remarks>
 /// The relations between the bounds are checked by <see cref="Check"/>, those between the values of one start by
-/// <see cref="Hosting.NodeOptions.Problem"/>.
+/// <see cref="Options.NodeOptions.Problem"/>.
 /// </remarks>
 internal static class Limits
 {

@@ -1,4 +1,6 @@
 using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Tools;
 
 // The log and the backups hold all values, and the hashes of passwords.
 KvNode.Native.Libc.CloseFilesToOthers();

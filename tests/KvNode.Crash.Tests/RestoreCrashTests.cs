@@ -1,4 +1,5 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 

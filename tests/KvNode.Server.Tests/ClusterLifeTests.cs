@@ -6,6 +6,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

@@ -1,6 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 using Xunit;
 

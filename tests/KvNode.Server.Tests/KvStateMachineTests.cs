@@ -7,6 +7,7 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;

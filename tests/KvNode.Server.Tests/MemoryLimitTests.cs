@@ -1,4 +1,4 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 
@@ -116,7 +116,7 @@ public sealed class MemoryLimitTests
 
     private static Invocation Parse(params string[] arguments) => new CommandLine(static _ => null).Parse(arguments);
 
-    private static Hosting.NodeOptions Options(params string[] arguments) => Assert.IsType<Invocation.RunNode>(Parse(arguments)).Options;
+    private static Options.NodeOptions Options(params string[] arguments) => Assert.IsType<Invocation.RunNode>(Parse(arguments)).Options;
 
     private static MemoryLimit Read(string mounts, string groups, string[] files) => Read(mounts, groups, files, MemoryLimit.Read);
 

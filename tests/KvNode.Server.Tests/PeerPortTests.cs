@@ -9,6 +9,8 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Raft.Transport;
 using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -20,7 +20,7 @@ public sealed partial class LayoutTests
         ["src/KvNode.Transfer"] = ["", "*"],
         ["src/KvNode.Shards"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
-        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],
+        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Options", "Network", "Health", "Hosting", "Tools"],
     };
 
     /// <summary>The classes that may exceed <see cref="ClassLinesMax"/>, each up to its own ceiling. This list and its ceilings only shrink.</summary>
@@ -115,7 +115,7 @@ public sealed partial class LayoutTests
             static parts => parts.Key, static parts => parts.Sum(static part => part.Value.Count(static c => c == '\n') + 1), StringComparer.Ordinal);
     }
 
-    /// <summary>The program's entry stands in the root, and calls Hosting.</summary>
+    /// <summary>The program's entry stands in the root, and calls Tools.</summary>
     private static List<Arrow> ArrowsOf(string project)
     {
         var arrows = FolderArrows.Of(project).Concat(FolderArrows.OfUsings(project)).Where(static arrow => arrow.File != $"{Server}/Program.cs").ToList();

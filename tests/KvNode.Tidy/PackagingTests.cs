@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

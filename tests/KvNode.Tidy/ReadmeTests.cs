@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using KvNode.Commands.Settings;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

@@ -2,6 +2,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 

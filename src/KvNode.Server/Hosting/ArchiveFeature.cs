@@ -3,6 +3,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

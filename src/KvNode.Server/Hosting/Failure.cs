@@ -6,6 +6,8 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Execution;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Storage;
 using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;
@@ -53,13 +55,6 @@ internal sealed record Failure(int ExitCode, string Message)
         _ => new(ExitCodes.Internal, $"this is a defect of kvnode, please report it: {exception}"),
     };
 }
-
-/// <summary>The address could not be listened on.</summary>
-internal sealed class ListenException(string address, Exception cause)
-    : IOException($"cannot listen on {address}: {cause.GetBaseException().Message}", cause);
-
-/// <summary>A directory the node needs could not be made.</summary>
-internal sealed class CannotCreateException(string message, Exception? cause = null) : IOException(message, cause);
 
 /// <summary>The source of a restore does not hold the state that was asked for.</summary>
 internal sealed class MomentNotFoundException(string message) : IOException(message);

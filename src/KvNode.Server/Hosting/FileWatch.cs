@@ -2,6 +2,7 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

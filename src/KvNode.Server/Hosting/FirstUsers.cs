@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Protocol;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

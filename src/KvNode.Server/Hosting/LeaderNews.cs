@@ -3,6 +3,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

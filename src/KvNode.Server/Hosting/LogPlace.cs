@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Raft.Identity;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

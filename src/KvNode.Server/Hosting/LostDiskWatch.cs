@@ -1,5 +1,6 @@
 using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 

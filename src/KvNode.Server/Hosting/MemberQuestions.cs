@@ -6,6 +6,7 @@ using KvNode.Search.Aggregates;
 using KvNode.Search.Indexes;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Health;
 #if !WITHOUT_TRANSFER
 using KvNode.Shards.Moves;
 using KvNode.Shards.Moves.Room;

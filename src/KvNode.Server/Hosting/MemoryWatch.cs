@@ -1,6 +1,7 @@
 using KvNode.Native;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;

@@ -15,6 +15,9 @@ using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Health;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 

@@ -10,6 +10,7 @@ using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 

@@ -1,4 +1,6 @@
 using System.Runtime.ExceptionServices;
+using KvNode.Server.Health;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -2,6 +2,9 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using KvNode.Archive.Writing;
 using KvNode.Server.Admin;
+using KvNode.Server.Health;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Upgrade;
 using KvNode.Storage;
 

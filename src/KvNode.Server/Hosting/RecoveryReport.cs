@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Commands.Stats;
 using KvNode.Raft.Engine;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

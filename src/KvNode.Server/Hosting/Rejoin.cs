@@ -4,6 +4,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Features;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,5 @@
 using KvNode.Raft;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,6 +1,8 @@
 using System.Net.Sockets;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

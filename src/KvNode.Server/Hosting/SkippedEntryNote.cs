@@ -1,3 +1,5 @@
+using KvNode.Server.Options;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>Tells whether <c>--skip-entry</c> has come in time. The flag may stay for later starts, when the store is past the entry. So a

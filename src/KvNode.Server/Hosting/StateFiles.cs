@@ -1,4 +1,6 @@
 using KvNode.Raft.Engine;
+using KvNode.Server.Health;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

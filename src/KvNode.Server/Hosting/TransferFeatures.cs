@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
+using KvNode.Server.Options;
 #if !WITHOUT_TRANSFER
 using KvNode.Shards.Copy;
 using KvNode.Shards.Leaders;

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging;
 

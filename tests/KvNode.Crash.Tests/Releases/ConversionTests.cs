@@ -1,4 +1,4 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Server.Upgrade;
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;

@@ -1,7 +1,7 @@
 using System.Text;
 using KvNode.Archive.Format;
 using KvNode.Commands;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 

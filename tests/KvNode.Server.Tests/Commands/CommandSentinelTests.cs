@@ -1,6 +1,6 @@
 using KvNode.Raft;
 using KvNode.Server.Admin;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -2,7 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.ReplicaOf;

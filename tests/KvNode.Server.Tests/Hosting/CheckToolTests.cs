@@ -5,6 +5,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;

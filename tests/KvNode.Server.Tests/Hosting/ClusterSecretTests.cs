@@ -1,6 +1,6 @@
 using System.Text;
 using KvNode.Raft.Transport;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -2,6 +2,9 @@ using KvNode.Commands;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
 using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Transfer.Sync.Tools;
 using Microsoft.Extensions.Logging;
 using Xunit;
@@ -11,7 +14,9 @@ namespace KvNode.Server.Tests;
 public sealed class CommandLineTests
 {
     private static Invocation Parse(string arguments, params (string Name, string Value)[] environment) =>
-        Application.Parse(new CommandLine(name => Array.Find(environment, pair => pair.Name == name).Value), [.. arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(static word => word.Replace("''", "", StringComparison.Ordinal))]);
+        Application.Parse(
+            new CommandLine(name => Array.Find(environment, pair => pair.Name == name).Value),
+            [.. arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(static word => word.Replace("''", "", StringComparison.Ordinal))]);
 
     private static NodeOptions Options(string arguments, params (string Name, string Value)[] environment) =>
         Assert.IsType<Invocation.RunNode>(Parse(arguments, environment)).Options;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Xunit;
 
 namespace KvNode.Server.Tests;

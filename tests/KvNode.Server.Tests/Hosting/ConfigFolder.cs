@@ -1,4 +1,4 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 
@@ -26,7 +26,7 @@ internal sealed class ConfigFolder : IDisposable
 
     public Invocation Parse(params string[] arguments) => new CommandLine(static _ => null).Parse(["--config", ConfigPath, .. arguments]);
 
-    public Hosting.NodeOptions Options(string text, params string[] arguments)
+    public Options.NodeOptions Options(string text, params string[] arguments)
     {
         Write("kvnode.conf", text);
         var invocation = Parse(arguments);

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Hosting;
+using KvNode.Server.Network;
 using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.AspNetCore.Connections;

@@ -4,6 +4,8 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using Xunit;

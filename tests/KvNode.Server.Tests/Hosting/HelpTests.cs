@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 using Xunit;
 
@@ -32,7 +33,7 @@ public sealed partial class HelpTests
 
     [Theory]
     [InlineData("sync", "src/KvNode.Commands/Settings/SyncPair.cs")]
-    [InlineData("cli", "src/KvNode.Server/Hosting/Options/CliArguments.cs")]
+    [InlineData("cli", "src/KvNode.Server/Options/CliArguments.cs")]
     public void ASubcommandWithItsOwnParserListsTheFlagsInItsSource(string name, string file)
     {
         var flags = QuotedFlag().Matches(File.ReadAllText(Path.Combine(Repository.Root, file))).Select(static match => match.Value.Trim('"')).Append("--help");

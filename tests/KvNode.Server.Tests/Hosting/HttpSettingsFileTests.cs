@@ -1,6 +1,6 @@
 using System.Net;
-using KvNode.Server.Hosting;
 using KvNode.Server.Http;
+using KvNode.Server.Options;
 using KvNode.Testing;
 using Xunit;
 

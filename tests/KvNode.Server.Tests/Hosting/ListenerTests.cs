@@ -1,7 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands.Table;
-using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -20,7 +21,7 @@ public sealed class ListenerTests
         var services = await node.StartAsync(clientsMax: 10, NullLogger.Instance);
         await using var listener = await Listener.StartAsync(
             new ListenAddress("127.0.0.1", 0), new RespConnection(services, node.Clients, NullLogger.Instance), node.Clients, 10,
-            tls: null, Hosting.NodeOptions.OwnerAndGroup, new IPEndPoint(IPAddress.Loopback, 0), Listener.FreeUnixSocket(path));
+            tls: null, Options.NodeOptions.OwnerAndGroup, new IPEndPoint(IPAddress.Loopback, 0), Listener.FreeUnixSocket(path));
         Assert.Equal(3, listener.Addresses.Count);
         Assert.Equal(path, listener.Addresses[2]);
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(path) == (UnixFileMode)0b111_111_000);

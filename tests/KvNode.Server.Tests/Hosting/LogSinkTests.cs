@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

@@ -4,6 +4,7 @@ using KvNode.Commands.Table.Replies;
 using KvNode.Search.Aggregates;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Health;
 using KvNode.Server.Hosting;
 using KvNode.Shards.Moves.Room;
 using KvNode.Shards.Records;

@@ -1,5 +1,5 @@
 using KvNode.Raft.Tests.Transport;
-using KvNode.Server.Hosting;
+using KvNode.Server.Health;
 using Xunit;
 
 namespace KvNode.Server.Tests;

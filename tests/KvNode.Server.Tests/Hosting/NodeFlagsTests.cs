@@ -1,4 +1,4 @@
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Xunit;
 
 namespace KvNode.Server.Tests;

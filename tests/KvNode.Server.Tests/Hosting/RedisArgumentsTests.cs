@@ -1,5 +1,5 @@
 using KvNode.Raft;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -143,14 +143,14 @@ public sealed class RedisArgumentsTests : IDisposable
     public void MaxMemoryClientsLimitsAllBuffersTogether(string value, long bytes) =>
         Assert.Equal(bytes, Options($"--memory|256mb|--maxmemory-clients|{value}|--maxmemory|100mb").AllClientsBytes);
 
-    private static string WantedBy(Hosting.NodeOptions options) =>
+    private static string WantedBy(Options.NodeOptions options) =>
         string.Join(", ", options.Wanted.Values.Select(static value => $"{value.Key} {value.Value}").Order(StringComparer.Ordinal));
 
     private Invocation Parse(string line, params (string Name, string? Value)[] environment) =>
         new CommandLine(name => Array.Find(environment, pair => pair.Name == name).Value)
             .Parse(line.Length == 0 ? [] : line.Replace("@FILE", _folder.ConfigPath, StringComparison.Ordinal).Split('|'));
 
-    private Hosting.NodeOptions Options(string line, params (string Name, string? Value)[] environment)
+    private Options.NodeOptions Options(string line, params (string Name, string? Value)[] environment)
     {
         var invocation = Parse(line, environment);
         Assert.Null((invocation as Invocation.Refuse)?.Reason);

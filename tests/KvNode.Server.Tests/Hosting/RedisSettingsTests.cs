@@ -1,6 +1,6 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Hosting;
+using KvNode.Server.Options;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

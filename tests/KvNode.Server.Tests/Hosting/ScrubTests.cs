@@ -1,6 +1,6 @@
 using KvNode.Raft.Tests.Transport;
 using KvNode.Server.Admin;
-using KvNode.Server.Hosting;
+using KvNode.Server.Health;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Hosting;
+using KvNode.Server.Network;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using KvNode.Testing;

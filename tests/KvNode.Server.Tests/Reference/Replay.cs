@@ -10,7 +10,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
-using KvNode.Server.Hosting;
+using KvNode.Server.Tools;
 using KvNode.Storage.Snapshots;
 using KvNode.Transfer.Replicas;
 using Xunit;

@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Archive.Format;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 

@@ -4,6 +4,8 @@ using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

@@ -5,6 +5,8 @@ using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using KvNode.Transfer.Codis;

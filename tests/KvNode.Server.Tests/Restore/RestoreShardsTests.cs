@@ -6,6 +6,8 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Tools;
 using KvNode.Shards.Moves.Core;
 using KvNode.Shards.Records;
 using Xunit;

@@ -1,6 +1,7 @@
 using System.Net;
 using KvNode.Commands.Table;
-using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,7 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using KvNode.Commands.Table;
-using KvNode.Server.Hosting;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Native;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

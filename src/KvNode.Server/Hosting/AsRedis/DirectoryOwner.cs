@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Native;
 using KvNode.Server.Http;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -4,6 +4,7 @@ using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace KvNode.Server.Hosting;

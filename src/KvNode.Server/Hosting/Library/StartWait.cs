@@ -4,6 +4,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;
+using KvNode.Server.Options;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Hosting;

@@ -4,6 +4,7 @@ using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Server.Admin;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

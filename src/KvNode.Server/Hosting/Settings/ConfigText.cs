@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -5,6 +5,8 @@ using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

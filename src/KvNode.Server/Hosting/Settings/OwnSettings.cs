@@ -4,6 +4,8 @@ using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,4 +1,5 @@
 using KvNode.Native;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,4 +1,5 @@
 using KvNode.Commands.Users;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

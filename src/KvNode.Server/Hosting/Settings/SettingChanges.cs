@@ -1,3 +1,5 @@
+using KvNode.Server.Options;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>The changes of CONFIG SET and CONFIG REWRITE to the options of a process. A node that restarts within that process keeps them.</summary>

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Raft.Identity;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

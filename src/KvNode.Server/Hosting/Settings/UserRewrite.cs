@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
+using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 

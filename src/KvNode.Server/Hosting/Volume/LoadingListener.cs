@@ -4,6 +4,8 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
+using KvNode.Server.Network;
+using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 

@@ -8,6 +8,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Execution;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Settings;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

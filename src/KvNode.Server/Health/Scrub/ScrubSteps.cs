@@ -1,0 +1,183 @@
+using System.Diagnostics;
+using KvNode.Raft;
+using KvNode.Server.Admin;
+using KvNode.Server.Sessions;
+using KvNode.Storage;
+using KvNode.Storage.Snapshots;
+
+namespace KvNode.Server.Health;
+
+/// <summary>Takes this node's steps of the scrub: hashes a range, asks the other members for their digests, and acts on the <see cref="RangeVote"/>.
+/// A step begins on the apply thread, which only opens a view, so writes go on while the range is read.</summary>
+/// <remarks>Any thread. The steps run one after the other.</remarks>
+/// <param name="fail">Ends the node.</param>
+internal sealed class ScrubSteps(
+    IConsensusEngine engine, Store store, HashedRanges ranges, ScrubPasses passes, StoreHealth health, IScrubOutcomes outcomes, Action<Exception> fail, ILogger log)
+{
+    // A member that catches up gets many steps at once. It leaves out the further ones, because each keeps a view open.
+    private const int OpenStepsMax = 2;
+
+    private static readonly TimeSpan FirstPoll = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan PollMax = TimeSpan.FromMilliseconds(500);
+
+    // After a difference the next step waits so long, so that the members can fetch each other's keys.
+    private static readonly TimeSpan ListingTime = TimeSpan.FromSeconds(3);
+
+    private readonly LogRateLimiter _disputeLines = new(Limits.FindingLogInterval, TimeProvider.System);
+    private readonly Lock _lock = new();
+    private Task<StepCost> _last = Task.FromResult<StepCost>(default);
+    private int _open;
+    private volatile bool _isStopped;
+
+    /// <summary>Ends with the newest step.</summary>
+    public Task<StepCost> Last => Volatile.Read(ref _last);
+
+    /// <summary>Begins a step on the state that the store shows now.</summary>
+    /// <param name="isCompared">All members take it at this entry. Otherwise it only verifies this node's checksums.</param>
+    public void Begin(byte[] start, bool isCompared)
+    {
+        // Outside the lock, because it waits for the batch in progress, whose thread may be about to call.
+        var view = store.OpenView(out _);
+        lock (_lock)
+        {
+            if (_isStopped || _open == OpenStepsMax)
+            {
+                view.Dispose();
+                return;
+            }
+
+            _open++;
+            if (isCompared)
+            {
+                ranges.Announce(view.Index);
+            }
+
+            _last = RunAsync(_last, view, start, isCompared);
+        }
+    }
+
+    /// <summary>No step begins any more.</summary>
+    /// <returns>Ends when none has a view open.</returns>
+    public Task StopAsync()
+    {
+        lock (_lock)
+        {
+            _isStopped = true;
+            return _last;
+        }
+    }
+
+    private async Task<StepCost> RunAsync(Task before, StoreReadView view, byte[] start, bool isCompared)
+    {
+        try
+        {
+            await before;
+            return await TakeAsync(view, start, isCompared);
+        }
+        catch (Exception e)
+        {
+            fail(e);
+            return default;
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _open--;
+            }
+        }
+    }
+
+    private async Task<StepCost> TakeAsync(StoreReadView view, byte[] start, bool isCompared)
+    {
+        var (index, findings) = (isCompared ? view.Index : 0, health.Findings);
+
+        // A cold range may take seconds, and the pool has few threads.
+        var hashed = await Task.Factory.StartNew(() => ranges.Hash(view, start, index), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        if (hashed is not var (range, time))
+        {
+            passes.NoteFailedStep();
+            return default;
+        }
+
+        var (members, cost) = isCompared ? await CompareAsync(index, range, time) : (1, new StepCost(time));
+        if (passes.NoteStep(start, range.End, range.Records, findings, members) is { IsClean: true } pass)
+        {
+            Log.ScrubClean(log, pass.Records, (long)pass.Duration.TotalSeconds, pass.Members);
+            outcomes.OnCleanPass();
+        }
+
+        return cost;
+    }
+
+    /// <returns>The number of members that have hashed the range, or 0 if that proves nothing.</returns>
+    private async Task<(int Members, StepCost Cost)> CompareAsync(ulong index, RangeDigest own, TimeSpan ownTime)
+    {
+        var status = engine.Status;
+        var answers = await Task.WhenAll(status.Members.Where(member => member.Id != status.NodeId).Select(member => AskAsync(member.Id, index)));
+        var digests = answers.Where(static other => other.Answer.State == StepState.Hashed).ToDictionary(static other => other.Member, static other => other.Answer.Digest);
+        digests[status.NodeId] = own.Value;
+        var vote = RangeVote.Of(status.NodeId, digests, status.VoterSets);
+        if (vote.Verdict is RangeVerdict.Outvoted or RangeVerdict.Disputed)
+        {
+            await ActAsync(vote, index, status.Members.First(member => member.Id == vote.Other).Address);
+        }
+
+        var slowest = answers.Select(static other => other.Answer.Time).Append(ownTime).Max();
+        var cost = new StepCost(slowest, digests.Values.All(digest => digest == own.Value) ? default : ListingTime);
+        return (vote.Verdict == RangeVerdict.Uncompared ? 0 : digests.Count, cost);
+    }
+
+    private async Task ActAsync(RangeVote vote, ulong index, string address)
+    {
+        if (vote.Verdict == RangeVerdict.Outvoted)
+        {
+            await outcomes.OnOutvotedAsync($"this node differs from a majority of the members at entry {index}", () => ranges.CompareKeysAsync(engine, vote.Other));
+            return;
+        }
+
+        var keys = await ranges.CompareKeysAsync(engine, vote.Other);
+        var finding = $"this node differs from {address} at entry {index}: {string.Join("; ", keys.Take(3))}{(keys.Count > 3 ? $"; and {keys.Count - 3} more" : "")}";
+
+        // The last range follows those that have named keys.
+        health.Note(HealthState.Disputed, keys is [HashedRanges.OnlyRevision] && health.State == HealthState.Disputed ? health.Finding : finding);
+        if (_disputeLines.TryLog(out _))
+        {
+            Log.ScrubDisputed(log, finding);
+        }
+    }
+
+    private async Task<(ulong Member, StepAnswer Answer)> AskAsync(ulong member, ulong index)
+    {
+        var clock = Stopwatch.StartNew();
+        for (var poll = FirstPoll; ; poll = poll < PollMax ? 2 * poll : poll)
+        {
+            var answer = StepAnswer.Decode(await engine.AskHostAsync(member, StepAnswer.Question.EncodeNumbers(index)));
+            var patience = answer.State switch
+            {
+                StepState.Behind => Limits.ScrubLagMax,
+                StepState.Hashing => Limits.ScrubHashTimeMax,
+                _ => TimeSpan.Zero,
+            };
+            if (clock.Elapsed >= patience || _isStopped)
+            {
+                return (member, answer);
+            }
+
+            await Task.Delay(poll);
+        }
+    }
+}
+
+/// <param name="Time">The work of the slowest member.</param>
+/// <param name="PauseMin">The next step waits at least so long.</param>
+internal readonly record struct StepCost(TimeSpan Time, TimeSpan PauseMin = default);
+
+/// <summary>The results of the scrub that concern the repair.</summary>
+internal interface IScrubOutcomes
+{
+    void OnCleanPass();
+
+    /// <param name="listKeys">Names the keys that differ.</param>
+    Task OnOutvotedAsync(string finding, Func<Task<List<string>>> listKeys);
+}

@@ -1,0 +1,40 @@
+using System.Buffers.Binary;
+
+namespace KvNode.Server.Health;
+
+/// <summary>ON THE WIRE: how far a member is with a step of the scrub.</summary>
+internal enum StepState : byte
+{
+    /// <summary>The member has missed the step, has met damage in it, or has forgotten it.</summary>
+    Absent = 0,
+
+    /// <summary>The member has not applied the step's entry yet.</summary>
+    Behind = 1,
+    Hashing = 2,
+    Hashed = 3,
+}
+
+/// <summary>A member's result for one step of the scrub. The results are in no log: each member asks the others, and judges only itself.</summary>
+/// <param name="Time">How long the member has worked on it. The slowest member sets the pace.</param>
+internal readonly record struct StepAnswer(StepState State, ulong Digest = 0, TimeSpan Time = default)
+{
+    private const int Bytes = 1 + sizeof(ulong) + sizeof(long);
+
+    /// <summary>Its argument is the index of the step's entry.</summary>
+    public static MemberQuestion Question { get; } = new("scrub step", ArgumentShape.Numbers(1), firstRelease: "1.4.0");
+
+    /// <summary>A member that does not answer is <see cref="StepState.Absent"/>.</summary>
+    public static StepAnswer Decode(ReadOnlySpan<byte> answer) => answer.Length < Bytes
+        ? default
+        : new StepAnswer((StepState)answer[0], BinaryPrimitives.ReadUInt64LittleEndian(answer[1..]), new TimeSpan(BinaryPrimitives.ReadInt64LittleEndian(answer[9..])));
+
+    /// <summary>ON THE WIRE: the state, the digest, and the time in units of 100 ns, little-endian.</summary>
+    public byte[] Encode()
+    {
+        var answer = new byte[Bytes];
+        answer[0] = (byte)State;
+        BinaryPrimitives.WriteUInt64LittleEndian(answer.AsSpan(1), Digest);
+        BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(9), Time.Ticks);
+        return answer;
+    }
+}

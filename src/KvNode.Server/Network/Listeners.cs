@@ -1,0 +1,163 @@
+using System.Net;
+using KvNode.Commands.Table.Features;
+using KvNode.Raft.Transport;
+using KvNode.Server.Admin;
+using KvNode.Server.Http;
+using KvNode.Server.Options;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Network;
+
+/// <summary>All addresses of a node: those for RESP and peers, <c>--balancer-addr</c>, <c>--sentinel-addr</c>, <c>--http</c> and <c>--sync-http</c>.</summary>
+internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
+{
+    private readonly List<WebListener> _webs = [];
+    private readonly List<Listener> _besides = [];
+    private readonly List<TlsConnections> _tls = [];
+    private readonly List<HttpGate> _gates = [];
+    private readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private SessionServices? _services;
+    private SessionServices? _sentinelServices;
+    private RespConnection? _connections;
+    private Listener? _listener;
+    private Task? _stopping;
+
+    /// <summary>Clients of the first port are served while the others open.</summary>
+    public Task Started => _started.Task;
+
+    public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
+    {
+        _services = services;
+        _connections = new RespConnection(options.AppearsAsMaster ? services with { IsBalancerPort = true } : services, clients, log, peers);
+        var tls = TlsOf(material, peers, servesPeers: false);
+        _listener = await Listener.StartAsync(
+            options.HasTcp ? options.Listen : null, _connections, clients, services.Options.ClientsMax, TlsOf(material, peers, servesPeers: peers is not null),
+            options.UnixSocketMode, await FurtherEndPointsAsync(options));
+        foreach (var address in _listener.Addresses)
+        {
+            Log.Listening(log, address);
+        }
+
+        foreach (var plain in options.PlainAddresses)
+        {
+            var address = await StartBesideAsync(plain, services, tls: null);
+            Log.ListeningWithoutTls(log, address);
+        }
+
+        if (options.Balancer is { } balancer)
+        {
+            var address = await StartBesideAsync(balancer, services with { IsBalancerPort = true }, tls);
+            Log.ListeningForBalancer(log, address);
+        }
+
+        if (options.Sentinel.Listen is { } sentinel)
+        {
+            _sentinelServices = services.ForSentinelPort();
+            var address = await StartBesideAsync(sentinel, _sentinelServices, tls);
+            services.Node.Addresses!.OwnSentinel = options.Sentinel.AddressFor(options, ClusterCommands.Split(address).Port);
+            Log.ListeningForSentinel(log, address);
+        }
+
+        await StartWebsAsync(services, tls);
+        _started.SetResult();
+    }
+
+    /// <summary>Takes the settings that CONFIG SET can change. Open connections stay. One thread at a time, after <see cref="Started"/>.</summary>
+    public void Apply(NodeOptions changed)
+    {
+        var clientsMax = OpenFiles.ClientsAllowed(changed.MaxClients, OpenFiles.Max(), changed.Threads);
+        _listener!.Room.RaiseTo(clientsMax + Limits.ConnectionsBesideClients);
+        _services!.Options.ClientsMax = clientsMax;
+        _sentinelServices?.Options.ClientsMax = clientsMax;
+        _services.Options.IsProtected = changed.Security.IsProtected;
+        _services.RespLimits.ValueBytesMax = changed.MaxValueBytes;
+        _services.RespLimits.CommandBytesMax = changed.QueryBufferBytes;
+        _services.Options.OutputBufferBytesMax = changed.OutputBufferBytes;
+        _gates.ForEach(gate => gate.IsProtected = changed.Security.IsProtected);
+        _tls.ForEach(tls => tls.MustShowCertificate = changed.Security.MustClientsShowCertificate);
+        clients.HeldBytesMax = changed.AllClientsBytes;
+    }
+
+    /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
+    public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
+
+    public Task StopAsync() => _stopping ??= StopAllAsync();
+
+    /// <returns>The real address.</returns>
+    private async Task<string> StartBesideAsync(ListenAddress address, SessionServices services, TlsConnections? tls)
+    {
+        _besides.Add(await _listener!.StartBesideAsync(address, new RespConnection(services, clients, log, peers: null), tls));
+        return _besides[^1].Address;
+    }
+
+    private TlsConnections? TlsOf(TlsMaterial? material, IPeerAcceptor? peers, bool servesPeers)
+    {
+        if (material is null)
+        {
+            return null;
+        }
+
+        _tls.Add(new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate, ServesPeers = servesPeers });
+        return _tls[^1];
+    }
+
+    private async Task StartWebsAsync(SessionServices services, TlsConnections? tls)
+    {
+        var settings = options.HttpSettings;
+        if (options.Http is { } http)
+        {
+            var gate = GateOf(http);
+            await StartWebAsync(http, new NodeRoutes(gate, services.Node, new WebdisRoutes(settings), new WebSocketRoutes(settings, gate)).AnswerAsync);
+        }
+
+        if (options.SyncHttp is { } syncHttp)
+        {
+            var gate = GateOf(syncHttp);
+            var routes = services.Node.State.Features.OfType<IHttpRoutes>().SingleOrDefault()
+                ?? throw new IOException("this program has no feature that answers on --sync-http");
+            await StartWebAsync(syncHttp, context => routes.AnswerAsync(services.Node, new FeatureRequest(context, gate)));
+        }
+
+        async Task StartWebAsync(ListenAddress address, RequestDelegate answer)
+        {
+            var callers = new HttpCallers(services, _connections!, clients, log) { RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes) };
+            _webs.Add(await WebListener.StartAsync(address, callers, answer, _listener!.Room, log, tls));
+            Log.ListeningForHttp(log, _webs[^1].Address);
+        }
+    }
+
+    private async Task StopAllAsync()
+    {
+        foreach (var web in _webs)
+        {
+            clients.StopAll();
+            await web.DisposeAsync();
+        }
+
+        await Task.WhenAll(_besides.Append(_listener).OfType<Listener>().Select(static listener => listener.StopAsync()));
+    }
+
+    private HttpGate GateOf(ListenAddress address)
+    {
+        _ = ListenAddress.TryParse(options.Advertise, out var advertised);
+        var names = new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins);
+        _gates.Add(new HttpGate(names, options.HttpSettings.Rules) { IsProtected = options.Security.IsProtected, Database = options.HttpSettings.Database });
+        return _gates[^1];
+    }
+
+    public static async Task<EndPoint[]> FurtherEndPointsAsync(NodeOptions options)
+    {
+        var further = new List<EndPoint>();
+        foreach (var address in options.ListenToo)
+        {
+            further.Add(await address.ResolveAsync());
+        }
+
+        if (options.UnixSocket.Length > 0)
+        {
+            further.Add(Listener.FreeUnixSocket(options.UnixSocket));
+        }
+
+        return [.. further];
+    }
+}

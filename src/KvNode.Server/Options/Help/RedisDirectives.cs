@@ -1,0 +1,42 @@
+namespace KvNode.Server.Options;
+
+/// <summary>The help for the directives of Redis that have an effect, and are neither flags nor settings of the cluster.</summary>
+internal static class RedisDirectives
+{
+    public static HelpGroup Describe() => new("Redis directives", Entries)
+    {
+        Note = "FILE is a `redis.conf`, and each directive is a flag too. After the word `redis-server` the default port is 6379. "
+            + "docs/reference/configuration.md has the rarer ones. The node logs those that it ignores.",
+    };
+
+    private static HelpEntry[] Entries =>
+    [
+        new("--bind", "HOST ...", "Hosts to listen on."),
+        new("--port", "PORT", "Port to listen on; 0 is none."),
+        new("--include", "FILE", "Reads another file of directives."),
+        new("--user", "NAME RULE ...", "One of the cluster's first users."),
+        new("--replicaof", "HOST PORT", "An empty single node replicates from this Redis."),
+        new("--appendonly", "yes|no", "Whether a new node loads Redis's append-only files instead of its RDB file."),
+        new("--dbfilename", "NAME", "The RDB file that a new node loads."),
+        new("--maxmemory-clients", "SIZE", "Total size of all client buffers, or a percentage of `--maxmemory`."),
+        new("--unixsocketperm", "MODE", "Permissions of the Unix socket, in octal."),
+        new("--tls-port", "PORT", "Port for TLS. After the word `redis-server`, `--port` adds a plain port."),
+        new("--tls-auth-clients", "yes|no|optional", "Whether clients of `--tls-port` need certificates."),
+        new("--tls-cluster", "yes|no", "With `yes`, the node refuses to start without `--tls-port`."),
+        new("--tls-cert-file", "FILE", "The certificate for `--tls-port`."),
+        new("--tls-key-file", "FILE", "The private key for `--tls-port`."),
+        new("--tls-ca-cert-file", "FILE", "The CAs for `--tls-port`."),
+        Alias("--dir", "DIR", "--data"),
+        Alias("--aclfile", "FILE", "--acl-file"),
+        Alias("--unixsocket", "PATH", "--unix-socket"),
+        Alias("--maxclients", "N", "--max-clients"),
+        Alias("--io-threads", "N", "--threads"),
+        Alias("--proto-max-bulk-len", "SIZE", "--max-value"),
+        Alias("--client-query-buffer-limit", "SIZE", "--query-buffer"),
+        Alias("--cluster-enabled", "yes|no", "--cluster-mode"),
+        Alias("--slave-priority", "N", "--replica-priority"),
+        Alias("--loglevel", "debug|verbose|notice|warning|nothing", "--log-level"),
+    ];
+
+    private static HelpEntry Alias(string name, string value, string flag) => new(name, value, $"Redis's name of `{flag}`.");
+}

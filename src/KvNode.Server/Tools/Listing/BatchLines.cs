@@ -1,0 +1,129 @@
+using System.Text;
+using KvNode.Archive;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Server.Options;
+using KvNode.Storage;
+
+namespace KvNode.Server.Tools;
+
+/// <summary>Writes a line for each command of a batch that a query asks for: index, time, user, database and command, with tabs between them.</summary>
+internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter lines)
+{
+    private const string UnknownUser = "(unknown)";
+    private const string NodeUser = "(node)";
+
+    private readonly KeyMatcher? _key = query.Key is { } key ? new KeyMatcher(Encoding.UTF8.GetBytes(key)) : null;
+    private ArgRange[] _ranges = new ArgRange[16];
+
+    public long Count { get; private set; }
+
+    /// <summary>The listed commands that are neither reads in a transaction nor steps of the nodes.</summary>
+    public long ClientWrites { get; private set; }
+
+    /// <summary>The listed commands whose batch repeats postponed writes.</summary>
+    public long InRepeatingBatches { get; private set; }
+
+    /// <exception cref="InvalidDataException">The payload is malformed.</exception>
+    public void Write(ulong index, long timeMs, ReadOnlySpan<byte> payload)
+    {
+        var header = EntryHeader.Read(payload);
+        var rest = EntryHeader.CommandsOf(payload);
+        var users = header.HasUsers ? BatchUsers.Read(payload, header) : null;
+        var verdicts = ReserveVerdicts.Read(payload, header);
+        var (database, command, leftOfTransaction) = ("0", -1, 0u);
+        while (!rest.IsEmpty)
+        {
+            if (!CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed) || !table.TryFindRow(args, out var row))
+            {
+                throw new InvalidDataException($"entry {index} holds a command that this program does not know");
+            }
+
+            rest = rest[consumed..];
+            if (row.Name == "SELECT")
+            {
+                database = Encoding.Latin1.GetString(args[1]);
+                continue;
+            }
+
+            (command, leftOfTransaction) = leftOfTransaction > 0 ? (command, leftOfTransaction - 1) : (command + 1, 0);
+            if (row is TransactionCommand)
+            {
+                leftOfTransaction = TransactionHeader.ReadCount(args);
+                continue;
+            }
+
+            var user = users?.ElementAtOrDefault(command).Name ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
+            row = RunAsCommands.SentBy(row, ref args);
+            if (verdicts.ElementAtOrDefault(command) != ReserveVerdicts.Refused && IsWanted(row, args))
+            {
+                Count++;
+                InRepeatingBatches += header.RepeatsWrites ? 1 : 0;
+                ClientWrites += row.IsOfNodes || row.Flags.HasFlag(CommandFlags.ReadOnly) ? 0 : 1;
+                lines.Raw(Encoding.ASCII.GetBytes($"{index}\t{Moment.Text(timeMs)}\t"));
+                Monitors.Quote(lines, Encoding.Latin1.GetBytes(user.Length == 0 ? NodeUser : user));
+                lines.Raw(Encoding.ASCII.GetBytes($"\t{database}\t{row.Name.Replace('|', ' ')}"));
+                WriteArguments(row, args);
+                lines.Raw("\n"u8);
+            }
+        }
+    }
+
+    /// <summary>These reach keys that they do not name, so each can be the answer to the question who changed a key.</summary>
+    private static bool ChangesAnyKey(CommandSpec row) => row.Name is "FLUSHALL" or "FLUSHDB" or "SWAPDB" or "PDEL";
+
+    private bool IsWanted(CommandSpec row, CommandArgs args)
+    {
+        if (query.Commands.Length > 0 && !query.Commands.Contains(row.Name.Split('|')[0], StringComparer.OrdinalIgnoreCase))
+        {
+            return false;
+        }
+
+        if (_key is null || ChangesAnyKey(row))
+        {
+            return true;
+        }
+
+        foreach (var at in new KeyPositions(row, args))
+        {
+            if (_key.Matches(args[at]))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private void WriteArguments(CommandSpec row, CommandArgs args)
+    {
+        var isShown = new bool[args.Count];
+        foreach (var at in new KeyPositions(row, args))
+        {
+            isShown[at] = true;
+        }
+
+        // Commands of nodes and of administrators can hold a password anywhere, such as in an address.
+        var showsAll = ChangesAnyKey(row) || (query.ShowsValues && !row.IsOfNodes && !row.Flags.HasFlag(CommandFlags.Admin));
+        var hidden = 0;
+        for (var i = row.Name.Contains('|', StringComparison.Ordinal) ? 2 : 1; i < args.Count; i++)
+        {
+            if (isShown[i] || (showsAll && row.IsSecret?.Invoke(args, i) != true))
+            {
+                lines.Raw(" \""u8);
+                Monitors.Quote(lines, args[i], bytesMax: int.MaxValue);
+                lines.Raw("\""u8);
+            }
+            else
+            {
+                hidden++;
+            }
+        }
+
+        lines.Raw(hidden > 0 ? Encoding.ASCII.GetBytes($" (+{hidden})") : []);
+    }
+}

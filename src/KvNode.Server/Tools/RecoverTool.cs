@@ -1,0 +1,111 @@
+using KvNode.Archive;
+using KvNode.Archive.Format;
+using KvNode.Commands;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Native;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
+using KvNode.Server.Options;
+using KvNode.Server.Upgrade;
+using KvNode.Storage;
+
+namespace KvNode.Server.Tools;
+
+/// <summary>
+/// <c>kvnode recover --force-new-cluster</c>: makes a stopped node a cluster of its own with all the data it has. For when
+/// a majority of the voters is gone for good, or a single node has lost its log or its identity.
+/// </summary>
+internal static class RecoverTool
+{
+    private const long ConvertedSegmentBytes = 64 << 20;
+
+    /// <param name="address">The node's address from then on, as HOST:PORT.</param>
+    /// <returns>The process's exit code.</returns>
+    /// <exception cref="DirectoryNotFoundException">There is nothing of a node there.</exception>
+    /// <exception cref="DirectoryLockedException">A node, or a tool, is running on it.</exception>
+    public static int Run(string dataDirectory, string logDirectory, string address, TextWriter output)
+    {
+        CheckTool.RequireDirectory(dataDirectory);
+        CheckTool.RequireDirectory(logDirectory);
+        RestoreTarget.RefuseUnfinished(dataDirectory);
+        var mark = new LossMark(dataDirectory);
+        mark.RefuseRecovery();
+        LogPlace.RefuseOther(dataDirectory, logDirectory);
+        if (!File.Exists(Store.DataFileIn(dataDirectory)))
+        {
+            OwnLog.CheckPresent(logDirectory);
+        }
+
+        // Root often starts this tool, and another user the node.
+        FileOwner.Become(dataDirectory);
+        using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
+        ConvertEarlierFiles(dataDirectory, logDirectory, output);
+        using var store = Store.Open(dataDirectory, new StoreOptions
+        {
+            Layouts = DataTypes.Layouts,
+            // Nothing is applied, so nothing is made durable.
+            EnsureLogDurable = static _ => { },
+            Fatal = static e => throw e,
+        });
+        using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
+        var jump = new RevisionJump(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), store.ClockMs, store.ClockOffset);
+        var found = Recover(dataDirectory, logDirectory, machine, address, jump);
+        Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
+        TransferFeatures.NoteOriginal(dataDirectory, found.OldClusterId, isInPlace: true);
+        mark.Remove();
+        output.WriteLine($"node {found.NodeId:x16} {(found.OldClusterId == 0 ? "has lost the id of its cluster" : $"was in cluster {found.OldClusterId:x16}")}");
+        output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");
+        if (found.WasLogLost)
+        {
+            var wallMs = store.ClockOffset.ToWall(store.ClockMs);
+            output.WriteLine($"its log is lost; its store has {store.CountKeys()} keys, and all writes up to entry {found.Last}, {Moment.OfState(wallMs)}");
+            jump.Report(output);
+            output.WriteLine($"WARNING: all writes after entry {found.Last} are missing, also acknowledged ones. A single node had none if its last stop");
+            output.WriteLine("logged 'Stopped cleanly' and left no entries in the log. After a crash an archive of --backup-to may have them.");
+            output.WriteLine("If the cluster had other nodes, give them new directories, and let them join this node.");
+            return ExitCodes.Ok;
+        }
+
+        output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
+        jump.Report(output);
+        output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
+        output.WriteLine("left open may have become true. If this node replaces the old cluster, do not start its other nodes on their directories again.");
+        output.WriteLine("Further nodes join this one with new directories. If it is a copy, the old cluster can run on beside it.");
+        return ExitCodes.Ok;
+    }
+
+    private static RecoveredCluster Recover(string dataDirectory, string logDirectory, KvStateMachine machine, string address, RevisionJump jump)
+    {
+        try
+        {
+            return ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, ClusterLevel.HoldMin, jump.FirstWrite(isRestored: false));
+        }
+        catch (LogCorruptException e) when (machine.Durable.Index > 0)
+        {
+            throw new LogCorruptException(
+                $"{e.Message.TrimEnd('.')}. To go on with the store alone, which ends with entry {machine.Durable}, "
+                + $"move '{Path.Combine(logDirectory, "wal")}' away and recover again");
+        }
+    }
+
+    private static void ConvertEarlierFiles(string dataDirectory, string logDirectory, TextWriter output)
+    {
+        using var dataLock = DirectoryLock.Acquire(dataDirectory);
+        var conversion = new Conversion(dataDirectory, logDirectory);
+        if (conversion.IsNeeded)
+        {
+            OwnLog.CheckPresent(logDirectory);
+            _ = conversion.Run(ConvertedSegmentBytes);
+            output.WriteLine("the files of release 0.1.0 were converted");
+        }
+        else
+        {
+            _ = conversion.TryFinish();
+        }
+    }
+}
