@@ -7,13 +7,13 @@ next=/usr/lib/kvnode/docker-entrypoint.sh
 
 say() { echo "kvnode: $1" >&2; }
 
-# is_of_server name: Redis or a node has such an entry in its directory.
+# is_of_server name: Redis or a node has such an entry in its directory. A test holds the node's names to DataFiles.
 is_of_server() {
     case ${1%.draft} in
-        *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position | compact) ;;
+        *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position) ;;
         dump.kvnode* | config-applied | redis-loaded | redis-owner | unused-revision | log-dir | archive-target | move.reserve | store.reserve) ;;
         replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
-        held | empty-revision | files-lost.member | port) ;;
+        held | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
         *) return 1 ;;
     esac
 }

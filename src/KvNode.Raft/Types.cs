@@ -260,8 +260,8 @@ public sealed class LevelTooLowException(int needed, int own) : Exception(
     }
 }
 
-/// <summary>The node is to join a cluster, and has begun one of its own in which nothing was ever written. The host may call
-/// <see cref="Engine.ClusterRecovery.Forget"/> and start again.</summary>
+/// <summary>The node is to join a cluster, and has begun one of its own in which nothing was ever written. The host may delete
+/// its state and start again.</summary>
 public sealed class UnusedClusterException(ulong cluster)
     : Exception($"this node has begun the cluster {cluster:x16}, which holds nothing: to join another one, start it on a new directory")
 {

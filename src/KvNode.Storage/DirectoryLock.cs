@@ -30,7 +30,7 @@ public sealed class DirectoryLockedException(string directory, int? processId) :
 /// </remarks>
 public sealed class DirectoryLock : IDisposable
 {
-    public const string FileName = "LOCK";
+    public const string FileName = DataFiles.Lock;
 
     private readonly string _directory;
     private SafeFileHandle _file;

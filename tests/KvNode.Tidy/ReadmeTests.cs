@@ -67,6 +67,21 @@ public sealed partial class ReadmeTests
     }
 
     [Fact]
+    public void TableOfTheDataDirectoryIsTheCodes()
+    {
+        var table = new StringBuilder("| name | content | owner | forget | recover | restore | repair |\n| --- | --- | --- | --- | --- | --- | --- |\n");
+        foreach (var file in DataFiles.All)
+        {
+            var content = file.IsBesideLog ? $"{file.Content}; in `--log-dir`" : file.Content;
+            AppendRow(table, $"`{file.Name}`", content, $"`{file.Owner}`", CellOf(file.Forget), CellOf(file.Recover), CellOf(file.Restore), CellOf(file.Repair));
+        }
+
+        ExpectTable("docs/reference/data-directory.md", "files", table);
+
+        static string CellOf(FileEffect effect) => effect == FileEffect.Keeps ? "" : effect.ToString().ToLowerInvariant();
+    }
+
+    [Fact]
     public void EveryLinkInADocumentLeadsSomewhere()
     {
         var dead = new List<string>();

@@ -33,6 +33,16 @@ internal static class Envelope
         writer.Commit();
     }
 
+    /// <summary>The bytes of a small object that goes into no archive.</summary>
+    public static byte[] Pack(string name, ReadOnlySpan<byte> content)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        using var writer = new EnvelopeWriter(new MemoryTarget(bytes), name, content.Length);
+        writer.Append(content);
+        writer.Commit();
+        return bytes.WrittenSpan.ToArray();
+    }
+
     /// <returns>The content, verified.</returns>
     /// <exception cref="InvalidDataException">The object is damaged, renamed, or of a newer format.</exception>
     /// <exception cref="IOException">It cannot be read.</exception>
@@ -145,6 +155,19 @@ internal static class Envelope
         source.ReadExactly(number);
         return BinaryPrimitives.ReadUInt32LittleEndian(number);
     }
+
+    private sealed class MemoryTarget(ArrayBufferWriter<byte> buffer) : IObjectWriter
+    {
+        public void Write(ReadOnlySpan<byte> bytes) => buffer.Write(bytes);
+
+        public void Commit()
+        {
+        }
+
+        public void Dispose()
+        {
+        }
+    }
 }
 
 /// <summary>Writes an <see cref="Envelope"/> piece by piece.</summary>
@@ -159,9 +182,14 @@ internal sealed class EnvelopeWriter : IDisposable
     private int _bytesLeft;
 
     public EnvelopeWriter(IObjectStore store, string name, int contentBytes, double urgency = 0)
+        : this(store.Create(name, urgency), name, contentBytes)
+    {
+    }
+
+    public EnvelopeWriter(IObjectWriter target, string name, int contentBytes)
     {
         Invariant.Check(contentBytes <= ArchiveLimits.ContentBytesMax);
-        _target = store.Create(name, urgency);
+        _target = target;
         _block = ArrayPool<byte>.Shared.Rent(Envelope.BlockBytes);
         _packed = ArrayPool<byte>.Shared.Rent(sizeof(uint) + Envelope.BlockBytes);
         var nameBytes = Encoding.UTF8.GetBytes(name);

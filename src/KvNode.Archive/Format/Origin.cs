@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Archive.Stores;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Archive.Format;
 
@@ -7,7 +8,7 @@ namespace KvNode.Archive.Format;
 /// <remarks>PERSISTED, little-endian, in an <see cref="Envelope"/>: <code>u64 cluster   u64 parent</code></remarks>
 internal static class Origin
 {
-    public const string FileName = "origin";
+    public const string FileName = DataFiles.Origin;
 
     private const int Bytes = 16;
 
@@ -16,8 +17,7 @@ internal static class Origin
         Span<byte> bytes = stackalloc byte[Bytes];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, cluster);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[8..], parent);
-        using var directory = new DirectoryStore(dataDirectory, keepsReserve: false);
-        Envelope.Write(directory, FileName, bytes);
+        DurableFile.Replace(dataDirectory, FileName, Envelope.Pack(FileName, bytes));
     }
 
     /// <returns>0 when the file is missing, damaged or of another cluster. A restore then asks which history is meant.</returns>

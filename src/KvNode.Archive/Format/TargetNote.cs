@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using KvNode.Archive.Stores;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Archive.Format;
 
@@ -10,7 +11,7 @@ namespace KvNode.Archive.Format;
 /// <remarks>PERSISTED, little-endian, in an <see cref="Envelope"/>: <code>u64 cluster   i32 branch   i64 begun   location, 00, mount in UTF-8</code></remarks>
 internal sealed record TargetNote(HistoryId History, long BegunMs, string Location, string Mount)
 {
-    public const string FileName = "archive-target";
+    public const string FileName = DataFiles.ArchiveTarget;
 
     private const int FixedBytes = 20;
 
@@ -40,7 +41,6 @@ internal sealed record TargetNote(HistoryId History, long BegunMs, string Locati
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, History.Cluster);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), History.Branch);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(12), BegunMs);
-        using var directory = new DirectoryStore(dataDirectory, keepsReserve: false);
-        Envelope.Write(directory, FileName, bytes);
+        DurableFile.Replace(dataDirectory, FileName, Envelope.Pack(FileName, bytes));
     }
 }

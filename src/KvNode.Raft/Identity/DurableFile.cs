@@ -1,3 +1,4 @@
+using KvNode.Native;
 using KvNode.Raft.Wal;
 
 namespace KvNode.Raft.Identity;
@@ -10,7 +11,12 @@ namespace KvNode.Raft.Identity;
 /// <remarks>One thread at a time for each file.</remarks>
 public static class DurableFile
 {
-    internal const string DraftSuffix = ".draft";
+    /// <summary>Makes an empty file, which needs no draft, and no block of a full disk. It is durable when this returns.</summary>
+    public static void Mark(string directory, string name)
+    {
+        PrivateFiles.Create(Path.Combine(directory, name)).Dispose();
+        Libc.SyncDirectory(directory);
+    }
 
     /// <summary>The new content is durable when this returns.</summary>
     /// <exception cref="IOException">The file has the old content or the new one.</exception>
@@ -20,7 +26,7 @@ public static class DurableFile
     /// <param name="mustExist">A file that somebody has deleted is not made again: this throws a <see cref="FileNotFoundException"/>.</param>
     internal static void Replace(IDisk disk, string name, ReadOnlySpan<byte> content, bool mustExist = false)
     {
-        var draftName = name + DraftSuffix;
+        var draftName = name + DataFiles.DraftSuffix;
         using (var draft = OpenDraft(disk, draftName, content.Length))
         {
             draft.Write(0, content);

@@ -16,9 +16,9 @@ namespace KvNode.Raft.Identity;
 internal sealed class NodeIdentity
 {
     /// <summary>The file's name.</summary>
-    public const string FileName = "identity";
+    public const string FileName = DataFiles.Identity;
 
-    private const string DraftName = FileName + DurableFile.DraftSuffix;
+    private const string DraftName = FileName + DataFiles.DraftSuffix;
 
     private readonly IDisk _disk;
     private volatile IdentityRecord _record;

@@ -8,7 +8,7 @@ namespace KvNode.Server.Hosting;
 /// <remarks>PERSISTED: the text file <c>log-dir</c> in the data directory has the full path of a separate log directory, as of the last start.</remarks>
 internal static class LogPlace
 {
-    private const string FileName = "log-dir";
+    private const string FileName = DataFiles.LogPlace;
 
     /// <summary>A failure, such as a full disk, must not keep the node from starting.</summary>
     public static void Note(string dataDirectory, string logDirectory)

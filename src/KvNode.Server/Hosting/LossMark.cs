@@ -1,6 +1,6 @@
 using System.Text;
-using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Server.Hosting;
 
@@ -13,23 +13,19 @@ namespace KvNode.Server.Hosting;
 /// </remarks>
 internal sealed class LossMark(string dataDirectory)
 {
-    public string OfSingle => Path.Combine(dataDirectory, "files-lost");
+    public string OfSingle => Path.Combine(dataDirectory, DataFiles.FilesLost);
 
-    public string OfMember => OfSingle + ".member";
+    public string OfMember => Path.Combine(dataDirectory, DataFiles.FilesLostOfMember);
 
     /// <summary>The folder of a single node's last backup.</summary>
-    public string RescueFolder => Path.Combine(dataDirectory, "rescue");
+    public string RescueFolder => Path.Combine(dataDirectory, DataFiles.Rescue);
 
     /// <exception cref="IOException">The mark may be missing or empty.</exception>
     public void Write(string mark, string message)
     {
-        using (var file = PrivateFiles.OpenHandle(mark, FileMode.Create, FileAccess.Write))
-        {
-            RandomAccess.Write(file, Encoding.UTF8.GetBytes(message + "\n"), 0);
-            Libc.SyncAll(file, mark);
-        }
-
-        Libc.SyncDirectory(dataDirectory);
+        // First without the message, for which the disk may have no room.
+        DurableFile.Mark(dataDirectory, Path.GetFileName(mark));
+        DurableFile.Replace(dataDirectory, Path.GetFileName(mark), Encoding.UTF8.GetBytes(message + "\n"));
     }
 
     /// <exception cref="FilesLostException">No node may start in the directory.</exception>
@@ -61,14 +57,6 @@ internal sealed class LossMark(string dataDirectory)
         {
             throw Refusal(OfSingle);
         }
-    }
-
-    /// <summary>A restore or a recovery has made the directory whole.</summary>
-    public void Remove()
-    {
-        File.Delete(OfSingle);
-        File.Delete(OfMember);
-        Libc.SyncDirectory(dataDirectory);
     }
 
     /// <summary>A full disk may have left the mark empty.</summary>

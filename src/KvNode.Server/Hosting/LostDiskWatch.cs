@@ -1,5 +1,6 @@
 using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
 using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
@@ -20,7 +21,7 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
     // A later call must not stop a cluster that is in use.
     private static readonly TimeSpan WatchTime = TimeSpan.FromMinutes(1);
 
-    private readonly string _unconfirmedFile = Path.Combine(options.DataDirectory, "unconfirmed");
+    private readonly string _unconfirmedFile = Path.Combine(options.DataDirectory, DataFiles.Unconfirmed);
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _stop = new();
     private Task _watching = Task.CompletedTask;
@@ -97,14 +98,13 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
 
         if (isUnconfirmed)
         {
-            PrivateFiles.Create(_unconfirmedFile).Dispose();
+            DurableFile.Mark(options.DataDirectory, DataFiles.Unconfirmed);
         }
         else
         {
             File.Delete(_unconfirmedFile);
+            Libc.SyncDirectory(options.DataDirectory);
         }
-
-        Libc.SyncDirectory(options.DataDirectory);
     }
 
     private async Task<bool> ConfirmAsync(Task listening)

@@ -13,7 +13,7 @@ namespace KvNode.Server.Hosting;
 /// <remarks>PERSISTED: the file <c>rejoin</c> in the data directory has the line <c>cluster-to-leave node-id address</c>. The ids are hexadecimal; 0 is a new node id.</remarks>
 internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action stop) : IRejoin
 {
-    private const string FileName = "rejoin";
+    private const string FileName = DataFiles.Rejoin;
 
     private readonly Lock _lock = new();
     private bool _isOrdered;

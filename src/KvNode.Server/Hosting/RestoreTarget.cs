@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
 using KvNode.Server.Options;
 using KvNode.Storage;
 
@@ -12,7 +13,7 @@ namespace KvNode.Server.Hosting;
 /// <param name="markPrefix">The load of Redis's files has a mark of its own.</param>
 internal sealed class RestoreTarget(string dataDirectory, string logDirectory, string markPrefix = RestoreTarget.MarkPrefix) : IDisposable
 {
-    private const string MarkPrefix = "restoring-";
+    private const string MarkPrefix = DataFiles.RestoringPrefix;
 
     private DirectoryLock? _logLock;
 
@@ -63,8 +64,7 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory, s
         _logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
         RequireUnused();
         NodeId = MarkedNode(dataDirectory, markPrefix) is not 0 and var earlier ? earlier : ClusterRestore.NewNodeId();
-        PrivateFiles.Create(Mark).Dispose();
-        Libc.SyncDirectory(dataDirectory);
+        DurableFile.Mark(dataDirectory, Path.GetFileName(Mark));
         DeleteFiles();
     }
 
@@ -77,9 +77,9 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory, s
             Libc.SyncDirectory(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory))) ?? directory);
         }
 
-        new LossMark(dataDirectory).Remove();
-        File.Delete(Mark);
+        // The names of the new files must be durable before the mark goes.
         Libc.SyncDirectory(dataDirectory);
+        DataFiles.Delete(dataDirectory, static file => file.Restore == FileEffect.Deletes);
     }
 
     /// <summary>Deletes an unfinished state, whose store is closed.</summary>

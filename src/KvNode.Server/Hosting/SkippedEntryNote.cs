@@ -15,7 +15,7 @@ internal static class SkippedEntryNote
         }
 
         var entry = options.SkippedEntry.ToString();
-        var note = Path.Combine(options.DataDirectory, "skipped-" + entry);
+        var note = Path.Combine(options.DataDirectory, DataFiles.SkippedPrefix + entry);
         if (options.SkippedEntry.Index > storedIndex)
         {
             PrivateFiles.Create(note).Dispose();

@@ -1,5 +1,3 @@
-using KvNode.Raft.Engine;
-using KvNode.Server.Health;
 using KvNode.Server.Options;
 using KvNode.Storage;
 
@@ -14,9 +12,17 @@ internal static class StateFiles
         var (data, log) = (options.DataDirectory, options.LogDirectory);
         using var dataLock = DirectoryLock.Acquire(data);
         using var logLock = NodeOptions.IsSameDirectory(log, data) ? null : DirectoryLock.Acquire(log);
-        new RepairFiles(data).Delete();
-        OmissionFile.Delete(data);
-        Store.Delete(data);
-        ClusterRecovery.Forget(data, log);
+        foreach (var file in DataFiles.All.Where(static file => file.Forget == FileEffect.Deletes))
+        {
+            if (file.Name == DataFiles.Store + "/")
+            {
+                // Only the store knows the order in which its files can go.
+                Store.Delete(data);
+            }
+            else
+            {
+                file.Delete(file.IsBesideLog ? log : data);
+            }
+        }
     }
 }

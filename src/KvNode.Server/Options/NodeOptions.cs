@@ -38,7 +38,7 @@ internal sealed record NodeOptions
     public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
 
     /// <summary>The name of the newest backup in the data directory.</summary>
-    public const string DumpFileName = "dump.kvnode";
+    public const string DumpFileName = DataFiles.Dump;
 
     /// <summary>The node runs in another program. It changes nothing of the process, and a fatal error stops only the node.</summary>
     public bool IsGuest { get; init; }

@@ -9,6 +9,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Server.Execution;
+using KvNode.Server.Health;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Server.Upgrade;
@@ -33,8 +34,8 @@ internal static class RecoverTool
         CheckTool.RequireDirectory(dataDirectory);
         CheckTool.RequireDirectory(logDirectory);
         RestoreTarget.RefuseUnfinished(dataDirectory);
-        var mark = new LossMark(dataDirectory);
-        mark.RefuseRecovery();
+        RefuseMarked(dataDirectory);
+        new LossMark(dataDirectory).RefuseRecovery();
         LogPlace.RefuseOther(dataDirectory, logDirectory);
         if (!File.Exists(Store.DataFileIn(dataDirectory)))
         {
@@ -45,6 +46,58 @@ internal static class RecoverTool
         FileOwner.Become(dataDirectory);
         using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
         ConvertEarlierFiles(dataDirectory, logDirectory, output);
+
+        // As a start does: a store that has arrived whole takes the old one's place, and a part of one is deleted.
+        var repair = new RepairFiles(dataDirectory);
+        var pending = repair.ReadMark() is { Stage: RepairStage.Due } mark ? mark : null;
+        if (repair.FinishRepair())
+        {
+            output.WriteLine("the store that a repair had received has replaced the old one");
+        }
+
+        try
+        {
+            BeginCluster(dataDirectory, logDirectory, address, output);
+        }
+        catch (Exception e) when (pending is not null && (StoreDamage.Explains(e) || e is LogCorruptException))
+        {
+            throw new InvalidDataException(
+                $"this member awaits a repair, and cannot go on with its old store: {StoreDamage.FindingOf(e).TrimEnd('.')}. "
+                + "Recover another member, restore a backup, or save the sound keys with kvnode salvage",
+                e);
+        }
+
+        if (pending is not null)
+        {
+            WarnOfOldStore(pending, output);
+        }
+
+        return ExitCodes.Ok;
+    }
+
+    private static void RefuseMarked(string dataDirectory)
+    {
+        foreach (var file in DataFiles.All.Where(static file => file.Recover == FileEffect.Refuses))
+        {
+            if (file.Find(dataDirectory) is [var path, ..])
+            {
+                throw new InvalidDataException($"'{path}' is a {file.Content}. There is nothing to recover: repeat the command that was interrupted");
+            }
+        }
+    }
+
+    private static void WarnOfOldStore(RepairMark dropped, TextWriter output)
+    {
+        var (state, advice) = dropped.Cause == RepairCause.Damage
+            ? ("is damaged", "kvnode check shows the damage, and kvnode salvage saves the sound keys.")
+            : ("differed from the majority", "It may have wrong values, which no check can find any more.");
+        output.WriteLine($"WARNING: this member awaited a repair, which is dropped. It goes on with its old store, which {state}.");
+        output.WriteLine($"The finding was: {dropped.Finding}");
+        output.WriteLine($"{advice} If another member is left, recover that one instead.");
+    }
+
+    private static void BeginCluster(string dataDirectory, string logDirectory, string address, TextWriter output)
+    {
         using var store = Store.Open(dataDirectory, new StoreOptions
         {
             Layouts = DataTypes.Layouts,
@@ -57,7 +110,7 @@ internal static class RecoverTool
         var found = Recover(dataDirectory, logDirectory, machine, address, jump);
         Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
         TransferFeatures.NoteOriginal(dataDirectory, found.OldClusterId, isInPlace: true);
-        mark.Remove();
+        DataFiles.Delete(dataDirectory, static file => file.Recover == FileEffect.Deletes);
         output.WriteLine($"node {found.NodeId:x16} {(found.OldClusterId == 0 ? "has lost the id of its cluster" : $"was in cluster {found.OldClusterId:x16}")}");
         output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");
         if (found.WasLogLost)
@@ -68,7 +121,7 @@ internal static class RecoverTool
             output.WriteLine($"WARNING: all writes after entry {found.Last} are missing, also acknowledged ones. A single node had none if its last stop");
             output.WriteLine("logged 'Stopped cleanly' and left no entries in the log. After a crash an archive of --backup-to may have them.");
             output.WriteLine("If the cluster had other nodes, give them new directories, and let them join this node.");
-            return ExitCodes.Ok;
+            return;
         }
 
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
@@ -76,7 +129,6 @@ internal static class RecoverTool
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
         output.WriteLine("left open may have become true. If this node replaces the old cluster, do not start its other nodes on their directories again.");
         output.WriteLine("Further nodes join this one with new directories. If it is a copy, the old cluster can run on beside it.");
-        return ExitCodes.Ok;
     }
 
     private static RecoveredCluster Recover(string dataDirectory, string logDirectory, KvStateMachine machine, string address, RevisionJump jump)
@@ -89,7 +141,7 @@ internal static class RecoverTool
         {
             throw new LogCorruptException(
                 $"{e.Message.TrimEnd('.')}. To go on with the store alone, which ends with entry {machine.Durable}, "
-                + $"move '{Path.Combine(logDirectory, "wal")}' away and recover again");
+                + $"move '{Path.Combine(logDirectory, DataFiles.Log)}' away and recover again");
         }
     }
 

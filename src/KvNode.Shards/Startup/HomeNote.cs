@@ -17,7 +17,7 @@ namespace KvNode.Shards.Startup;
 /// </code></remarks>
 internal sealed record HomeNote(ulong Cluster, string Place, string[] Members)
 {
-    public const string FileName = "home";
+    public const string FileName = DataFiles.Home;
 
     public string? Evidence { get; init; }
 

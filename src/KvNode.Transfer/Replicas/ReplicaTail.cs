@@ -14,8 +14,8 @@ namespace KvNode.Transfer.Replicas;
 /// </code></remarks>
 internal static class ReplicaTail
 {
-    private const string TailName = "replicas.tail";
-    private const string ExpiredName = "replicas.expired";
+    private const string TailName = DataFiles.ReplicasTail;
+    private const string ExpiredName = DataFiles.ReplicasExpired;
     private const int HeaderBytes = sizeof(uint) + sizeof(long);
     private const int KeyHeaderBytes = sizeof(byte) + sizeof(int);
 

@@ -317,6 +317,7 @@ internal sealed class Cluster : IDisposable
             Assert.Equal(ExitCodes.Success, node.Terminate());
             var check = Tool.Run(Repository.NodeBinary, ["check", node.Data]);
             Assert.True(check.ExitCode == ExitCodes.Success, check.Text + check.Errors);
+            Assert.Empty(Inventory.FindUnlisted(node.Data));
         }
     }
 

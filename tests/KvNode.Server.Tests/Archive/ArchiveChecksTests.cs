@@ -344,7 +344,7 @@ public sealed class ArchiveChecksTests : IDisposable
             node,
             uploader,
             new BackupKeeper(store, node, options, () => uploader.Run, () => auditor.Finding, _losses, log),
-            new ArchiveChecks(store, auditor, new TargetWatch(store, node, _directory.Sub($"{node.Cluster}"), _losses, log)));
+            new ArchiveChecks(store, auditor, new TargetWatch(store, node, Directory.CreateDirectory(_directory.Sub($"{node.Cluster}")).FullName, _losses, log)));
     }
 
     private sealed record Jobs(ModelSource Source, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks)

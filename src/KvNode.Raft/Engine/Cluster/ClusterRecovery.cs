@@ -1,4 +1,3 @@
-using KvNode.Native;
 using KvNode.Raft.Core;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Wal;
@@ -27,22 +26,6 @@ public static class ClusterRecovery
 
     /// <summary>Small enough not to matter: the log is opened to append one frame.</summary>
     internal const long SegmentBytes = 1 << 20;
-
-    /// <summary>Deletes the log and the identity of a stopped node, after its state: it is nobody then, and may join a cluster.</summary>
-    /// <remarks>If the machine stops between the two, the next start says that the log is missing.</remarks>
-    /// <exception cref="IOException">Something could not be deleted.</exception>
-    public static void Forget(string dataDirectory, string logDirectory)
-    {
-        if (Directory.Exists(WalFormat.Folder(logDirectory)))
-        {
-            Directory.Delete(WalFormat.Folder(logDirectory), recursive: true);
-        }
-
-        Libc.SyncDirectory(logDirectory);
-        var data = FileDisk.OpenExisting(dataDirectory);
-        SeatFiles.Delete(data);
-        NodeIdentity.Delete(data);
-    }
 
     /// <param name="machine">The node's state machine as it is on disk; nothing is applied to it.</param>
     /// <param name="address">The node's address from then on.</param>

@@ -12,26 +12,13 @@ namespace KvNode.Raft.Engine;
 /// content as a block. A file with other ids is from before a recovery or a rejoin, and counts as missing. One thread at a time for each file.</remarks>
 internal sealed class SeatFiles(IDisk disk, NodeIdentity identity)
 {
-    private const string SeatsName = "seats";
-    private const string DraftName = SeatsName + DurableFile.DraftSuffix;
-    private const string HeldName = "held";
+    private const string SeatsName = DataFiles.Seats;
+    private const string HeldName = DataFiles.Held;
     private const byte Version = 1;
     private const int HeaderBytes = 8;
     private const int BytesMax = 1 << 20;
 
     public string Location => disk.Location;
-
-    /// <summary>Deletes both files, for a node that leaves its cluster.</summary>
-    public static void Delete(IDisk disk)
-    {
-        foreach (var name in disk.List())
-        {
-            if (name is SeatsName or DraftName or HeldName)
-            {
-                disk.Delete(name);
-            }
-        }
-    }
 
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
     public SeatState ReadSeats()

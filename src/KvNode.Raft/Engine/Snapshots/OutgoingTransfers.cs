@@ -24,7 +24,7 @@ internal sealed class OutgoingTransfers(
     TimeProvider time,
     CancellationToken stopping)
 {
-    private const string OutgoingPrefix = "outgoing-";
+    private const string OutgoingPrefix = DataFiles.OutgoingPrefix;
 
     /// <summary>Wait after a transfer that came to nothing, doubled each time: it costs a copy of the state.</summary>
     private const int BackOffMilliseconds = 100;

@@ -29,7 +29,7 @@ internal static class WalFormat
     public const int EndMarkBytes = sizeof(uint);
 
     /// <summary>The folder of the segments in a node's log directory.</summary>
-    public static string Folder(string logDirectory) => Path.Combine(logDirectory, "wal");
+    public static string Folder(string logDirectory) => Path.Combine(logDirectory, DataFiles.Log);
 
     public const string SegmentSuffix = ".wal";
 

@@ -17,7 +17,7 @@ namespace KvNode.Server.Health;
 /// </remarks>
 internal sealed class OmissionFile : IOmissions
 {
-    private const string FileName = "refused";
+    private const string FileName = DataFiles.Refused;
     private const int RecordBytes = 32;
     private const int CheckedBytes = RecordBytes - sizeof(uint);
 
@@ -53,9 +53,6 @@ internal sealed class OmissionFile : IOmissions
     }
 
     private string FilePath => Path.Combine(_directory, FileName);
-
-    /// <summary>For a node that deletes its state. Its next log has other entries at these indexes.</summary>
-    public static void Delete(string directory) => File.Delete(Path.Combine(directory, FileName));
 
     public bool Has((EntryId Entry, int Part) part) => Find(part) is not null;
 

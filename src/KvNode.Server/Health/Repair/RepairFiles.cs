@@ -18,7 +18,7 @@ namespace KvNode.Server.Health;
 /// </remarks>
 internal sealed class RepairFiles(string dataDirectory)
 {
-    private const string MarkName = "repair";
+    private const string MarkName = DataFiles.Repair;
 
     // The node and its runner each have an instance. A fatal error may order a repair while the node's own order is being written.
     private static readonly PerNode<Lock> Marking = new();
@@ -97,13 +97,8 @@ internal sealed class RepairFiles(string dataDirectory)
     /// <summary>The node starts on its own store again.</summary>
     public void GiveUp() => File.Delete(MarkPath);
 
-    /// <summary>For a node that deletes its state.</summary>
-    public void Delete()
-    {
-        GiveUp();
-        new StateNote(dataDirectory).Delete();
-        new UsersNote(dataDirectory).Delete();
-    }
+    /// <summary>For a node that no other member can repair any more.</summary>
+    public void Delete() => DataFiles.Delete(dataDirectory, static file => file.Repair == FileEffect.Needs);
 
     /// <returns>The data file of the new store; null: it has already taken the old one's place.</returns>
     private string? FindReceived()

@@ -15,7 +15,7 @@ namespace KvNode.Server.Health;
 /// the index, and those of the last installed snapshot. The engine's state follows. Any thread.</remarks>
 internal sealed class StateNote(string dataDirectory)
 {
-    private const string FileName = "position";
+    private const string FileName = DataFiles.Position;
     private const byte Version = 1;
     private const int NumbersAt = sizeof(uint) + 1;
     private const int Numbers = 5;
@@ -93,7 +93,7 @@ internal sealed class StateNote(string dataDirectory)
         }
     }
 
-    public void Delete()
+    private void Delete()
     {
         if (File.Exists(_path))
         {

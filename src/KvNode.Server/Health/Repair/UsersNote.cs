@@ -10,7 +10,7 @@ namespace KvNode.Server.Health;
 /// <remarks>PERSISTED: the file <c>users</c> has a line for each user, with the name and the record in hexadecimal. One thread at a time.</remarks>
 internal sealed class UsersNote(string dataDirectory)
 {
-    private const string FileName = "users";
+    private const string FileName = DataFiles.Users;
 
     private readonly string _path = Path.Combine(dataDirectory, FileName);
 
@@ -56,6 +56,4 @@ internal sealed class UsersNote(string dataDirectory)
             return false;
         }
     }
-
-    public void Delete() => File.Delete(_path);
 }

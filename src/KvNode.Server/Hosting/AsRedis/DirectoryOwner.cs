@@ -14,7 +14,7 @@ namespace KvNode.Server.Hosting;
 /// </code></remarks>
 internal sealed class DirectoryOwner
 {
-    private const string FileName = "redis-owner";
+    private const string FileName = DataFiles.RedisOwner;
     private const string NoFiles = "no files";
 
     private readonly string _directory;

@@ -8,7 +8,7 @@ namespace KvNode.Server.Hosting;
 /// </summary>
 internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
 {
-    private const string Name = "snapshots";
+    private const string Name = DataFiles.Snapshots;
     private const string Unfinished = ".tmp";
 
     private readonly string _data = Path.Combine(RealPath.Of(dataDirectory), Name);
@@ -64,7 +64,7 @@ internal sealed class BackupPlaces(string dataDirectory, string logDirectory)
     private static void RemoveIfStale(string place, string other)
     {
         if (IsLink(place) && Directory.Exists(other) && Path.GetFileName(new FileInfo(place).LinkTarget) == Name
-            && (!Directory.Exists(place) || File.Exists(Path.Combine(Path.GetDirectoryName(RealPath.Of(place))!, "LOCK"))))
+            && (!Directory.Exists(place) || File.Exists(Path.Combine(Path.GetDirectoryName(RealPath.Of(place))!, DataFiles.Lock))))
         {
             File.Delete(place);
         }

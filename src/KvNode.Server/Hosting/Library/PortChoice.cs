@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Native;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Identity;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -26,7 +27,7 @@ internal sealed class PortChoice : IDisposable
 
     private string Directory => Path.TrimEndingDirectorySeparator(Options.DataDirectory);
 
-    private string FilePath => Path.Combine(Directory, "port");
+    private string FilePath => Path.Combine(Directory, DataFiles.Port);
 
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
     public static async Task<PortChoice> MakeAsync(NodeOptions options)
@@ -61,9 +62,7 @@ internal sealed class PortChoice : IDisposable
 
         try
         {
-            using var file = PrivateFiles.Create(FilePath);
-            file.Write(System.Text.Encoding.UTF8.GetBytes($"{EndPoint.Port} {Directory}"));
-            file.Flush(flushToDisk: true);
+            DurableFile.Replace(Directory, DataFiles.Port, System.Text.Encoding.UTF8.GetBytes($"{EndPoint.Port} {Directory}"));
         }
         catch (Exception e) when (e is IOException or NodeStoppedException)
         {

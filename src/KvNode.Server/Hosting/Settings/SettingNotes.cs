@@ -14,7 +14,7 @@ namespace KvNode.Server.Hosting;
 /// </code></remarks>
 internal sealed class SettingNotes
 {
-    private const string FileName = "config-applied";
+    private const string FileName = DataFiles.ConfigApplied;
     private const string Version = "version 2";
 
     // Any thread may read it, and one at a time may change it.

@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
-using KvNode.Native;
+using KvNode.Raft.Identity;
 
 namespace KvNode.Server.Hosting;
 
@@ -11,7 +11,7 @@ namespace KvNode.Server.Hosting;
 /// </code></remarks>
 internal sealed class LoadedFiles(string directory)
 {
-    public string NotePath { get; } = Path.Combine(directory, "redis-loaded");
+    public string NotePath { get; } = Path.Combine(directory, DataFiles.RedisLoaded);
 
     /// <summary>Empty: the node has loaded none.</summary>
     public string[] Read() => File.Exists(NotePath) ? File.ReadAllLines(NotePath) : [];
@@ -47,13 +47,7 @@ internal sealed class LoadedFiles(string directory)
     public bool Covers(string[] lines, string path) =>
         Array.Exists(lines, line => $"{line.Split(' ', 4)[^1]}/".StartsWith($"{Path.GetRelativePath(directory, path)}/", StringComparison.Ordinal));
 
-    public void Save(string[] lines)
-    {
-        using var file = PrivateFiles.Create(NotePath);
-        file.Write(Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
-        file.Flush(flushToDisk: true);
-        Libc.SyncDirectory(directory);
-    }
+    public void Save(string[] lines) => DurableFile.Replace(directory, DataFiles.RedisLoaded, Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
 
     private static string HashOf(string path)
     {

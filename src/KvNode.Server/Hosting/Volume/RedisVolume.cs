@@ -186,7 +186,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
     }
 
-    private RestoreTarget NewTarget() => new(options.DataDirectory, options.LogDirectory, "loading-");
+    private RestoreTarget NewTarget() => new(options.DataDirectory, options.LogDirectory, DataFiles.LoadingPrefix);
 
     private string QuoteRedisFiles() => $"'{string.Join("' and '", options.RedisFiles.FindAll(options.DataDirectory))}'";
 

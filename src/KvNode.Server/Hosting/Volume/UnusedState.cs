@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Settings;
+using KvNode.Raft.Identity;
 using KvNode.Server.Options;
 using KvNode.Storage;
 
@@ -20,8 +21,8 @@ internal sealed class UnusedState(NodeOptions options, Store store, ulong cluste
 {
     private const long Never = -1;
 
-    private readonly string _unusedPath = Path.Combine(options.DataDirectory, "unused-revision");
-    private readonly string _emptyPath = Path.Combine(options.DataDirectory, "empty-revision");
+    private readonly string _unusedPath = Path.Combine(options.DataDirectory, DataFiles.UnusedRevision);
+    private readonly string _emptyPath = Path.Combine(options.DataDirectory, DataFiles.EmptyRevision);
 
     // The store's count of changes at the last poll, at the last look, and at the last look that found neither keys nor files.
     private long _changesAtPoll = Never;
@@ -119,10 +120,5 @@ internal sealed class UnusedState(NodeOptions options, Store store, ulong cluste
     private long Read(string path) =>
         File.Exists(path) && File.ReadAllText(path).Split(' ') is [var id, var text] && id == $"{cluster:x16}" && long.TryParse(text, out var revision) ? revision : Never;
 
-    private void Write(string path, long revision)
-    {
-        using var file = PrivateFiles.Create(path);
-        file.Write(Encoding.ASCII.GetBytes($"{cluster:x16} {revision}"));
-        file.Flush(flushToDisk: true);
-    }
+    private void Write(string path, long revision) => DurableFile.Replace(options.DataDirectory, Path.GetFileName(path), Encoding.ASCII.GetBytes($"{cluster:x16} {revision}"));
 }

@@ -6,7 +6,7 @@ namespace KvNode.Shards.Moves.Room;
 /// that end the move. Each member has its own.</summary>
 internal sealed class LogReserve(IFeatureHost host, TimeProvider time)
 {
-    private const string FileName = "move.reserve";
+    private const string FileName = DataFiles.LogReserve;
     private const long BytesMax = RoomLimits.LogReserveParts * RoomLimits.LogReservePartBytes;
 
     private readonly string _directory = host.Setting("log-dir")!;

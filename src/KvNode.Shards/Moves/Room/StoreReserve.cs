@@ -8,7 +8,7 @@ namespace KvNode.Shards.Moves.Room;
 /// <remarks>One caller at a time.</remarks>
 internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 {
-    private const string FileName = "store.reserve";
+    private const string FileName = DataFiles.StoreReserve;
 
     private readonly string _directory = host.Setting("dir")!;
     private long _releasedBytes;

@@ -26,8 +26,8 @@ internal enum InstallStep
 /// </remarks>
 internal sealed class StoreFiles(string directory, FileId? dataFileId)
 {
-    private const string DiskFolder = "lmdb";
-    private const string AsideFolder = "lmdb.new";
+    private const string DiskFolder = DataFiles.Store;
+    private const string AsideFolder = DataFiles.IncomingStore;
     private const string CompactFolder = "compact";
     private const string DataFile = StoreFolder.DataFile;
     private const string LockFile = StoreFolder.LockFile;
