@@ -6,6 +6,7 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types;
+using KvNode.Commands.Users;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
@@ -14,6 +15,7 @@ using KvNode.Server.Execution;
 using KvNode.Server.Health;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -82,12 +84,7 @@ internal sealed class RigNode : IAsyncDisposable
             static _ => { },
             e => _fatal.TrySetResult(e));
         Engine.Noted += (_, text) => Notes.Enqueue(text);
-        var repair = new StoreRepair(NodeFlags.Parse(["--data", directory]), NullLogger.Instance);
-        _machine.Questions = MemberQuestions.TableOf(
-            Engine, _store, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [directory]), new StartupWatch(Engine),
-            new AutoCompaction(Engine, _store, slackPercent: 0, NullLogger.Instance),
-            new Scrub(Engine, _store, repair.Passes, repair.Health, repair, share: 1, Engine.Fail, NullLogger.Instance), repair,
-            new EventExchange(Engine, new ClusterEvents()), control: static () => null);
+        _machine.Questions = NewQuestions(executor);
     }
 
     public static TimeSpan Patience => TimeSpan.FromSeconds(60);
@@ -274,6 +271,20 @@ internal sealed class RigNode : IAsyncDisposable
         }
 
         public override void Close() => socket.Dispose();
+    }
+
+    private QuestionTable NewQuestions(Executor executor)
+    {
+        var log = NullLogger.Instance;
+        var repair = new RepairContext(NodeFlags.Parse(["--data", Directory]), log);
+        var order = new RepairOrder(repair, Engine, _store, _machine, executor.State.Users, StartupGate.CreateOpen(), new TaskCompletionSource<string>(), log);
+        var scrub = new Scrub(Engine, _store, repair.Passes, repair.Health, order, share: 1, Engine.Fail, log);
+        var events = new EventExchange(Engine, new ClusterEvents());
+        return new QuestionTable(
+        [
+            .. MemberQuestions.AboutNode(Engine, executor, new MemberAddresses(Engine, announced: ""), new MemberProbes(Engine, [Directory]), events, order.AnswerHealth),
+            .. MemberQuestions.AboutState(_store, executor, new StartupWatch(Engine), new AutoCompaction(Engine, _store, slackPercent: 0, log), scrub, order, static () => null),
+        ]);
     }
 }
 

@@ -8,7 +8,6 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Values;
 using KvNode.Raft.Transport;
-using KvNode.Server.Hosting;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
 using KvNode.Server.Sessions;

@@ -71,13 +71,19 @@ public sealed partial class LayoutTests
         [$"{Server}/Hosting/MemberQuestions.cs", $"{Server}/Hosting/TransferFeatures.cs"],
         FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key).Order(StringComparer.Ordinal));
 
+    /// <summary>A part that is looked up by its type is null if somebody forgets it. A required property of <c>NodeControl</c> fails the build.</summary>
+    [Fact]
+    public void ServerLooksUpNoPartByItsType() => Assert.Equal(
+        [$"{Server}/Hosting/NodeControl.cs"],
+        FolderArrows.CodeOf(Server).Where(static pair => pair.Value.Contains("Part<", StringComparison.Ordinal)).Select(static pair => pair.Key));
+
     [Fact]
     public void TheNodeKnowsTheArchiveOnlyAsAFeature()
     {
         var code = FolderArrows.CodeOf(Server);
         Assert.Contains("Feature.Of<ArchiveFeature>()", code[$"{Server}/Hosting/Features.cs"], StringComparison.Ordinal);
         SourceTree.ExpectNone(SourceTree.Under([$"{Server}/Execution", $"{Server}/Sessions"], ".cs")
-            .Concat("Node Admission Periodic NodeFeatures".Split(' ').Select(static name => $"{Server}/Hosting/{name}.cs"))
+            .Concat("Node NodeParts ServingNode RepairingNode Admission Periodic NodeFeatures".Split(' ').Select(static name => $"{Server}/Hosting/{name}.cs"))
             .Where(file => code[file].Contains("archiv", StringComparison.OrdinalIgnoreCase)));
     }
 

@@ -1,8 +1,10 @@
+using KvNode.Archive;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
 using KvNode.Raft.Transport;
 using KvNode.Storage;
@@ -10,6 +12,7 @@ using KvNode.Storage;
 namespace KvNode.Server.Admin;
 
 /// <summary>The node, for admin commands. Any thread.</summary>
+/// <remarks>A part is null only in tests, unless its comment says otherwise.</remarks>
 internal interface INodeControl : IFeatureHost
 {
     NodeStatus Status { get; }
@@ -17,7 +20,37 @@ internal interface INodeControl : IFeatureHost
     /// <summary><see cref="Status"/> with the announced addresses. Each reply that tells a client where to connect takes them from here.</summary>
     NodeStatus StatusForClients => Addresses?.ForClients(Status) ?? Status;
 
-    MemberAddresses? Addresses => Part<MemberAddresses>();
+    ILogger Logger { get; }
+
+    /// <summary>The handler of fatal errors.</summary>
+    Action<Exception> Fail { get; }
+
+    RaftEngine? Engine { get; }
+
+    MemberAddresses? Addresses { get; }
+
+    MemberProbes? Probes { get; }
+
+    ClusterEvents? Events { get; }
+
+    StoreHealth? Health { get; }
+
+    ScrubPasses? Passes { get; }
+
+    /// <summary>Null: the node has no certificate.</summary>
+    TlsMaterial? Tls { get; }
+
+    /// <summary>Null while the node repairs its store.</summary>
+    IOwnSettings? OwnSettings { get; }
+
+    /// <summary>Null without <c>--backup-to</c>.</summary>
+    IArchiveReport? Archive { get; }
+
+    /// <summary>False: clients' commands wait, because the node does not have its cluster's state.</summary>
+    bool AdmitsClients { get; }
+
+    /// <summary>The reason for which it admits none, if <see cref="Status"/> does not show that.</summary>
+    string? AdmissionProblem { get; }
 
     /// <summary>Empty: this node has no <c>--availability-zone</c>.</summary>
     string Zone => Addresses?.OwnZone ?? "";
@@ -35,7 +68,7 @@ internal interface INodeControl : IFeatureHost
 
     IEnumerable<ulong> IFeatureHost.OtherMembers => Status.Members.Select(static member => member.Id).Except([Status.NodeId]);
 
-    Task<byte[]?> IFeatureHost.AskMemberAsync(ulong member, byte[] question) => Part<IConsensusEngine>()!.AskHostAsync(member, question).AsTask();
+    Task<byte[]?> IFeatureHost.AskMemberAsync(ulong member, byte[] question) => Engine!.AskHostAsync(member, question).AsTask();
 
     bool IFeatureHost.IsLeader => Status.Role == RaftRole.Leader;
 
@@ -55,13 +88,13 @@ internal interface INodeControl : IFeatureHost
     StoreStatus StoreStatus { get; }
 
     /// <summary>Below 0 once the node's certificate has expired; null without TLS.</summary>
-    double? CertificateDaysLeft => (Part<TlsMaterial>()?.ExpiresAt - DateTime.UtcNow)?.TotalDays;
+    double? CertificateDaysLeft => (Tls?.ExpiresAt - DateTime.UtcNow)?.TotalDays;
 
     /// <summary>0 without TLS.</summary>
-    double CertificateLifetimeSeconds => Part<TlsMaterial>()?.Lifetime.TotalSeconds ?? 0;
+    double CertificateLifetimeSeconds => Tls?.Lifetime.TotalSeconds ?? 0;
 
     /// <summary>The TLS files fail the node's check. It uses the old ones, unless it has started with these.</summary>
-    bool HasFailedRenewal => Part<TlsMaterial>() is { HasFailedRenewal: true } or { IsRefused: true };
+    bool HasFailedRenewal => Tls is { HasFailedRenewal: true } or { IsRefused: true };
 
     ClientCounts ClientCounts { get; }
 

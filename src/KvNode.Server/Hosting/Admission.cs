@@ -1,10 +1,5 @@
 using KvNode.Commands.Table.Features;
-using KvNode.Raft;
-using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
-using KvNode.Server.Options;
-using KvNode.Server.Sessions;
-using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
@@ -18,59 +13,37 @@ namespace KvNode.Server.Hosting;
 /// <item><see cref="BeginAsync"/> stores the users and then the settings of the flags. A node that is not alone does so later, when it has caught up.</item>
 /// <item>The same call begins the checks: <see cref="StartupWatch"/> for the cluster's state, <see cref="LostDiskWatch"/> for a former cluster, and
 /// the <see cref="IFeature.Admission"/> of the features, which start here.</item>
-/// <item>The node listens, and calls <see cref="OnListening"/>. Peers and health checks get answers. Other commands wait at the <see cref="Gate"/>.</item>
+/// <item>The node listens, and calls <see cref="OnListening"/>. Peers and health checks get answers. Other commands wait at the <see cref="NodeParts.Gate"/>.</item>
 /// <item>When no disk was lost, the features begin their work on the log.</item>
 /// <item>When all checks have passed, the gate opens. New members enter after the checks of the disk and the features; at a founder, after all.</item>
 /// <item>A founder ends the founding when the cluster has all its users and settings.</item>
 /// </list>
-/// <para>A node that can be of use only as a new one is <see cref="Stranded"/>. If its gate is still closed then, it never opens.</para>
 /// </remarks>
 #pragma warning disable CA1001 // the stop disposes the watches in two steps
 internal sealed class Admission
 #pragma warning restore CA1001
 {
-    private readonly RaftEngine _engine;
-    private readonly NodeFeatures _features;
-    private readonly UserWatch _users;
+    private readonly NodeParts _parts;
     private readonly SettingsWatch _settings;
     private readonly LostDiskWatch _lostDisk;
     private readonly NodeScope _scope = NodeScope.Current;
-    private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _checks = Task.CompletedTask;
     private Task _founding = Task.CompletedTask;
     private Task _featuresServing = Task.CompletedTask;
 
-    /// <param name="mayHaveRemotePeers">See <see cref="LostDiskWatch.MayHaveRemotePeers"/>.</param>
-    public Admission(NodeOptions options, RaftEngine engine, Store store, NodeFeatures features, UserWatch users, SettingsWatch settings, bool mayHaveRemotePeers, ILogger log)
+    public Admission(NodeParts parts, SettingsWatch settings)
     {
-        _engine = engine;
-        _features = features;
-        _users = users;
+        _parts = parts;
         _settings = settings;
-        Gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
-        Startup = new StartupWatch(engine);
-        Rejoin = new Rejoin(options.DataDirectory, engine, Strand);
-        _lostDisk = new LostDiskWatch(options, engine, store, Gate, log, Strand) { MayHaveRemotePeers = mayHaveRemotePeers };
-        engine.Stranded += () =>
-        {
-            if (!engine.Status.IsRemoved || options.ForgetsRemoval)
-            {
-                Strand();
-            }
-        };
+        Startup = new StartupWatch(parts.Engine);
+        Rejoin = new Rejoin(parts.Options.DataDirectory, parts.Engine, parts.Strand);
+        _lostDisk = new LostDiskWatch(parts.Options, parts.Engine, parts.Store, parts.Gate, parts.Logger, parts.Strand) { MayHaveRemotePeers = !parts.Security.LoopbackOnly };
+        parts.WhenOpenToMembers = WhenOpenToMembersAsync;
     }
-
-    public StartupGate Gate { get; }
 
     public StartupWatch Startup { get; }
 
     public Rejoin Rejoin { get; }
-
-    public Task Listening => _listening.Task;
-
-    /// <summary>Completes when the node can be of use only as a new one.</summary>
-    public Task Stranded => _stranded.Task;
 
     /// <inheritdoc cref="LostDiskWatch.Prepare"/>
     public void Prepare() => _lostDisk.Prepare();
@@ -78,43 +51,17 @@ internal sealed class Admission
     /// <summary>Call it when the node has replayed its log, and before it listens.</summary>
     public async Task BeginAsync(Proposer proposer, IFeatureHost host)
     {
-        await _users.BeginAsync(_engine, proposer).WaitAsync(_scope.Failing);
-        await _settings.BeginAsync(_engine, proposer).WaitAsync(_scope.Failing);
-        Startup.Begin(_users, _settings);
-        _lostDisk.Begin(Listening);
+        await _parts.Users.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
+        await _settings.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
+        Startup.Begin(_parts.Users, _settings);
+        _lostDisk.Begin(_parts.Listening.Task);
         _founding = EndFoundingAsync();
-        _features.Start(host);
-        _checks = Task.WhenAll([_lostDisk.Confirmed, .. _features.Admissions]);
-        Gate.FirstChecks = Task.WhenAny(OpenGateAsync(), Task.Delay(_checks.IsCompleted ? TimeSpan.Zero : Limits.FirstChecksTimeMax));
+        _parts.Features.Start(host);
+        _checks = Task.WhenAll([_lostDisk.Confirmed, .. _parts.Features.Admissions]);
+        _parts.Gate.FirstChecks = Task.WhenAny(OpenGateAsync(), Task.Delay(_checks.IsCompleted ? TimeSpan.Zero : Limits.FirstChecksTimeMax));
     }
 
-    public void OnListening(IReplicatedStateMachine machine)
-    {
-        _listening.SetResult();
-        _featuresServing = ServeFeaturesAsync(machine);
-    }
-
-    /// <summary>For a node that repairs its store, in the place of <see cref="BeginAsync"/> and <see cref="OnListening"/>. Its gate is closed for good.</summary>
-    public void OnListeningWithoutState() => _listening.SetResult();
-
-    /// <summary>A node that joins would forward its clients' writes. It must not enter a cluster that is about to be deleted either.</summary>
-    public async Task WhenOpenToMembersAsync()
-    {
-        await _checks;
-        if (_engine.IsFounding)
-        {
-            _ = await Startup.Opened;
-        }
-
-        if (Stranded.IsCompleted || Gate.Problem is not null)
-        {
-            var never = new TaskCompletionSource().Task;
-            await never;
-        }
-    }
-
-    /// <inheritdoc cref="UserWatch.Compare"/>
-    public void CompareUsers(NodeStatus status) => _users.Compare(status);
+    public void OnListening() => _featuresServing = ServeFeaturesAsync();
 
     /// <summary>The first half of the stop. No feature begins its work on the log afterwards.</summary>
     public async Task StopDiskCheckAsync(StopSteps steps)
@@ -127,7 +74,7 @@ internal sealed class Admission
     public async Task StopWaitsAsync(StopSteps steps)
     {
         await steps.RunAsync(Startup);
-        await steps.RunAsync(_users);
+        await steps.RunAsync(_parts.Users);
         await steps.RunAsync(_settings);
         await steps.RunAsync(() => _founding);
     }
@@ -135,19 +82,35 @@ internal sealed class Admission
     /// <inheritdoc cref="LostDiskWatch.OrderIfUnused"/>
     public void OrderRejoinIfUnused() => _lostDisk.OrderIfUnused(Rejoin);
 
+    /// <summary>A node that joins would forward its clients' writes. It must not enter a cluster that is about to be deleted either.</summary>
+    private async Task WhenOpenToMembersAsync()
+    {
+        await _checks;
+        if (_parts.Engine.IsFounding)
+        {
+            _ = await Startup.Opened;
+        }
+
+        if (_parts.Stranded.IsCompleted || _parts.Gate.Problem is not null)
+        {
+            var never = new TaskCompletionSource().Task;
+            await never;
+        }
+    }
+
     /// <summary>A cluster that may be deleted again must leave no history in the archive.</summary>
-    private async Task ServeFeaturesAsync(IReplicatedStateMachine machine)
+    private async Task ServeFeaturesAsync()
     {
         try
         {
             if (await _lostDisk.Confirmed)
             {
-                _features.Serve(_engine, machine);
+                _parts.Features.Serve(_parts.Engine, _parts.Machine);
             }
         }
         catch (Exception e)
         {
-            _engine.Fail(e);
+            _parts.Engine.Fail(e);
         }
     }
 
@@ -156,7 +119,7 @@ internal sealed class Admission
         await _checks;
         if (await _lostDisk.Confirmed && await Startup.Opened)
         {
-            Gate.Open();
+            _parts.Gate.Open();
         }
     }
 
@@ -164,20 +127,14 @@ internal sealed class Admission
     {
         try
         {
-            if (await Startup.Opened && await _users.Settled && await _settings.Settled)
+            if (await Startup.Opened && await _parts.Users.Settled && await _settings.Settled)
             {
-                _engine.EndFounding();
+                _parts.Engine.EndFounding();
             }
         }
         catch (IOException e)
         {
-            _engine.Fail(e);
+            _parts.Engine.Fail(e);
         }
-    }
-
-    private void Strand()
-    {
-        Gate.Abandon();
-        _ = _stranded.TrySetResult();
     }
 }

@@ -3,6 +3,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Admin;
 using KvNode.Server.Options;
 using KvNode.Storage;
 
@@ -20,7 +21,8 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
     /// <summary>Null without <c>--backup-to</c>, and before <see cref="Configure"/>.</summary>
     public Archiver? Archiver => _setup?.Archiver;
 
-    public object[] Parts => _setup is { Archiver: var archiver } ? [archiver, new SharedArchive(archiver.FindShardAsync)] : [];
+    /// <summary>The archive as a new shard sees it.</summary>
+    public SharedArchive? Shared => Archiver is { } archiver ? new SharedArchive(archiver.FindShardAsync) : null;
 
     public ulong ReleasedIndex => _setup?.Archiver.ArchivedIndex ?? ulong.MaxValue;
 
@@ -62,7 +64,7 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
         _setup?.Archiver.Start(engine, machine, _setup.Options.DataDirectory);
     }
 
-    public void Poll(IFeatureHost host) => _setup?.Archiver.Poll(host.Part<RaftEngine>()!.Status);
+    public void Poll(IFeatureHost host) => _setup?.Archiver.Poll(((INodeControl)host).Status);
 
     public void ReadSecurityFiles()
     {

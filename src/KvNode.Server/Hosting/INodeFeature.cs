@@ -10,9 +10,6 @@ namespace KvNode.Server.Hosting;
 /// calls none of these members.</summary>
 internal interface INodeFeature : IFeature
 {
-    /// <summary>Others find these by <see cref="IFeatureHost.Part{T}"/>. Read once, after <see cref="Configure"/>.</summary>
-    object[] Parts { get; }
-
     /// <summary>It needs no entry of the log up to this one. Cheap; any thread.</summary>
     ulong ReleasedIndex { get; }
 

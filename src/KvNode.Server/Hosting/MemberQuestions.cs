@@ -29,16 +29,11 @@ namespace KvNode.Server.Hosting;
 /// the <see cref="QuestionTable"/> refuse two that collide.</remarks>
 internal static class MemberQuestions
 {
-    /// <param name="control">Gives null until the node has recovered.</param>
-    public static QuestionTable TableOf(
-        IConsensusEngine engine, Store store, Executor executor, MemberAddresses addresses, MemberProbes probes, StartupWatch startup, AutoCompaction compaction,
-        Scrub scrub, StoreRepair repair, EventExchange events, Func<INodeControl?> control)
+    /// <summary>Every node answers these, also while it repairs its store.</summary>
+    public static QuestionRow[] AboutNode(IConsensusEngine engine, Executor executor, MemberAddresses addresses, MemberProbes probes, EventExchange events, Func<byte[]> health)
     {
-        var state = executor.State;
-        var archiver = state.Feature<ArchiveFeature>().Archiver;
-
-        // A node that repairs its store has no state, so it answers only these.
-        QuestionRow[] withoutState =
+        var archiver = executor.State.Feature<ArchiveFeature>().Archiver;
+        return
         [
             new(MemberDisk.Question, _ => probes.OwnDisk?.Encode() ?? []),
             new(MemberAddresses.Question, _ => addresses.Answer()),
@@ -46,17 +41,19 @@ internal static class MemberQuestions
             new(LeaderLinks.Question, argument => LeaderLinks.Answer(engine, argument)),
             new(Archiver.Question, _ => archiver?.Status.Encode() ?? []),
             new(MemberSurvey.Question, _ => archiver?.AnswerSurvey() ?? []),
-            new(MemberHealth.Question, _ => repair.AnswerHealth()),
+            new(MemberHealth.Question, _ => health()),
             new(EventExchange.Question, events.Answer),
         ];
-        if (repair.IsRepairing)
-        {
-            return new QuestionTable(withoutState);
-        }
+    }
 
-        return new QuestionTable(
+    /// <param name="control">Gives null until the node has recovered.</param>
+    public static QuestionRow[] AboutState(
+        Store store, Executor executor, StartupWatch startup, AutoCompaction compaction, Scrub scrub, RepairOrder repair, Func<INodeControl?> control)
+    {
+        var state = executor.State;
+        var archiver = state.Feature<ArchiveFeature>().Archiver;
+        return
         [
-            .. withoutState,
             new(ScanCursors.Question, executor.Cursors.Answer),
             new(ScanCursors.ProgressQuestion, executor.Cursors.AnswerWithProgress),
             new(CursorPages.Question, state.Feature<SearchFeature>().Pages.Answer),
@@ -80,6 +77,6 @@ internal static class MemberQuestions
             new(StartCheck.Question, _ => state.Feature<StartCheckFeature>().AnswerConfirmed()),
             new(MemberStanding.Question, _ => state.Feature<CopyCheckFeature>().AnswerStanding()),
 #endif
-        ]);
+        ];
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Archive;
 using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
@@ -7,10 +8,11 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Features;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
+using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
-using KvNode.Server.Options;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
 
@@ -18,7 +20,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>The node as commands and features see it: engine, store, clients and settings behind one small port.</summary>
 internal sealed class NodeControl(
-    IConsensusEngine engine,
+    RaftEngine engine,
     Store store,
     Executor executor,
     Proposer proposer,
@@ -31,6 +33,38 @@ internal sealed class NodeControl(
     private readonly long _startedAt = Stopwatch.GetTimestamp();
 
     public required Func<Stream> BackupSource { get; init; }
+
+    public required ILogger Logger { get; init; }
+
+    public required Action<Exception> Fail { get; init; }
+
+    public required MemberAddresses? Addresses { get; init; }
+
+    public required MemberProbes? Probes { get; init; }
+
+    public required ClusterEvents? Events { get; init; }
+
+    public required StoreHealth? Health { get; init; }
+
+    public required ScrubPasses? Passes { get; init; }
+
+    public required StartupGate Gate { get; init; }
+
+    public required TlsMaterial? Tls { get; init; }
+
+    public required IOwnSettings? OwnSettings { get; init; }
+
+    public required IRejoin? Rejoin { get; init; }
+
+    public required MemberCondition? Condition { get; init; }
+
+    public RaftEngine Engine => engine;
+
+    public IArchiveReport? Archive => State.Feature<ArchiveFeature>().Archiver;
+
+    public bool AdmitsClients => Gate.IsOpen;
+
+    public string? AdmissionProblem => Gate.Problem;
 
     public NodeStatus Status => engine.Status;
 
@@ -80,9 +114,6 @@ internal sealed class NodeControl(
 
     public int ValueBytesMax { get; set; } = (int)CommandLimits.ValueBytes.Default;
 
-    /// <summary>For <see cref="Part"/>.</summary>
-    public object?[] Parts { get; init; } = [];
-
     public bool IsFull => SizeLimit is { IsFull: true };
 
     public bool IsSizeUnsettled => SizeLimit is { IsUnsettled: true };
@@ -93,8 +124,11 @@ internal sealed class NodeControl(
 
     public long DatasetBytes => store.Size.IsCounted ? store.Size.Bytes : store.LiveBytes;
 
-    public T? Part<T>()
-        where T : class => Parts.OfType<T>().FirstOrDefault();
+    /// <summary>Transfer and Shards cannot name <see cref="INodeControl"/>, so they find these by their types.</summary>
+    private object?[] ForOtherProjects => field ??= [Logger, Fail, Tls, Rejoin, Condition, engine, engine.Acceptor, State.Feature<ArchiveFeature>().Shared];
+
+    T? IFeatureHost.Part<T>()
+        where T : class => ForOtherProjects.OfType<T>().FirstOrDefault();
 
     public async ValueTask<bool> ReadBarrierAsync() => (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok;
 

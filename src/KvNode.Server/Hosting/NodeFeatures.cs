@@ -15,8 +15,6 @@ internal sealed class NodeFeatures(ClusterState state)
     private readonly List<IFeature> _all = [.. state.Features];
     private readonly List<INodeFeature> _ofNode = [.. state.Features.OfType<INodeFeature>()];
 
-    public IEnumerable<object> Parts => _ofNode.SelectMany(static feature => feature.Parts);
-
     public IEnumerable<Task> Admissions => _all.Select(static feature => feature.Admission);
 
     public void Configure(NodeOptions options, Store store, ILogger log) => _ofNode.ForEach(feature => feature.Configure(options, state, store, log));

@@ -5,8 +5,8 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Runs a node from its start to its stop, for the program and for the library. It replaces a stranded node by a new one, and
-/// does the restarts of a <see cref="StoreRepair"/>.</summary>
+/// <summary>Runs a node from its start to its stop, for the program and for the library. A node may end so that another one
+/// takes its place, as in a repair. <see cref="RunNodesAsync"/> decides that.</summary>
 /// <param name="kept">Null: nothing has been read or changed yet.</param>
 internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSettings? kept = null)
 {
@@ -31,50 +31,104 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
     /// <returns>As <see cref="Node.IsDrained"/>.</returns>
     public async Task<bool> RunAsync(Action listening)
     {
-        while (true)
+        try
         {
-            try
+            return await (options.IsGuest ? NodeScope.RunGuestAsync(() => RunAsGuestAsync(listening)) : RunNodesAsync(listening));
+        }
+        catch (Exception e)
+        {
+            if (!TryOrderRepair(e))
             {
-                return await (options.IsGuest ? NodeScope.RunGuestAsync(() => RunAllAsync(listening)) : RunAllAsync(listening));
+                Stop("a fatal error");
+                throw;
             }
-            catch (Exception e)
-            {
-                if (!TryOrderRepair(e))
-                {
-                    Stop("a fatal error");
-                    throw;
-                }
 
-                // A guest goes on in a new scope. The program cannot tell what the damage has left of its state, so it starts again.
-                if (!options.IsGuest)
-                {
-                    FatalExit.NewHandler(static _ => true, _kept.TryRestart)(e);
-                }
+            // Nobody can tell what the damage has left of the process's state. So the program executes itself again, and a guest gets a new scope.
+            if (!options.IsGuest)
+            {
+                FatalExit.NewHandler(static _ => true, _kept.TryRestart)(e);
             }
+        }
+
+        return await RunAsync(listening);
+    }
+
+    private async Task<bool> RunAsGuestAsync(Action listening)
+    {
+        var scope = NodeScope.Current;
+        try
+        {
+            return await RunNodesAsync(listening);
+        }
+        catch when (scope.Cause is { } cause)
+        {
+            // Other exceptions only follow from this one.
+            ExceptionDispatchInfo.Throw(cause);
+            throw;
         }
     }
 
-    private async Task<bool> RunAllAsync(Action listening)
+    private async Task<bool> RunNodesAsync(Action listening)
     {
         WarnOfSettings();
-        var node = await RunOneAsync(earlier: null, listening);
-        while (!IsStopping)
+        var start = await PrepareAsync();
+        Node? earlier = null;
+        while (true)
         {
-            node.ForgetIfUnused();
-            node = await RunOneAsync(node, listening);
-        }
+            var end = await RunOneAsync(start, earlier, listening);
+            NodeScope.Current.ThrowIfFailed();
+            switch (end)
+            {
+                case NodeEnd.Stop stop:
+                    Server.Log.Stopped(Log);
+                    return stop.IsDrained;
+                case NodeEnd.Restart restart:
+                    earlier = restart.Stopped;
+                    if (earlier.IsUnused)
+                    {
+                        StateFiles.Delete(start.Options);
+                    }
 
-        Server.Log.Stopped(Log);
-        return node.IsDrained;
+                    start = await PrepareAsync();
+                    break;
+                case NodeEnd.LoadRedisFiles load:
+                    StateFiles.Delete(start.Options);
+                    start = await NodeStart.PrepareAsync(start.Options with { NewNodeId = null }, start.Owner, load.Settings);
+                    break;
+                case NodeEnd.LeaveUnusedCluster unused:
+                    Server.Log.UnusedClusterLeft(Log, $"{unused.ClusterId:x16}");
+                    StateFiles.Delete(start.Options);
+                    start = start.AsNewMember();
+                    break;
+                case NodeEnd.ForgetRemoval:
+                    Server.Log.Rejoining(Log);
+                    StateFiles.Delete(start.Options);
+                    start = start.AsNewMember();
+                    break;
+                default:
+                    throw new InvalidOperationException($"nothing follows {end.GetType().Name}");
+            }
+        }
     }
 
-    private async Task<Node> RunOneAsync(Node? earlier, Action listening)
+    private Task<NodeStart> PrepareAsync()
     {
         _isRepairing = _repair.ReadMark() is { Stage: RepairStage.Due };
         var owner = new NodeOwner(Log, _kept.Changes, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair, _kept.TryRestart));
-        var node = await Node.StartAsync(_kept.ApplyTo(options), owner);
+        return NodeStart.PrepareAsync(_kept.ApplyTo(options), owner);
+    }
+
+    /// <param name="earlier">The last node that has listened. It may have left connections open.</param>
+    private async Task<NodeEnd> RunOneAsync(NodeStart start, Node? earlier, Action listening)
+    {
+        var node = await Node.OpenAsync(start);
         await using (node)
         {
+            if (await node.StartAsync() is { } earlyEnd)
+            {
+                return earlyEnd;
+            }
+
             _node = node;
             node.Succeed(earlier);
             listening();
@@ -84,12 +138,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
         }
 
         _node = null;
-        if (node.Failed.IsCompleted)
-        {
-            ExceptionDispatchInfo.Throw(await node.Failed);
-        }
-
-        return node;
+        return IsStopping ? new NodeEnd.Stop(node.IsDrained) : new NodeEnd.Restart(node);
     }
 
     /// <summary>Damage that has ended a member, or has kept it from starting, is repaired by the next start.</summary>

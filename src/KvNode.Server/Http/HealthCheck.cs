@@ -1,7 +1,6 @@
 using System.Text;
 using KvNode.Raft;
 using KvNode.Server.Admin;
-using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Http;
 
@@ -10,9 +9,9 @@ internal static class HealthCheck
 {
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
     /// <remarks>The first cluster of <c>--meet</c> may be an empty one that gets the flag node by node. Nobody can meet it before that restart has ended.</remarks>
-    public static string? Problem(INodeControl node) => node.Part<StartupGate>()?.Problem ?? Problem(node.Status) ?? node.State.StartCheck?.Waiting
+    public static string? Problem(INodeControl node) => node.AdmissionProblem ?? Problem(node.Status) ?? node.State.StartCheck?.Waiting
         ?? (node.State.NewShard is { IsFirst: false } cluster ? cluster.Waiting : null)
-        ?? (node.Part<StartupGate>() is { IsOpen: false } ? "the node does not admit clients yet" : null);
+        ?? (node.AdmitsClients ? null : "the node does not admit clients yet");
 
     public static Task AnswerAsync(HttpResponse response, string? problem)
     {

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using KvNode.Archive;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -48,7 +47,7 @@ internal static class Metrics
         WriteRaft(text, node.Status, isReady: HealthCheck.Problem(node) is null);
         WriteMembers(text, node.Status);
         text.Counter("kvnode_raft_copies_seen_total", "Processes that have started on a copy of a member's directory, and have asked this node in vain.", node.Metrics.CopiesSeen);
-        if (node.Part<MemberProbes>() is { } probes)
+        if (node.Probes is { } probes)
         {
             text.Gauge("kvnode_raft_failure_tolerance", "Voters that may still fail before the majority is lost. Below 0 it is lost.", probes.FailureTolerance(node.Status));
             LatencyMetrics.WriteProbes(text, node.Status, probes);
@@ -184,7 +183,7 @@ internal static class Metrics
             text.Gauge("kvnode_snapshot_age_seconds", "Age of the newest backup on this node's disk, as SAVE writes them.", ageMs / 1000.0);
         }
 
-        if (node.Part<IArchiveReport>() is not { Status: var status, Losses: var losses })
+        if (node.Archive is not { Status: var status, Losses: var losses })
         {
             return;
         }

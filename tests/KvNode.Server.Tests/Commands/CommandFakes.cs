@@ -1,3 +1,4 @@
+using KvNode.Archive;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
@@ -7,9 +8,13 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
+using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Storage;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvNode.Server.Tests;
 
@@ -253,6 +258,32 @@ internal sealed class FakeNode : INodeControl
     public bool ShutdownRequested { get; private set; }
 
     public StoreReadView OpenView() => (Store ?? Keyspace.Store).OpenView();
+
+    public ILogger Logger => NullLogger.Instance;
+
+    public Action<Exception> Fail => static _ => throw new NotSupportedException();
+
+    public RaftEngine? Engine => null;
+
+    public MemberAddresses? Addresses => null;
+
+    public MemberProbes? Probes => null;
+
+    public ClusterEvents? Events => null;
+
+    public StoreHealth? Health => null;
+
+    public ScrubPasses? Passes => null;
+
+    public TlsMaterial? Tls => null;
+
+    public IOwnSettings? OwnSettings => null;
+
+    public IArchiveReport? Archive => null;
+
+    public bool AdmitsClients => true;
+
+    public string? AdmissionProblem => null;
 
     public T? Part<T>()
         where T : class => null;

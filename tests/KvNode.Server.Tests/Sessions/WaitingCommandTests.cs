@@ -8,7 +8,6 @@ using KvNode.Commands.Types.Lists;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
-using KvNode.Server.Health;
 using KvNode.Server.Hosting;
 using KvNode.Server.Network;
 using KvNode.Server.Options;

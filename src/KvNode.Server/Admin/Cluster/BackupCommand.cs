@@ -5,7 +5,6 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
-using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Admin;
 
@@ -44,7 +43,7 @@ internal static class BackupCommand
             else
             {
                 // The level of the client's reads may promise less than a backup does.
-                var isCurrent = node.Part<RaftEngine>() is { } engine && await engine.TryCatchUpAsync(ReadLevel.Linearizable);
+                var isCurrent = node.Engine is { } engine && await engine.TryCatchUpAsync(ReadLevel.Linearizable);
 
                 // Reading the store may wait for the disk.
                 await Task.Factory.StartNew(

@@ -8,7 +8,7 @@ internal static class EventsInfo
 {
     public static void Write(InfoFields to, INodeControl node)
     {
-        foreach (var (number, each) in (node.Part<ClusterEvents>()?.NewestFirst ?? []).Index())
+        foreach (var (number, each) in (node.Events?.NewestFirst ?? []).Index())
         {
             to.Add($"event{number}", string.Create(
                 CultureInfo.InvariantCulture,

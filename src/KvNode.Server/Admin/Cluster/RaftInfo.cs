@@ -54,7 +54,7 @@ internal static class RaftInfo
                 $"id={MemberCommands.IdOf(member.Id)},addr={InfoFields.InList(member.Address)},voter={voter},role={role}{match},level={member.Level}");
         }
 
-        if (node.Part<MemberProbes>() is { } probes)
+        if (node.Probes is { } probes)
         {
             to.Add("raft_failure_tolerance", probes.FailureTolerance(status));
             Probes(to, status, probes);

@@ -27,7 +27,7 @@ internal static class ScrubCommand
             return;
         }
 
-        cx.Control.Part<ScrubPasses>()?.Request((int)share);
+        cx.Control.Passes?.Request((int)share);
         cx.Reply.Ok();
     }
 }

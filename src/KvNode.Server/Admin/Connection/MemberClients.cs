@@ -99,7 +99,7 @@ internal static class MemberClients
 
     private static async Task<Part> AskAsync(AsyncContext cx, RaftMember member, byte[] command, ClientAction action)
     {
-        var engine = cx.Node.Part<IConsensusEngine>()!;
+        var engine = cx.Control.Engine!;
         var lines = new ArrayBufferWriter<byte>();
         var number = 0L;
         do

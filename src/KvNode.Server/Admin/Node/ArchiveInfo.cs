@@ -1,4 +1,3 @@
-using KvNode.Archive;
 using KvNode.Commands.Stats;
 
 namespace KvNode.Server.Admin;
@@ -8,7 +7,7 @@ internal static class ArchiveInfo
 {
     public static void Write(InfoFields to, INodeControl node)
     {
-        var archive = node.Part<IArchiveReport>();
+        var archive = node.Archive;
         to.Add("archive_enabled", archive is null ? 0 : 1);
         if (archive is { Status: var status, Losses: var (losses, lastLoss) })
         {

@@ -36,7 +36,7 @@ internal sealed class MemberCopies(INodeControl node, ulong index)
     /// <summary>It does not wait for the answer, so a silent leader delays no timeout.</summary>
     public void AskLeader()
     {
-        if (_asking.IsCompleted && node.Status is { Role: not RaftRole.Leader, LeaderId: not 0 } status && node.Part<IConsensusEngine>() is { } engine)
+        if (_asking.IsCompleted && node.Status is { Role: not RaftRole.Leader, LeaderId: not 0 } status && node.Engine is { } engine)
         {
             _asking = AskAsync(engine, status);
         }

@@ -187,7 +187,7 @@ internal static class NodeInfo
         var status = node.Status;
         var metrics = node.Metrics;
         var store = node.StoreStatus;
-        to.Add("loading", status.IsLoading || node.Part<StoreHealth>()?.State == HealthState.Repairing ? 1 : 0);
+        to.Add("loading", status.IsLoading || node.Health?.State == HealthState.Repairing ? 1 : 0);
         to.Add("async_loading", 0);
         to.Add("rdb_bgsave_in_progress", node.Stats.IsSaving);
         to.Add("rdb_last_save_time", Interlocked.Read(ref node.Stats.LastSave));

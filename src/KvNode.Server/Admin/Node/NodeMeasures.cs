@@ -8,7 +8,7 @@ internal static class NodeMeasures
 {
     public static NodeFigures Of(INodeControl node)
     {
-        var (status, probes, archive) = (node.Status, node.Part<MemberProbes>(), node.Part<IArchiveReport>()?.Status);
+        var (status, probes, archive) = (node.Status, node.Probes, node.Archive?.Status);
         var backupAgeMs = archive is { } archived ? (long?)archived.Age(node.TimeMs)?.TotalMilliseconds
             : node.Snapshots is [var newest, ..] ? Math.Max(0, node.WallMs - newest.UnixMs) : null;
         var problem = status.Refusal is { } refusal ? $"writes are refused: {refusal}"

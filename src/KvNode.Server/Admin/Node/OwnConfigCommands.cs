@@ -38,7 +38,7 @@ internal static class OwnConfigCommands
         try
         {
             KeyValuePair<string, string>[] own = [.. pairs[true].Select(TextOf)];
-            await (cx.Node.Part<IOwnSettings>() ?? throw new SettingRefusedException(own[0].Key, "can't set immutable config")).ChangeAsync(own, ChangeClusterAsync);
+            await (cx.Control.OwnSettings ?? throw new SettingRefusedException(own[0].Key, "can't set immutable config")).ChangeAsync(own, ChangeClusterAsync);
             cx.Reply.Raw(answer);
         }
         catch (SettingRefusedException refused)
@@ -55,7 +55,7 @@ internal static class OwnConfigCommands
 
     public static async ValueTask RewriteAsync(AsyncContext cx)
     {
-        if ((cx.Node.Part<IOwnSettings>() is { } settings ? await settings.RewriteAsync() : NoFile) is { } problem)
+        if ((cx.Control.OwnSettings is { } settings ? await settings.RewriteAsync() : NoFile) is { } problem)
         {
             RespError.Because(cx.Reply, problem);
         }

@@ -7,7 +7,7 @@ internal static class ScrubInfo
 {
     public static void Write(InfoFields to, INodeControl node)
     {
-        if (node.Part<StoreHealth>() is not { } health || node.Part<ScrubPasses>() is not { } passes)
+        if (node.Health is not { } health || node.Passes is not { } passes)
         {
             return;
         }
@@ -39,7 +39,7 @@ internal static class ScrubInfo
 
     public static void WriteMetrics(MetricsText text, INodeControl node)
     {
-        if (node.Part<StoreHealth>() is not { } health || node.Part<ScrubPasses>() is not { } passes)
+        if (node.Health is not { } health || node.Passes is not { } passes)
         {
             return;
         }

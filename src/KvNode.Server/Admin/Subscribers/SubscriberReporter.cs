@@ -2,13 +2,12 @@ using System.Threading.Channels;
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting.Subscribers;
-using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
 /// <summary>Keeps this node's <see cref="Registration"/> up to date. One report is in flight, and all clients share the next one.</summary>
-internal sealed class SubscriberReporter(IFeatureHost host, IConsensusEngine engine, ReportSender sender) : ISubscriberLog
+internal sealed class SubscriberReporter(INodeControl host, IConsensusEngine engine, ReportSender sender) : ISubscriberLog
 {
     // Nobody waits for the end of a subscription to be logged, so it can share the entry of the next SUBSCRIBE.
     private static readonly TimeSpan LazyDelay = TimeSpan.FromMilliseconds(20);
@@ -115,7 +114,7 @@ internal sealed class SubscriberReporter(IFeatureHost host, IConsensusEngine eng
 
             if (_confirmed.Unlisted == 0 && next.Unlisted > 0)
             {
-                Log.ChannelsUnlisted(host.Part<ILogger>()!, Limits.LoggedChannelsBytesMax >> 20);
+                Log.ChannelsUnlisted(host.Logger, Limits.LoggedChannelsBytesMax >> 20);
             }
 
             _ledger.Confirm(report);

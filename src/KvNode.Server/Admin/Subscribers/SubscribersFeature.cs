@@ -18,10 +18,10 @@ internal sealed class SubscribersFeature : IFeature
 
     public void Start(IFeatureHost host, TimeProvider time)
     {
-        if (host.Part<IConsensusEngine>() is { } engine)
+        if (host is INodeControl { Engine: { } engine } node)
         {
             _sender = new ReportSender(host, engine);
-            _reporter = new SubscriberReporter(host, engine, _sender);
+            _reporter = new SubscriberReporter(node, engine, _sender);
             host.Channels.Log = _reporter;
             _ = EndNodeIfFailsAsync(host, _reporter.RunAsync());
         }
@@ -55,7 +55,7 @@ internal sealed class SubscribersFeature : IFeature
         }
         catch (Exception e)
         {
-            host.Part<Action<Exception>>()!(e);
+            ((INodeControl)host).Fail(e);
         }
     }
 

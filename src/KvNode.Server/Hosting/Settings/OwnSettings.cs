@@ -3,22 +3,20 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
-using KvNode.Server.Execution;
-using KvNode.Server.Network;
 using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Gives the changes of CONFIG SET to the parts of a running node, and runs CONFIG REWRITE. One of them runs at a time.</summary>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, OwnSettings.NodeParts parts) : IOwnSettings
+internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, NodeParts parts, SettingsWatch watch) : IOwnSettings
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
     private NodeOptions _options = options;
 
-    /// <summary>Set before the node listens.</summary>
-    public NodeControl Control { get; set; } = null!;
+    /// <summary>It exists before the node listens.</summary>
+    private NodeControl Control => parts.Control!;
 
     public async Task ChangeAsync(IReadOnlyList<KeyValuePair<string, string>> changed, Func<Task<bool>> mayCommit)
     {
@@ -58,12 +56,12 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
         try
         {
             await Task.Run(() => Rewrite(line));
-            Log.ConfigRewritten(parts.Log, _options.ConfigFile);
+            Log.ConfigRewritten(parts.Logger, _options.ConfigFile);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or TextFileException)
         {
-            Log.SettingWarning(parts.Log, $"CONFIG REWRITE failed: {e.Message}");
+            Log.SettingWarning(parts.Logger, $"CONFIG REWRITE failed: {e.Message}");
             return $"Rewriting config file: {(e is UnauthorizedAccessException ? "Permission denied" : e.Message)}";
         }
         finally
@@ -127,33 +125,30 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, O
         }
 
         _options = next;
-        parts.Log.LevelMin = next.LogLevel;
+        parts.Logger.LevelMin = next.LogLevel;
         parts.Listeners.Apply(next);
         parts.Machine.LeadPriority = next.ReplicaPriority;
         parts.Machine.ReplicasMin = LiveSetting.ReplicasOf(next);
-        parts.Addresses.OwnPriority = next.ReplicaPriority;
-        parts.Addresses.OwnZone = next.Zone;
+        parts.News.Addresses.OwnPriority = next.ReplicaPriority;
+        parts.News.Addresses.OwnZone = next.Zone;
         Control.ValueBytesMax = next.MaxValueBytes;
         Control.Settings = NodeSettings.Of(next);
-        Log.OwnSettingsChanged(parts.Log, string.Join(", ", changed.Select(static change => change.Key)));
+        Log.OwnSettingsChanged(parts.Logger, string.Join(", ", changed.Select(static change => change.Key)));
     }
 
     private void Rewrite(StartLine line)
     {
-        var rewrite = new ConfigRewrite(_options.ConfigFile, line, warning => Log.SettingWarning(parts.Log, warning));
+        var rewrite = new ConfigRewrite(_options.ConfigFile, line, warning => Log.SettingWarning(parts.Logger, warning));
         rewrite.PutOfNode(_options, changes.Changed);
         rewrite.PutOfCluster(ClusterSettings.Of(Control.Store));
         rewrite.PutSource(Control.State.Primary);
         var outdated = rewrite.PutUsers(Control.State.Users);
         var next = rewrite.Write();
-        changes.Rewritten = new RewrittenSettings(parts.Watch.NoteRewritten(next.Wanted), next.Security.Password, next.Security.UserLines);
+        changes.Rewritten = new RewrittenSettings(watch.NoteRewritten(next.Wanted), next.Security.Password, next.Security.UserLines);
         if (outdated is not [])
         {
             var places = string.Join(", ", outdated.Select(static old => old.Source));
             throw new TextFileException($"all is written except for changed users of included files. Delete their lines, and repeat the command: {places}");
         }
     }
-
-    /// <param name="Certificates">Null: the node serves no TLS.</param>
-    internal sealed record NodeParts(LogFilter Log, Listeners Listeners, CertificateWatch? Certificates, KvStateMachine Machine, MemberAddresses Addresses, SettingsWatch Watch);
 }

@@ -17,6 +17,8 @@ namespace KvNode.Server.Hosting;
 /// <remarks>The load builds a cluster of one as a restore does. PERSISTED: its mark is <c>loading-ID</c>, see <see cref="RestoreTarget"/>.</remarks>
 internal sealed class RedisVolume(NodeOptions options, ILogger log)
 {
+    private const string HasOwnData = "the node has its own data";
+
     private readonly LoadedFiles _loaded = new(options.DataDirectory);
 
     // A file beside the state of a node. Only the replay of its log shows whether that state is unused.
@@ -24,6 +26,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
 
     // Null: the node does not run, or will load no later file.
     private volatile UnusedState? _watched;
+    private UnusedState? _unusedAtStart;
 
     /// <summary>The settings of the state that the files replace; null: no client has set any.</summary>
     public ClusterSettings? KeptSettings { get; init; }
@@ -90,32 +93,50 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     }
 
     /// <summary>Decides about a file that <see cref="Choose"/> has found beside a state. The node has replayed its log, and does not listen yet.</summary>
-    /// <param name="hasState">False: the node repairs its store.</param>
-    /// <returns>The step that must follow when the start has applied its settings.</returns>
-    /// <exception cref="RedisFilesWaitException">The caller deletes the state, and starts again.</exception>
-    public async Task<Action> ReviewAsync(Store store, RaftEngine engine, bool hasState)
+    /// <returns>Null: the node keeps its state.</returns>
+    public async Task<NodeEnd.LoadRedisFiles?> ReviewAsync(Store store, RaftEngine engine)
     {
-        var found = _beside;
-        _beside = null;
-        var isAlone = hasState && !options.HasJoin && options.Meet.Length == 0 && options.Wanted.Source is null && engine.Status.Members.Count == 1;
+        var isAlone = !options.HasJoin && options.Meet.Length == 0 && options.Wanted.Source is null && engine.Status.Members.Count == 1;
         var state = new UnusedState(options, store, engine.Status.ClusterId);
-        var isUnused = isAlone && state.IsUnused;
-        var reason = "the node has its own data";
+        _unusedAtStart = isAlone && state.IsUnused ? state : null;
+        var reason = HasOwnData;
 
         // The barrier applies the last entries of the log, which may be writes.
-        if (found is not null && isAlone && !store.HasKeys() && (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok && !store.HasKeys())
+        var isEmpty = _beside is not null && isAlone && !store.HasKeys() && (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok && !store.HasKeys();
+        if (isEmpty)
         {
-            reason = ReplaceIfEmpty(state, store);
+            var isUnused = state.IsUnused;
+            if (ChooseReplacement(state, isUnused, out reason) is { } path)
+            {
+                Log.UnusedStateDropped(log, path);
+                return new NodeEnd.LoadRedisFiles(isUnused ? null : ClusterSettings.Of(store));
+            }
         }
 
-        Warn(found, reason);
+        SkipFileBeside(reason);
         if (isAlone && _loaded.Read().Length == 0)
         {
             state.Begin();
             _watched = state;
         }
 
-        return isUnused ? () => Note(state.NoteStart) : static () => { };
+        return null;
+    }
+
+    /// <summary>Warns of a file that <see cref="Choose"/> has found beside a state.</summary>
+    public void SkipFileBeside(string reason = HasOwnData)
+    {
+        Warn(_beside, reason);
+        _beside = null;
+    }
+
+    /// <summary>Call it when the start has applied its settings.</summary>
+    public void NoteStart()
+    {
+        if (_unusedAtStart is { } state)
+        {
+            Note(state.NoteStart);
+        }
     }
 
     /// <summary>A periodic job.</summary>
@@ -200,28 +221,24 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     }
 
     /// <summary>For a node that is alone, and has no keys.</summary>
-    /// <returns>The reason why it keeps its state.</returns>
-    /// <exception cref="RedisFilesWaitException">It does not.</exception>
-    private string ReplaceIfEmpty(UnusedState state, Store store)
+    /// <returns>The file that replaces its state. Null: it keeps its state, for this reason.</returns>
+    private string? ChooseReplacement(UnusedState state, bool isUnused, out string reason)
     {
-        var isUnused = state.IsUnused;
         if (!isUnused && state.HasOtherRecords)
         {
-            return "the node has its own data, such as users, functions or search indexes";
+            reason = "the node has its own data, such as users, functions or search indexes";
+            return null;
         }
 
         if (!isUnused && !state.IsOlderThanFiles)
         {
-            return "the file may be older than the deletion of the node's keys. To load it, move it away, start and stop the node, and put it back";
+            reason = "the file may be older than the deletion of the node's keys. To load it, move it away, start and stop the node, and put it back";
+            return null;
         }
 
-        if (options.RedisFiles.Choose(options.DataDirectory, out var isAppendOnly) is not { } path)
-        {
-            return StartsEmpty(isAppendOnly);
-        }
-
-        Log.UnusedStateDropped(log, path);
-        throw new RedisFilesWaitException(isUnused ? null : ClusterSettings.Of(store));
+        var path = options.RedisFiles.Choose(options.DataDirectory, out var isAppendOnly);
+        reason = StartsEmpty(isAppendOnly);
+        return path;
     }
 
     private static string StartsEmpty(bool isAppendOnly) => $"Redis would start empty too, with appendonly {(isAppendOnly ? "yes" : "no")}";
@@ -315,12 +332,6 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         _ = new ClusterRestore(machine, ClusterLevel.OfThisProgram, store.ClockMs)
             .BeginCluster(options.DataDirectory, options.LogDirectory, node, options.Advertise, order.Level, noCommands);
     }
-}
-
-internal sealed class RedisFilesWaitException(ClusterSettings? settings) : Exception("the files of a Redis replace an empty state")
-{
-    /// <inheritdoc cref="RedisVolume.KeptSettings"/>
-    public ClusterSettings? Settings { get; } = settings;
 }
 
 internal sealed class LoadStoppedException() : Exception("stopped while it loaded Redis's files; the next start loads them again");

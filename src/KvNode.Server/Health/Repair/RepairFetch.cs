@@ -1,34 +1,75 @@
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Health;
 
 /// <summary>The job of a repairing member: it waits for its turn, and asks a sound member for a snapshot until one has arrived. Any member can send it,
 /// because the leader may be the one with the damage. A sender that finds damage of its own stops offering, and the next round asks another.</summary>
-/// <param name="giveUp">Restarts the node on its old store.</param>
-/// <param name="fail">Ends the node.</param>
-internal sealed class SnapshotFetch(IConsensusEngine engine, RepairMark mark, string markPath, MemberTurn turn, Action giveUp, Action<Exception> fail, Action<string> mustWait)
+/// <param name="restart">Its completion replaces the node. The result is the reason for the log.</param>
+internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEngine engine, TaskCompletionSource<string> restart)
 {
+    public const string Problem = "the node is repairing its store from another member";
+
     // The links to the members need a moment after the start.
     private const int RoundsBeforeComplaint = 5;
 
     // A snapshot that was asked for shows as a transfer within so many rounds.
     private const int RoundsToBegin = 3;
 
+    private readonly MemberTurn _turn = new(TimeProvider.System);
     private int _round;
     private int _attempts;
     private volatile int _waitsUntil;
+    private volatile bool _isReceived;
+
+    public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
 
     /// <summary>A snapshot is on its way, or was just asked for. Any thread.</summary>
-    public bool IsReceiving => _waitsUntil > Volatile.Read(ref _round);
+    private bool IsReceiving => _waitsUntil > Volatile.Read(ref _round);
 
-    public async Task RunRoundAsync(NodeStatus status)
+    /// <summary>Replays the log into a <see cref="StandInMachine"/>, which has the same parameters.</summary>
+    public async Task StartEngineAsync(Store store, KvStateMachine idle)
+    {
+        try
+        {
+            var noted = repair.Position.Read() ?? throw CannotRepair("the file 'position' is missing or damaged");
+            await engine.StartAsync(new StandInMachine(noted, store, idle, OnReceived), CancellationToken.None);
+        }
+        catch (LogCorruptException e)
+        {
+            throw CannotRepair(e.Message);
+        }
+    }
+
+    public byte[] AnswerHealth()
+    {
+        // In this order, because the claim ends after the work has begun.
+        var turn = _turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
+        return new MemberHealth(repair.Health.State, CanSend: false, IsReceiving ? TurnState.Working : turn).Encode();
+    }
+
+    private async Task RunRoundAsync(NodeStatus status)
+    {
+        if (_isReceived)
+        {
+            // Not at once, so that the sender hears of its success.
+            _ = restart.TrySetResult("to go on with the repaired store");
+        }
+        else if (!restart.Task.IsCompleted)
+        {
+            await FetchAsync(status);
+        }
+    }
+
+    private async Task FetchAsync(NodeStatus status)
     {
         var round = Interlocked.Increment(ref _round);
         if (status is { Role: RaftRole.Leader, Members.Count: 1 })
         {
-            giveUp();
+            GiveUp();
             return;
         }
 
@@ -56,8 +97,8 @@ internal sealed class SnapshotFetch(IConsensusEngine engine, RepairMark mark, st
         if (status.VoterSets.Count > 0 && status.VoterSets.All(voters => 2 * voters.Count(serving.Contains) > voters.Count))
         {
             var message = $"{mark.Finding}. The store was repaired just before, so this disk or machine is faulty. Replace it, and start an empty node with --join. "
-                + $"To repair the store once more, delete '{markPath}'";
-            fail(new DiskFormatException(message));
+                + $"To repair the store once more, delete '{repair.Files.MarkPath}'";
+            engine.Fail(new DiskFormatException(message));
             return false;
         }
 
@@ -70,22 +111,47 @@ internal sealed class SnapshotFetch(IConsensusEngine engine, RepairMark mark, st
         var senders = others.Where(static other => other.Health is { CanSend: true }).Select(static other => other.Member.Id).OrderBy(id => id == status.LeaderId).ToList();
         if (senders.Count == 0)
         {
-            turn.Withdraw();
+            _turn.Withdraw();
             if (round > RoundsBeforeComplaint)
             {
-                mustWait($"no other member can send a snapshot. That takes one of version 1.4.0 or later with a sound store. To start on the old store, delete '{markPath}'");
+                repair.Log.MustWait("no other member can send a snapshot. That takes one of version 1.4.0 or later with a sound store. "
+                    + $"To start on the old store, delete '{repair.Files.MarkPath}'");
             }
 
             return;
         }
 
-        if (turn.TryTake(status.NodeId, [.. others.Select(static other => (other.Member.Id, TurnOf(other.Health)))]))
+        if (_turn.TryTake(status.NodeId, [.. others.Select(static other => (other.Member.Id, TurnOf(other.Health)))]))
         {
             // A member without room must not keep the turn from the others.
             _waitsUntil = round + (status.IsLeftBehind ? 0 : RoundsToBegin);
-            turn.Withdraw();
+            _turn.Withdraw();
             _ = await engine.AskHostAsync(senders[_attempts++ % senders.Count], MemberHealth.SnapshotQuestion.EncodeNumbers(status.NodeId));
         }
+    }
+
+    private void OnReceived()
+    {
+        repair.Files.Advance(RepairStage.Due, RepairStage.Done);
+        _isReceived = true;
+    }
+
+    /// <summary>The others were removed, or an operator has made this node a cluster of its own. Its old store is all that there is.</summary>
+    private void GiveUp()
+    {
+        repair.Files.Delete();
+        _ = restart.TrySetResult("to go on with the old store, because no other member is left");
+    }
+
+    /// <summary>The next start would find damage again by itself, but not a difference. So only that mark stays.</summary>
+    private DiskFormatException CannotRepair(string reason)
+    {
+        if (mark.Cause == RepairCause.Damage)
+        {
+            repair.Files.GiveUp();
+        }
+
+        return new DiskFormatException($"{mark.Finding}. The node cannot repair it: {reason}");
     }
 
     private static TurnState? TurnOf(MemberHealth? other) => other is { State: not HealthState.Repairing } ? TurnState.Idle : other?.Turn;

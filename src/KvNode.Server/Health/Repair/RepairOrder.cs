@@ -1,0 +1,148 @@
+using KvNode.Commands.Users;
+using KvNode.Native;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using KvNode.Raft.Snapshots;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+using KvNode.Storage;
+
+namespace KvNode.Server.Health;
+
+/// <summary>A serving node's part of a repair. It orders one when the <see cref="DamageWatch"/> or the scrub says so, and keeps the files up to date that
+/// a repair needs. It also sends snapshots to members that repair their stores. Any thread.</summary>
+/// <param name="restart">Its completion replaces the node. The result is the reason for the log.</param>
+internal sealed class RepairOrder(
+    RepairContext repair, RaftEngine engine, Store store, KvStateMachine machine, UserDirectory users, StartupGate gate, TaskCompletionSource<string> restart, ILogger log)
+    : IScrubOutcomes
+{
+    private readonly MemberTurn _turn = new(TimeProvider.System);
+    private readonly DiskRoom _room = DiskRoom.Of(Store.FolderIn(repair.DataDirectory));
+
+    public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
+
+    private DamageWatch Watch => field ??= new DamageWatch(engine, store, repair.Health, _turn, _room, OrderForDamage, repair.Log.MustWait);
+
+    private bool CanSend => repair.Health.State == HealthState.Ok && gate.IsOpen && !engine.Status.IsLoading;
+
+    /// <summary>Replays the log. A store that is older than its noted position counts as damaged, so that the next start repairs it.</summary>
+    public async Task StartEngineAsync()
+    {
+        try
+        {
+            await engine.StartAsync(machine, CancellationToken.None);
+        }
+        catch (LogCorruptException) when (repair.Position.Read()?.Durable.Index > store.DurableIndex)
+        {
+            throw new DiskFormatException($"the store is damaged: it has lost its flushes after entry {store.DurableIndex}");
+        }
+
+        KeepNotes(engine.Status);
+    }
+
+    public byte[] AnswerHealth()
+    {
+        // In this order, because the claim ends after the work has begun.
+        var turn = _turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
+        return new MemberHealth(repair.Health.State, CanSend, turn).Encode();
+    }
+
+    public byte[] AnswerSnapshot(ReadOnlySpan<byte> argument)
+    {
+        if (!CanSend)
+        {
+            return [];
+        }
+
+        engine.SendRepair(MemberQuestion.NumberIn(argument));
+        return [1];
+    }
+
+    public void OnCleanPass()
+    {
+        if (repair.Passes.IsOnProbation && TryWrite(() => repair.Files.Advance(RepairStage.Done, RepairStage.Verified)))
+        {
+            repair.Passes.IsOnProbation = false;
+        }
+    }
+
+    /// <summary>The node may be giving wrong answers, so it stops serving at once, whatever the other members do.</summary>
+    public async Task OnOutvotedAsync(string finding, Func<Task<List<string>>> listKeys)
+    {
+        if (TryOrder(RepairCause.Difference, finding) is not { } mark)
+        {
+            // The next pass tries again.
+            repair.Health.Note(HealthState.Damaged, finding);
+            gate.Close("the node's store differs from those of the other members");
+            return;
+        }
+
+        var keys = await listKeys();
+        Log.ScrubOutvoted(log, $"{finding}: {keys[0]}", repair.Files.KeptFolderOf(mark));
+        _ = TryWrite(() => repair.Files.WriteDifferences(mark, keys));
+        _ = restart.TrySetResult("to repair the store");
+    }
+
+    private async Task RunRoundAsync(NodeStatus status)
+    {
+        KeepNotes(status);
+        machine.DeclinesLead = repair.Health.State == HealthState.Damaged;
+
+        // A write that replaces a damaged key leaves the old record on disk, where backups and the neighbors' misses meet it until the next flush.
+        if (repair.Health.State == HealthState.Damaged && (store.HasMendableDamage || store.Status.BufferKeys is > 0 and <= Limits.HealingFlushKeysMax))
+        {
+            store.RequestFlush();
+        }
+
+        if (!restart.Task.IsCompleted)
+        {
+            await Watch.RunRoundAsync(status);
+        }
+    }
+
+    private void KeepNotes(NodeStatus status)
+    {
+        if (status.Members.Count > 1)
+        {
+            repair.Users.Follow(users);
+        }
+
+        repair.Position.Follow(status, store.DurablePosition);
+    }
+
+    private void OrderForDamage()
+    {
+        if (TryOrder(RepairCause.Damage, repair.Health.Finding) is not null)
+        {
+            _ = restart.TrySetResult("to repair the store");
+        }
+    }
+
+    private RepairMark? TryOrder(RepairCause cause, string finding)
+    {
+        repair.Position.Follow(engine.Status, store.DurablePosition);
+        RepairMark? mark = null;
+        if (repair.Position.AllowsRepair && TryWrite(() => mark = repair.Files.Order(cause, finding)))
+        {
+            repair.Health.Note(HealthState.Repairing, finding);
+            gate.Close(RepairFetch.Problem);
+        }
+
+        return mark;
+    }
+
+    private bool TryWrite(Action write)
+    {
+        try
+        {
+            write();
+            return true;
+        }
+        catch (Exception e) when (e is (IOException and not SyncFailedException) or UnauthorizedAccessException)
+        {
+            repair.Log.MustWait(e.Message);
+            return false;
+        }
+    }
+}

@@ -1,0 +1,145 @@
+using KvNode.Commands.Users;
+using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Health;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The ordinary node, whose store holds its cluster's state. This class has all parts, steps and periodic jobs that need that state.</summary>
+internal sealed class ServingNode : Node
+{
+    private readonly Admission _admission;
+    private readonly OwnSettings _settings;
+    private readonly AutoCompaction _compaction;
+    private readonly RepairOrder _repairOrder;
+    private readonly Scrub _scrub;
+    private readonly Periodic _periodic;
+
+    // Null until the node has replayed its log.
+    private ExpiryAlarm? _alarm;
+
+    private ServingNode(NodeParts parts, SettingChanges changes)
+        : base(parts)
+    {
+        var (options, engine, store, log) = (parts.Options, parts.Engine, parts.Store, parts.Logger);
+        parts.Features.Open(options.DataDirectory);
+        var settings = new SettingsWatch(options, store, parts.Executor.State, log);
+        _admission = new Admission(parts, settings);
+        _settings = new OwnSettings(options, changes, parts, settings);
+        _compaction = new AutoCompaction(engine, store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
+        _repairOrder = new RepairOrder(parts.Repair, engine, store, parts.Machine, parts.Executor.State.Users, parts.Gate, parts.Restart, log);
+        _scrub = new Scrub(engine, store, parts.Repair.Passes, parts.Repair.Health, _repairOrder, options.ScrubSharePercent, engine.Fail, log);
+        _periodic = new Periodic(parts, NewJobs());
+        parts.Machine.Questions = new QuestionTable(
+        [
+            .. MemberQuestions.AboutNode(engine, parts.Executor, parts.News.Addresses, parts.Probes, parts.EventExchange, _repairOrder.AnswerHealth),
+            .. MemberQuestions.AboutState(store, parts.Executor, _admission.Startup, _compaction, _scrub, _repairOrder, () => parts.Control),
+        ]);
+    }
+
+    protected override Task KnowsUsers => _admission.Startup.Opened;
+
+    public static ServingNode Open(NodeStart start, RepairContext repair, Stack<IDisposable?> opened)
+    {
+        repair.Position.Resume();
+        return new ServingNode(new NodeParts(start, repair, OpenStore, opened), start.Owner.Changes);
+
+        Store OpenStore(StoreOptions options) => Store.Open(start.Options.DataDirectory, options with { Damaged = repair.Log.OnDamage, MadeDurable = repair.Position.Write });
+    }
+
+    protected override async Task<NodeEnd?> ReplayAndListenAsync(ReplayListener loading)
+    {
+        var report = new RecoveryReport(Parts.Store, Parts.Logger);
+        SkippedEntryNote.Check(Parts.Options, report.DurableIndex, Parts.Logger);
+        _admission.Prepare();
+        await ReplayAsync(loading, _repairOrder.StartEngineAsync);
+        Parts.Machine.ScrubApplied = start => _scrub.Steps.Begin(start, isCompared: true);
+        report.Write(Parts.Options, Parts.Engine, Parts.Stats, Parts.Machine.HasData);
+        if (await Parts.Volume.ReviewAsync(Parts.Store, Parts.Engine) is { } load)
+        {
+            return load;
+        }
+
+        var services = Parts.CreateServices(_settings, _admission.Rejoin);
+        _alarm = new ExpiryAlarm(Parts.Store, Parts.Engine, services.Proposer, Parts.Executor.Channels);
+        await _admission.BeginAsync(services.Proposer, Control);
+        await ListenAsync(loading, services);
+        _admission.OnListening();
+        _periodic.Start();
+        Parts.Volume.NoteStart();
+        return null;
+    }
+
+    protected override async Task StopJobsAsync(StopSteps steps)
+    {
+        await _admission.StopDiskCheckAsync(steps);
+        await _periodic.DisposeAsync();
+        await steps.RunAsync(_compaction.Rounds.StopAsync);
+        await steps.RunAsync(_scrub.StopAsync);
+        await steps.RunAsync(_repairOrder.Rounds.StopAsync);
+        await _admission.StopWaitsAsync(steps);
+        _alarm?.Dispose();
+    }
+
+    protected override void BeforeStoreCloses()
+    {
+        Parts.Volume.NoteStop(Parts.Engine.Status);
+        _admission.OrderRejoinIfUnused();
+    }
+
+    protected override void AfterStoreCloses() => Parts.Features.Close(Parts.Options.DataDirectory);
+
+    /// <summary>A new job adds one line here. <see cref="Periodic"/> has the rules.</summary>
+    private Action<NodeStatus>[] NewJobs()
+    {
+        var (options, engine, store, log) = (Parts.Options, Parts.Engine, Parts.Store, Parts.Logger);
+        var (executor, stats, clients, news) = (Parts.Executor, Parts.Stats, Parts.Clients, Parts.News);
+        var staleRoles = new StaleRoleWatch(clients);
+        engine.LeaderChanged += _ => staleRoles.OnLeaderChanged();
+        return
+        [
+            _repairOrder.Rounds.Poll,
+            _ => Measure(),
+
+            // CONFIG SET applies the settings at once. A snapshot may bring others.
+            _ => Parts.ApplySettings(),
+            _ => CheckSize(),
+            _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
+            _ => ReadReports.Send(engine, stats.KeyUses),
+            _ => Parts.Features.Poll(Control),
+            _ => ConfirmLogins(),
+            _ => Parts.Replies.Sweep(),
+            Parts.Users.Compare,
+            status => news.Sentinel.Poll(news.Addresses.ForClients(status)),
+            new ZoneWatch(news.Addresses, log).Poll,
+            new DurabilityWatch(news.Addresses, log).Poll,
+            _ => executor.Channels.Others?.Notify(),
+            new TroubleWatch(engine, store, stats, clients, log).Poll,
+            _ => _admission.Rejoin.EndIfJoined(),
+            _ => store.Reserve.Poll(),
+            _compaction.Rounds.Poll,
+            _scrub.Poll,
+            new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
+            staleRoles.Poll,
+            new RemovedGuestWatch(options, Parts.Stranded).Poll,
+            Parts.Volume.Poll,
+        ];
+    }
+
+    private void Measure()
+    {
+        Parts.Stats.Measure(Control.DatasetBytes);
+        Parts.Stats.Memory = Parts.Stats.Memory with { BoundBytes = Parts.MemoryBoundBytes };
+    }
+
+    private void CheckSize() => _ = Parts.Control!.SizeLimit?.CheckAsync();
+
+    private void ConfirmLogins()
+    {
+        if (KnowsUsers.IsCompleted)
+        {
+            _ = Parts.Clients.ConfirmLoginsAsync(Parts.Engine);
+        }
+    }
+}
