@@ -16,6 +16,8 @@ public sealed partial class LanguageTests
         ("in clear", "in plaintext"),
         ("for ever", "forever"),
         ("(its|their) relatives", "related commands"),
+        ("lies? on (the )?disk", "is stored on disk"),
+        ("(meets?|met) damage", "finds damage"),
     ];
 
     [Fact]
