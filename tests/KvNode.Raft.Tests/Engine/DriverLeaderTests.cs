@@ -480,7 +480,9 @@ public sealed class DriverLeaderTests : IDisposable
         Hold(100);
         Assert.Equal(2UL, _sent.First(static message => message.Type == MessageType.TimeoutNow).To);
 
-        void Reports(ulong member, bool declines) => Says((Standing.Unknown with { Declines = declines }).Into(new Message { Type = MessageType.Pong, From = member }));
+        // A pong has no term.
+        void Reports(ulong member, bool declines) =>
+            _core.Step((Standing.Unknown with { Declines = declines }).Into(new Message { Type = MessageType.Pong, From = member, To = 1 }));
     }
 
     /// <summary>A learner that writes as fast as the voters becomes one, however slow that is and however much is written.</summary>

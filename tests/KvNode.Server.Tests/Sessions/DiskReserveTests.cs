@@ -81,7 +81,7 @@ public sealed class DiskReserveTests : IDisposable
         _ = _worker.Ask(Lines("BRPOP q 0", "BRPOP q 0"));
         _node.Reserve = ReserveUse.Little;
         Assert.Equal(Refused, _other.Ask("SET", "a", "b"));
-        Assert.Equal($":1\r\n:1\r\n+OK\r\n{Refused}", _worker.Ask(Lines($"ZADD retry 1 {Large}", $"HSET unacked 1 {Large}", $"SET a {Large}", $"SET b {Large}")));
+        Assert.Equal($":1\r\n:1\r\n+OK\r\n{Refused}", _worker.Ask(Lines($"ZADD retry 1 {Large}", $"HSET unacked 1 {Large}", $"SET a {Large}", $"SET b other-{Large}")));
         Assert.Equal(Refused, _worker.Ask("COPY", "retry", "copy"));
         Assert.Equal(":0\r\n", _worker.Ask("EXISTS", "b", "copy"));
         AssertAnotherMemberAgrees();
