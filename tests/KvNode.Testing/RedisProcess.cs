@@ -82,8 +82,15 @@ public sealed class RedisProcess : IDisposable
         {
             try
             {
+                // A server that loads may be rewriting its files, so another attempt would not find the same ones.
                 using var client = Connect();
-                return client.Text("PING") == "+PONG";
+                var reply = client.Text("PING");
+                if (!reply.StartsWith("-LOADING", StringComparison.Ordinal))
+                {
+                    return reply == "+PONG";
+                }
+
+                Thread.Sleep(20);
             }
             catch (Exception e) when (e is System.Net.Sockets.SocketException or IOException)
             {
