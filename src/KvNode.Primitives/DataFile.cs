@@ -7,15 +7,15 @@ public enum FileEffect
 {
     Keeps,
 
-    /// <summary>The operation makes, changes or replaces it, through its owner.</summary>
+    /// <summary>The operation makes, changes or replaces the file, through its owner.</summary>
     Writes,
 
     Deletes,
 
-    /// <summary>The operation does not begin while it exists.</summary>
+    /// <summary>The operation does not begin while the file exists.</summary>
     Refuses,
 
-    /// <summary>It exists only for the operation, and is deleted if that is given up.</summary>
+    /// <summary>The file exists only for the operation, and is deleted if that is given up.</summary>
     Needs,
 }
 
@@ -30,7 +30,7 @@ public sealed record DataFile(string Name, string Owner, FileEffect Forget, File
 
     private const int IdDigits = 16;
 
-    /// <summary>It is in <c>--log-dir</c>, if the node has one.</summary>
+    /// <summary>The file is in <c>--log-dir</c>, if the node has one.</summary>
     public bool IsBesideLog { get; init; }
 
     private bool IsFolder => Name.EndsWith('/');

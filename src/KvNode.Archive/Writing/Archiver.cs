@@ -435,7 +435,9 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             var node = parts.Engine.Status;
             isStartNoted = isStartNoted || Attempt(() => parts.Uploader.NoteStart(node.NodeId)) is null;
             var leads = node.Role == RaftRole.Leader;
-            _checkError = Attempt(() => parts.Checks.Step(node.Term, leads ? parts.Uploader.Run : null, leads || node.LeaderId == 0 ? null : _known));
+            var run = leads ? parts.Uploader.Run : null;
+            var told = leads || node.LeaderId == 0 ? null : _known;
+            _checkError = Attempt(() => parts.Checks.Step(node.Term, run, told));
         }
     }
 

@@ -7,7 +7,7 @@ internal readonly record struct ClientCounts(int Connected, int Blocked, int Sub
 /// a storm of reconnects would cost the square of its size. Any thread.</summary>
 internal sealed class ClientTally
 {
-    // It also guards each client's Counted.
+    // The lock guards the counts, and each client's Tally and Counted.
     private readonly Lock _lock = new();
     private ClientCounts _counts;
 
@@ -45,8 +45,12 @@ internal sealed class ClientTally
         }
     }
 
-    private static ClientCounts PartOf(ClientInfo client) =>
-        new(Connected: 1, client.IsBlocked ? 1 : 0, client.Subscriptions is { Total: > 0 } ? 1 : 0, Math.Min(1, client.WatchedKeys), client.WatchedKeys);
+    private static ClientCounts PartOf(ClientInfo client) => new(
+        Connected: 1,
+        Blocked: client.IsBlocked ? 1 : 0,
+        Subscribers: client.Subscriptions is { Total: > 0 } ? 1 : 0,
+        Watching: Math.Min(1, client.WatchedKeys),
+        WatchedKeys: client.WatchedKeys);
 
     private void Replace(ClientInfo client, ClientCounts part)
     {

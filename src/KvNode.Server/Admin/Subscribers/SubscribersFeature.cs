@@ -23,7 +23,7 @@ internal sealed class SubscribersFeature : IFeature
             _sender = new ReportSender(host, engine);
             _reporter = new SubscriberReporter(node, engine, _sender);
             host.Channels.Log = _reporter;
-            _ = EndNodeIfFailsAsync(host, _reporter.RunAsync());
+            _ = EndNodeIfFailsAsync(node, _reporter.RunAsync());
         }
     }
 
@@ -36,8 +36,9 @@ internal sealed class SubscribersFeature : IFeature
         _reporter?.Poll();
         if (_reporter is not null && _dropping.IsCompleted)
         {
+            var node = (INodeControl)host;
             var counts = host.State.Feature<SubscriberCounts>();
-            _dropping = EndNodeIfFailsAsync(host, DropAsync(host, counts, FindStale(counts.Registrations, (INodeControl)host)));
+            _dropping = EndNodeIfFailsAsync(node, DropAsync(host, counts, FindStale(counts.Registrations, node)));
         }
     }
 
@@ -47,7 +48,7 @@ internal sealed class SubscribersFeature : IFeature
         _reporter?.Stop();
     }
 
-    private static async Task EndNodeIfFailsAsync(IFeatureHost host, Task work)
+    private static async Task EndNodeIfFailsAsync(INodeControl node, Task work)
     {
         try
         {
@@ -55,7 +56,7 @@ internal sealed class SubscribersFeature : IFeature
         }
         catch (Exception e)
         {
-            ((INodeControl)host).Fail(e);
+            node.Fail(e);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Buffers;
+using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
@@ -15,13 +16,6 @@ internal ref struct JobIds(ReadOnlySpan<byte> text)
 
     /// <summary>The hash of the ID.</summary>
     public int Current { get; private set; }
-
-    public static int HashOf(ReadOnlySpan<byte> bytes)
-    {
-        var hash = default(HashCode);
-        hash.AddBytes(bytes);
-        return hash.ToHashCode();
-    }
 
     public readonly JobIds GetEnumerator() => this;
 
@@ -41,7 +35,7 @@ internal ref struct JobIds(ReadOnlySpan<byte> text)
             _rest = _rest[run.Length..];
             if (run.Length <= BytesMax)
             {
-                Current = HashOf(run[^BytesMin..]);
+                Current = KeyComparer.Instance.GetHashCode(run[^BytesMin..]);
                 return true;
             }
         }

@@ -1,4 +1,5 @@
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
@@ -105,7 +106,7 @@ internal sealed class TakenJobs
             balance += TryCollect(id) ? 1 : -1;
         }
 
-        var isWholeJob = !hasId && argument.Length >= WholeJobBytesMin && TryCollect(JobIds.HashOf(argument));
+        var isWholeJob = !hasId && argument.Length >= WholeJobBytesMin && TryCollect(KeyComparer.Instance.GetHashCode(argument));
         return isWholeJob ? 1 : balance;
     }
 
@@ -132,7 +133,7 @@ internal sealed class TakenJobs
         }
 
         // A whole text earns only once, because a producer may push it again and again.
-        if (_named.Count == 0 && job.Length >= WholeJobBytesMin && JobIds.HashOf(job) is var whole && Find(whole).Grants == 0)
+        if (_named.Count == 0 && job.Length >= WholeJobBytesMin && KeyComparer.Instance.GetHashCode(job) is var whole && Find(whole).Grants == 0)
         {
             Store(whole, new Job(CreditFor(job.Length), Grants: 1));
         }

@@ -15,7 +15,7 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
     private readonly SemaphoreSlim _turn = new(1);
     private NodeOptions _options = options;
 
-    /// <summary>It exists before the node listens.</summary>
+    /// <summary>The node creates its control before it listens, so no command finds it null.</summary>
     private NodeControl Control => parts.Control!;
 
     public async Task ChangeAsync(IReadOnlyList<KeyValuePair<string, string>> changed, Func<Task<bool>> mayCommit)

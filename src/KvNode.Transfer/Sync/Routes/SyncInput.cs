@@ -13,7 +13,12 @@ internal sealed record SyncInput(string Address, ServerAddress? Target, SyncOrde
     /// <summary>The progress of the cluster's own link; null for others, and where this node does not lead.</summary>
     public (Source Source, SourceProgress Progress)? Own { get; init; }
 
-    public string State => Order.IsPaused && !IsCopying ? "pause" : Run?.Problem.Length > 0 ? "stop" : "run";
+    public string State => this switch
+    {
+        { Order.IsPaused: true, IsCopying: false } => "pause",
+        { Run.Problem.Length: > 0 } => "stop",
+        _ => "run",
+    };
 
     private bool IsCopying => Run is { IsOver: false } || Own is { Progress.IsConnected: true };
 
