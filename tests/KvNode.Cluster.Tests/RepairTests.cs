@@ -53,6 +53,18 @@ public sealed class RepairTests
     });
 
     [Fact]
+    public void AMemberThatStopsRightAfterItsJoinCanBeRepaired()
+    {
+        using var cluster = Harness.Cluster.Start(2);
+        Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "SET", "victim", Value).ToString());
+        var node = cluster.Join();
+        Assert.Equal(ExitCodes.Success, node.Terminate());
+        File.WriteAllBytes(FileOf(node), new byte[8192]);
+        node.Start();
+        RequireRepaired(cluster, node);
+    }
+
+    [Fact]
     public void AWriteThatNeedsTheRottenValueIsAppliedAfterTheRepair()
     {
         using var cluster = StartFilled();

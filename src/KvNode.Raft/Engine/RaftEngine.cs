@@ -103,6 +103,9 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     /// <summary>Raised off the hot path.</summary>
     public event Action<LeaderChange>? LeaderChanged;
 
+    /// <summary>Raised on the thread pool, when <see cref="Status"/> shows another configuration.</summary>
+    public event Action? MembersChanged;
+
     /// <summary>Describes the torn end that the start cut off the log; null if there was none. Nothing acknowledged is
     /// lost by it at the durability the log was written with.</summary>
     public string? TornTail => _log?.Image.TornTail;
@@ -375,6 +378,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Warn = text => Noted?.Invoke(true, text),
                 Inform = text => Note(isWarning: false, text),
                 LeaderChanged = OnLeader,
+                MembersChanged = () => NodeWork.Queue(static engine => engine.MembersChanged?.Invoke(), this),
             },
             Now());
         _transfers.Attach(driver.View, driver.Drain);

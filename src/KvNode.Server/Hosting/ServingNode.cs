@@ -77,13 +77,14 @@ internal sealed class ServingNode : Node
         await _periodic.DisposeAsync();
         await steps.RunAsync(_compaction.Rounds.StopAsync);
         await steps.RunAsync(_scrub.StopAsync);
-        await steps.RunAsync(_repairOrder.Rounds.StopAsync);
+        await steps.RunAsync(_repairOrder.StopAsync);
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();
     }
 
     protected override void BeforeStoreCloses()
     {
+        _repairOrder.KeepNotes();
         Parts.Volume.NoteStop(Parts.Engine.Status);
         _admission.OrderRejoinIfUnused();
     }

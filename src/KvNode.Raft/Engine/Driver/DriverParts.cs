@@ -52,6 +52,9 @@ internal sealed record DriverParts
 
     /// <summary>Term and node id of the leader (0: unknown). Raft thread; must not block.</summary>
     public required Action<ulong, ulong> LeaderChanged { get; init; }
+
+    /// <summary>Another configuration is in force. Raft thread; must not block.</summary>
+    public Action MembersChanged { get; init; } = static () => { };
 }
 
 /// <summary>Reads entries that left memory back from the log on disk, and posts them as an event.</summary>

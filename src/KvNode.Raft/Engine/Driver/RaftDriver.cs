@@ -572,6 +572,7 @@ internal sealed class RaftDriver
         if (_cluster.IsOutdated)
         {
             Configure();
+            _parts.MembersChanged();
         }
     }
 

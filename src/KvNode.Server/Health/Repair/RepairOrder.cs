@@ -19,6 +19,8 @@ internal sealed class RepairOrder(
 {
     private readonly MemberTurn _turn = new(TimeProvider.System);
     private readonly DiskRoom _room = DiskRoom.Of(Store.FolderIn(repair.DataDirectory));
+    private readonly Lock _noting = new();
+    private bool _hasStopped;
 
     public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
 
@@ -38,7 +40,38 @@ internal sealed class RepairOrder(
             throw new DiskFormatException($"the store is damaged: it has lost its flushes after entry {store.DurableIndex}");
         }
 
-        KeepNotes(engine.Status);
+        // A new member must not wait for the next round. If its store broke after a crash in that second, it would not know that others can repair it.
+        engine.MembersChanged += OnMembersChanged;
+        KeepNotes();
+    }
+
+    /// <summary>After the last poll of <see cref="Rounds"/>, and before the engine stops.</summary>
+    public Task StopAsync()
+    {
+        lock (_noting)
+        {
+            _hasStopped = true;
+        }
+
+        return Rounds.StopAsync();
+    }
+
+    /// <summary>Brings the files up to date that a repair needs. A node that does not know its members leaves them as they are.</summary>
+    public void KeepNotes()
+    {
+        lock (_noting)
+        {
+            var status = engine.Status;
+            if (status.Members.Count > 1)
+            {
+                repair.Users.Follow(users);
+            }
+
+            if (status.Members.Count > 0)
+            {
+                repair.Position.Follow(status, store.DurablePosition);
+            }
+        }
     }
 
     public byte[] AnswerHealth()
@@ -86,7 +119,7 @@ internal sealed class RepairOrder(
 
     private async Task RunRoundAsync(NodeStatus status)
     {
-        KeepNotes(status);
+        KeepNotes();
         machine.DeclinesLead = repair.Health.State == HealthState.Damaged;
 
         // A write that replaces a damaged key leaves the old record on disk, where backups and the neighbors' misses meet it until the next flush.
@@ -101,14 +134,15 @@ internal sealed class RepairOrder(
         }
     }
 
-    private void KeepNotes(NodeStatus status)
+    private void OnMembersChanged()
     {
-        if (status.Members.Count > 1)
+        lock (_noting)
         {
-            repair.Users.Follow(users);
+            if (!_hasStopped)
+            {
+                KeepNotes();
+            }
         }
-
-        repair.Position.Follow(status, store.DurablePosition);
     }
 
     private void OrderForDamage()
@@ -121,7 +155,7 @@ internal sealed class RepairOrder(
 
     private RepairMark? TryOrder(RepairCause cause, string finding)
     {
-        repair.Position.Follow(engine.Status, store.DurablePosition);
+        KeepNotes();
         RepairMark? mark = null;
         if (repair.Position.AllowsRepair && TryWrite(() => mark = repair.Files.Order(cause, finding)))
         {
