@@ -13,7 +13,7 @@ is_of_server() {
         *.rdb | *.aof | appendonlydir | LOCK | lmdb | lmdb.new | wal | snapshots | identity | home | origin | seats | users | position) ;;
         dump.kvnode* | config-applied | redis-loaded | redis-owner | unused-revision | log-dir | archive-target | move.reserve | store.reserve) ;;
         replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
-        held | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
+        held | identity.copy | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
         *) return 1 ;;
     esac
 }

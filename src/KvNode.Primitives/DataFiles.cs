@@ -18,6 +18,7 @@ public static class DataFiles
     public const string Held = "held";
     public const string Home = "home";
     public const string Identity = "identity";
+    public const string IdentityCopy = "identity.copy";
     public const string IncomingStore = "lmdb.new";
     public const string LoadingPrefix = "loading-";
     public const string Lock = "LOCK";
@@ -69,6 +70,7 @@ public static class DataFiles
         new(Log + "/", "WriteAheadLog", Deletes, Writes, Writes, Keeps, "the Raft log, with the term and the vote") { IsBesideLog = true },
         new(Seats, "SeatFiles", Deletes, Keeps, Keeps, Keeps, "the address at which each member may act"),
         new(Held, "SeatFiles", Deletes, Keeps, Keeps, Keeps, "how many entries the other members had"),
+        new(IdentityCopy, "IdentityCopy", Deletes, Writes, Writes, Keeps, "a copy that restores a damaged `identity`"),
         new(Identity, "NodeIdentity", Deletes, Writes, Writes, Keeps, "the ids of the node and of its cluster"),
 
         // Backups.

@@ -75,6 +75,7 @@ public sealed class StartTests : IDisposable
         var file = _nodes.Path("a/identity");
         var sound = await File.ReadAllBytesAsync(file);
         await File.WriteAllTextAsync(file, "damage");
+        await File.WriteAllTextAsync(file + ".copy", "damage");
         Assert.Contains(file, (await Assert.ThrowsAnyAsync<IOException>(() => _nodes.StartAsync())).Message);
         await File.WriteAllBytesAsync(file, sound);
         Assert.Equal("1", Ask(await _nodes.StartAsync(), "INCR", "n"));

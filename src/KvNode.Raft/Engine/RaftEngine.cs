@@ -335,6 +335,11 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         var log = EngineStart.OpenOwnLog(disk, wal, machine, known, _disks?.NewNodeId ?? _options.NewNodeId ?? NodeIdentity.RandomId());
         Volatile.Write(ref _log, log);
         identity = _identity = NodeIdentity.OpenOrCreate(data, log.LogId, (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        if (known?.Damage is { } damage)
+        {
+            Note(isWarning: true, $"{damage}. The node has restored it from '{IdentityCopy.FileName}'. Check the disk");
+        }
+
         return log;
     }
 
@@ -344,7 +349,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         var tick = TimeSpan.FromMilliseconds(Math.Clamp(_options.ElectionTimeout.TotalMilliseconds / 50, 5, 50));
         var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
-        _persist = new PersistStage(log, OptionsOfPersist(machine), OnPersisted);
+        _persist = new PersistStage(log, PersistOptions.Of(_options, machine), OnPersisted);
         var identity = _identity!;
         _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level));
         _transfers = new SnapshotTransfers(
@@ -410,15 +415,6 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         Note = Note,
         Fail = Fail,
         End = _end,
-    };
-
-    private PersistOptions OptionsOfPersist(IReplicatedStateMachine machine) => new()
-    {
-        Durability = _options.Durability,
-        SyncInterval = _options.SyncInterval,
-        ResumeInterval = _options.ResumeInterval,
-        EntryRefusal = () => machine.EntryRefusal,
-        IsDiskBusy = static () => DiskShare.IsBusy,
     };
 
     private DriverOptions OptionsOfDriver(TimeSpan tick) => new()

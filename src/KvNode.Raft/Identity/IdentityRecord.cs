@@ -25,8 +25,9 @@ internal sealed record IdentityRecord(
     /// <summary>"KVNODEID" read as a little-endian number.</summary>
     public const ulong Magic = 0x4449_4544_4F4E_564B;
 
+    public const int CrcOffset = Bytes - sizeof(uint);
+
     private const int UsedBytes = 40;
-    private const int CrcOffset = Bytes - sizeof(uint);
     private const uint RemovedFlag = 1;
     private const uint JoiningFlag = 2;
     private const uint MemberFlag = 4;

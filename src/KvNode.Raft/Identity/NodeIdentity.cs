@@ -8,7 +8,7 @@ namespace KvNode.Raft.Identity;
 /// This node's identity, kept in the file <c>identity</c> of its data directory.
 /// </summary>
 /// <remarks>
-/// A node that forgot who it is could vote twice in one term, so a damaged file is an error and never replaced. A missing
+/// A node that forgot who it is could vote twice in one term, so a damaged file is an error unless its <see cref="IdentityCopy"/> restores it. A missing
 /// one means a new node, with an id that nobody knows yet. Each change is written to a file aside, synced and renamed, so
 /// that a crash leaves the old file or the new one. Properties may be read from any thread; one thread changes. The
 /// directory's lock is the host's business.
@@ -18,7 +18,7 @@ internal sealed class NodeIdentity
     /// <summary>The file's name.</summary>
     public const string FileName = DataFiles.Identity;
 
-    private const string DraftName = FileName + DataFiles.DraftSuffix;
+    public const string DraftName = FileName + DataFiles.DraftSuffix;
 
     private readonly IDisk _disk;
     private volatile IdentityRecord _record;
@@ -50,13 +50,15 @@ internal sealed class NodeIdentity
     /// <summary>The node is a first voter of a cluster that a list has begun, and its host has not made the first writes yet.</summary>
     public bool IsBootstrapping => _record.IsBootstrapping;
 
+    /// <summary>Names the damage of the file, if the values were read from its copy. <see cref="OpenOrCreate"/> writes both anew.</summary>
+    public string? Damage { get; private init; }
+
     /// <summary>As it was left by the last start; changes nothing. Null: there is none.</summary>
     /// <exception cref="InvalidDataException">The file is not one that this program wrote.</exception>
     public static NodeIdentity? TryRead(string directory) => TryRead(FileDisk.OpenExisting(directory));
 
     /// <inheritdoc cref="TryRead(string)"/>
-    public static NodeIdentity? TryRead(IDisk disk) =>
-        Array.IndexOf(disk.List(), FileName) >= 0 ? new NodeIdentity(disk, Load(disk)) : null;
+    public static NodeIdentity? TryRead(IDisk disk) => IdentityCopy.TryReadBytes(disk, FileName) is { } bytes ? Load(disk, bytes) : null;
 
     /// <summary>
     /// Begins a new life of the node in this directory: makes its identity if there is none yet, and raises the
@@ -150,7 +152,7 @@ internal sealed class NodeIdentity
     {
         foreach (var name in disk.List())
         {
-            if (name is FileName or DraftName)
+            if (name is FileName or DraftName or IdentityCopy.FileName or IdentityCopy.FileName + DataFiles.DraftSuffix)
             {
                 disk.Delete(name);
             }
@@ -159,17 +161,20 @@ internal sealed class NodeIdentity
         disk.SyncDirectory();
     }
 
-    private static IdentityRecord Load(IDisk disk)
+    private static NodeIdentity Load(IDisk disk, byte[] bytes)
     {
-        using var file = disk.Open(FileName, readOnly: true);
-        var bytes = new byte[IdentityRecord.Bytes + 1];
-        var count = file.Read(0, bytes);
-        return IdentityRecord.TryDecode(bytes.AsSpan(0, count), out var record, out var reason)
-            ? record
+        if (IdentityRecord.TryDecode(bytes, out var record, out var reason))
+        {
+            return new NodeIdentity(disk, record);
+        }
+
+        var damage = $"{Path.Combine(disk.Location, FileName)}: {reason}";
+        return IdentityCopy.TryRestore(disk, bytes, out var obstacle) is { } restored
+            ? new NodeIdentity(disk, restored) { Damage = damage }
             : throw new InvalidDataException(
-                $"{Path.Combine(disk.Location, FileName)}: {reason}. This file says who the node is, and without it the "
-                + "node must not vote. Put it back from a copy; or remove this node from its cluster, and let it join "
-                + "again with a new directory");
+                $"{damage}, and '{IdentityCopy.FileName}' {obstacle}. This file says who the node is, and without it the node must not vote. "
+                + "Remove this node from its cluster, and let it join again with a new directory. "
+                + "A single node goes on after you delete the file and run 'kvnode recover --force-new-cluster'");
     }
 
     /// <param name="mustExist">The node looks for a deleted file only once a second. A change in that second must not hide the deletion.</param>
@@ -180,6 +185,7 @@ internal sealed class NodeIdentity
         DurableFile.Replace(_disk, FileName, bytes, mustExist);
         _record = record;
         KeepRoom(bytes);
+        IdentityCopy.Write(_disk, bytes);
     }
 
     /// <summary>A node whose disk is full must be able to start, and that writes this file: the next draft has its room

@@ -77,7 +77,13 @@ internal static class CheckTool
             output.WriteLine(finding);
         }
 
-        return storeIsSound && logReport.Sound;
+        var identityDamage = IdentityCopy.FindRestorableDamage(dataDirectory);
+        if (identityDamage is not null)
+        {
+            output.WriteLine($"{identityDamage}. The next start restores it from '{DataFiles.IdentityCopy}'");
+        }
+
+        return storeIsSound && logReport.Sound && identityDamage is null;
     }
 
     private static bool CheckEarlierFiles(string dataDirectory, string logDirectory, TextWriter output)

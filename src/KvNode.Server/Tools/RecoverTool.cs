@@ -55,6 +55,11 @@ internal static class RecoverTool
             output.WriteLine("the store that a repair had received has replaced the old one");
         }
 
+        if (IdentityCopy.FindRestorableDamage(dataDirectory) is { } damage)
+        {
+            output.WriteLine($"{damage}. The recovery goes on with '{DataFiles.IdentityCopy}'");
+        }
+
         try
         {
             BeginCluster(dataDirectory, logDirectory, address, output);

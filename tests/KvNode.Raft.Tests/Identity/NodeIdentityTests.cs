@@ -35,7 +35,7 @@ public sealed class NodeIdentityTests
         var second = NodeIdentity.OpenOrCreate(disk, 7, nowMs: 0);
         Assert.Equal((first.NodeId, 2UL), (second.NodeId, second.Incarnation));
         Assert.Equal(2UL, NodeIdentity.TryRead(path)!.Incarnation);
-        Assert.Equal([NodeIdentity.FileName, "identity.draft"], Directory.GetFiles(path).Select(Path.GetFileName).Order());
+        Assert.Equal([NodeIdentity.FileName, "identity.copy", "identity.draft"], Directory.GetFiles(path).Select(Path.GetFileName).Order());
     }
 
     [Fact]
@@ -95,10 +95,11 @@ public sealed class NodeIdentityTests
     }
 
     [Fact]
-    public void ADamagedFileIsAnErrorThatNamesItAndIsLeftAlone()
+    public void ADamagedFileWithoutACopyIsAnErrorThatNamesItAndIsLeftAlone()
     {
         var disk = new SimDisk();
         Open(disk).SetCluster(7);
+        disk.Delete(IdentityCopy.FileName);
         var good = disk.Raw(NodeIdentity.FileName).ToArray();
         for (var bit = 0; bit < good.Length * 8; bit++)
         {

@@ -496,4 +496,13 @@ internal sealed record PersistOptions
 
     /// <summary>Payload of one frame; a single larger record still goes alone.</summary>
     public long FrameBytesMax { get; init; } = 4 << 20;
+
+    public static PersistOptions Of(RaftOptions options, IReplicatedStateMachine machine) => new()
+    {
+        Durability = options.Durability,
+        SyncInterval = options.SyncInterval,
+        ResumeInterval = options.ResumeInterval,
+        EntryRefusal = () => machine.EntryRefusal,
+        IsDiskBusy = static () => DiskShare.IsBusy,
+    };
 }
