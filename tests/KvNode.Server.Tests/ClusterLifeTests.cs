@@ -510,7 +510,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     [Theory]
     [InlineData(Durability.Low)]
     [InlineData(Durability.High)]
-    public async Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDateUnlessItsDiskIsTrusted(Durability durability)
+    public async Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDate(Durability durability)
     {
         _rig.Durability = durability;
         _rig.ElectionMs = LongElectionMs;
@@ -530,18 +530,8 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Copy(copy, c.Directory);
 
         c = await _rig.StartAsync("c", port: c.Port);
-        if (durability == Durability.High)
-        {
-            var reason = Assert.IsType<LogCorruptException>(await c.Fatal.WaitAsync(RigNode.Patience));
-            Assert.Contains("went back in time", reason.Message, StringComparison.Ordinal);
-            Assert.Equal(ExitCodes.BadData, Failure.Of(reason).ExitCode);
-        }
-        else
-        {
-            await c.UntilAsync(() => c.Has("lost"), () => "the key does not come back");
-            Assert.False(c.Fatal.IsCompleted);
-        }
-
+        await c.UntilAsync(() => c.Has("lost"), () => "the key does not come back");
+        Assert.False(c.Fatal.IsCompleted);
         Assert.True(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
         Assert.Equal("+OK\r\n", await b.SetAsync("goes on"));
     }

@@ -211,6 +211,23 @@ internal enum Bug
     /// <summary>A start that advertises its member's address takes part if nobody answers there, as a pod would that DNS does not name yet.</summary>
     TrustsAdvertisedAddress,
 
+    // These concern members that have gone back in time, or have a damaged log: a <see cref="KvNode.Simulation.Copies.RollbackWorld"/> finds them.
+
+    /// <summary>A node that starts in its own directory believes that it has all of its entries.</summary>
+    TrustsOwnDirectory,
+
+    /// <summary>A node takes part at once after it has cut off a damaged log.</summary>
+    DamageCostsNoPromise,
+
+    /// <summary>A member that has lost promises stands in for those of another one.</summary>
+    LostMembersGiveFloors,
+
+    /// <summary>Two terms with the same number count as one.</summary>
+    IgnoresTermNames,
+
+    /// <summary>A node votes for a log of another history.</summary>
+    VotesForForks,
+
     // These need several threads: <see cref="KvNode.Simulation.Interleavings"/> finds them.
 
     /// <summary>A thread that ends its work looks for more before others can begin.</summary>

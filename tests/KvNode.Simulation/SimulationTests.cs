@@ -54,7 +54,7 @@ public sealed class SimulationTests
         foreach (var bug in Enum.GetValues<Bug>())
         {
             if (bug is Bug.None or Bug.AnswersLearners || WorkerTests.Bugs.Contains(bug) || DrillTests.Bugs.ContainsKey(bug)
-                || Bootstrap.BootstrapTests.Bugs.ContainsKey(bug) || Copies.CopyTests.Bugs.Contains(bug))
+                || Bootstrap.BootstrapTests.Bugs.ContainsKey(bug) || Copies.CopyTests.Bugs.Contains(bug) || Copies.RollbackTests.Bugs.Contains(bug))
             {
                 continue;
             }

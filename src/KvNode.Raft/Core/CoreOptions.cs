@@ -51,8 +51,11 @@ internal sealed record CoreOptions
     public long FarNanoseconds { get; init; } = 500_000;
 
     /// <summary>A restart may lose acknowledged entries at the log's end, for they are acknowledged before they are on the
-    /// disk: they are taken from the leader again. False: a node that lost some throws <see cref="LogCorruptException"/>.</summary>
+    /// disk: they are taken from the leader again. False: a node that lost some needs a <see cref="VoteFloor"/>.</summary>
     public bool MayLoseTail { get; init; }
+
+    /// <summary>The command that an operator runs at a node whose log is of another history than the leader's.</summary>
+    public string SetAsideCommand { get; init; } = "'kvnode set-aside'";
 
     /// <summary>Another one at each start of a node: late answers to an earlier life are told apart by numbers from it.</summary>
     public ulong Seed { get; init; }

@@ -27,10 +27,10 @@ internal sealed partial class RaftCore
     /// <summary>Persist that makes this candidate's vote for itself durable; ulong.MaxValue while not handed out.</summary>
     private ulong _ownVoteSequence;
 
-    /// <summary>False: this process may run on a copy of the member's directory, so it does not campaign.</summary>
-    private bool _isSeated = true;
-
     private VoteFloor _floor;
+
+    /// <summary>False: this process may run on a copy of the member's directory, or has lost promises. So it does not campaign.</summary>
+    public bool IsSeated { get; private set; } = true;
 
     /// <summary>A leader was heard of within the base timeout: no vote for others. Only who follows one; a candidate has
     /// given it up. With leases nobody gives up a leader that he heard so recently.</summary>
@@ -41,7 +41,7 @@ internal sealed partial class RaftCore
         LeasesAreOn
         && !_isLeaseWaived
         && _ticksSinceLeader < _options.ElectionTicks
-        && !(Membership.VoterSpan.Length == 1 && Membership.VoterSpan[0] == NodeId && !Membership.IsJoint);
+        && !Membership.IsOnlyVoter(NodeId);
 
     /// <summary>May become leader: a voter, and not in the middle of taking over a snapshot.</summary>
     private bool IsPromotable => Membership.IsVoter(NodeId) && !IsRestoring;
@@ -64,13 +64,15 @@ internal sealed partial class RaftCore
             _ticksSinceLeader = 0;
         }
 
-        _isSeated = isSeated;
+        IsSeated = isSeated;
         _floor = floor;
         if (floor.Term > Term || (!isSeated && Role != CoreRole.Follower))
         {
             BecomeFollower(Math.Max(Term, floor.Term), 0);
         }
     }
+
+    public void LeaveSeat() => SetSeated(false, _floor);
 
     /// <summary>Steps down without a successor, for a leader that cannot write. Does not campaign for two election timeouts.</summary>
     public void Resign()
@@ -126,7 +128,7 @@ internal sealed partial class RaftCore
 
     private bool MayCampaign() =>
         Role != CoreRole.Leader && IsPromotable && _abstention == 0 && !HasUnappliedChange() && !(_waitsForFirstVoters && Term == 1)
-        && _isSeated && _floor.Allows(Term + 1, Log.Last);
+        && IsSeated && _floor.Allows(Term + 1, Log.Last);
 
     /// <summary>A committed change that is not applied yet decides who votes: campaigning by the old one could give two
     /// leaders.</summary>

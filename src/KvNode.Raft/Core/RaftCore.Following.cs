@@ -3,8 +3,6 @@ namespace KvNode.Raft.Core;
 /// <summary>A node handles a leader's messages and acknowledges them.</summary>
 internal sealed partial class RaftCore
 {
-    private const string JoinAgain = "Remove the node from the cluster, and let it join again with a new directory";
-
     /// <summary>Last index of the log known to agree with the leader of this term.</summary>
     private ulong _accepted;
 
@@ -19,6 +17,17 @@ internal sealed partial class RaftCore
 
     /// <summary>The newest read round that it sent.</summary>
     private ulong _heardRound;
+
+    /// <inheritdoc cref="CoreOptions.MayLoseTail"/>
+    public bool MayLoseTail => _options.MayLoseTail;
+
+    /// <summary>The node answers for the entries up to this index: its log has them, or its floor lets it vote only for logs that have.</summary>
+    public ulong PromisedIndex => Math.Max(Log.Last.Index, _floor.Last.Index);
+
+    /// <summary>The error with which a node ends whose entries the leader cannot replace, because they may be the only copy of acknowledged writes.</summary>
+    public LogCorruptException ForkedLog(string finding) => new(
+        $"{finding}: most members have gone back in time, by a restore of their volumes or by a power cut at a low durability. This node may have the only copy "
+        + $"of some acknowledged writes. To keep its files and join the cluster again, run {_options.SetAsideCommand} and start the node. See docs/recovery.md");
 
     private void StepAppend(in Message message)
     {
@@ -86,9 +95,7 @@ internal sealed partial class RaftCore
     {
         if (Log.TryTerm(leaders.Index, out var term) && term != leaders.Term)
         {
-            throw new LogCorruptException(
-                $"entry {leaders.Index} of term {term} is committed in this log, but the leader has one of term {leaders.Term}: most nodes "
-                + $"lost the end of their logs, in a power cut at a low durability or with their disks. {JoinAgain}");
+            throw ForkedLog($"entry {leaders.Index} of term {term} is committed in this log, but the leader has one of term {leaders.Term}");
         }
     }
 
@@ -119,15 +126,15 @@ internal sealed partial class RaftCore
         Send(response.Into(new Message { To = message.From }));
     }
 
-    /// <summary>The leader says what this node once acknowledged to it and is committed.</summary>
+    /// <summary>The leader says what this node once acknowledged to it and is committed. The engine compares that first, and gets a floor.</summary>
     /// <exception cref="LogCorruptException">It is not in the log any more, though no restart may lose it.</exception>
     private void CheckStillThere(ulong acknowledged)
     {
-        if (acknowledged > Log.Last.Index && !_options.MayLoseTail)
+        if (acknowledged > PromisedIndex && !_options.MayLoseTail)
         {
             throw new LogCorruptException(
                 $"the log ends at {Log.Last.Index}, though this node acknowledged entries up to {acknowledged}: its disk or its "
-                + $"directory went back in time, or is an old copy. Start the member on its own directory, unless that is gone. {JoinAgain} if it is");
+                + $"directory went back in time, or is an old copy. Start the member on its own directory. If that is gone, run {_options.SetAsideCommand}");
         }
     }
 

@@ -356,7 +356,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
             Note, Fail, TimeProvider.System, () => _log!.FirstIndex);
         var seatHost = HostOfSeats(seatFiles, state.Membership);
-        _seats = new Seats(_options, seatFiles, seatHost, log, core);
+        _seats = new Seats(_options, seatFiles, seatHost, core, () => apply.Names);
 
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
         _links.Start(new Sink(this));
@@ -376,6 +376,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Fetcher = new LogFetcher(log, machine, _mailbox, Fail),
                 Snapshots = _transfers,
                 Held = seatHost.Held,
+                History = _seats.History,
                 SharedPool = _scope.IsGuest ? _questions.Pool : null,
                 AddressOf = _seats.Book.AddressOf,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
@@ -412,6 +413,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         Core = _core!,
         Held = files.ReadHeld(),
         Members = () => Volatile.Read(ref _driver)?.Membership ?? atStart,
+        LacksLeader = () => Volatile.Read(ref _driver) is { View.Leader: 0 } driver && driver.Membership.Contains(_identity!.NodeId) && !IsRemoved && !IsFounding,
         Note = Note,
         Fail = Fail,
         End = _end,
@@ -449,6 +451,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             IsThrifty = true,
             UsesPairs = true,
             MayLoseTail = _options.Durability != Durability.High,
+            SetAsideCommand = SeatAdvice.SetAside(_options.DataDirectory),
             Seed = NodeIdentity.RandomId(),
         };
     }

@@ -124,6 +124,9 @@ internal enum NoteKind : byte
 
     /// <summary>For the engine itself. The number is the sender's <see cref="WriteMemory"/>.</summary>
     Memory = 3,
+
+    /// <summary>For the engine itself: a <see cref="Engine.Greeting"/>.</summary>
+    Greeting = 4,
 }
 
 /// <param name="Number">The asking node's number of a question, and of its answer.</param>

@@ -44,7 +44,7 @@ public sealed class SeatKeeperTests
         };
         var files = new SeatFiles(disk, identity);
         var start = new Claimant { Node = 1, Process = 1, Address = "a", Directory = default, State = new SeatState(), Members = Members };
-        var book = new SeatBook(start, files.WriteSeats);
+        var book = new SeatBook(start, files.WriteSeats, static () => []);
         var keeping = new SeatKeeper(new RaftOptions { LogDirectory = "", DataDirectory = "", Address = "a" }, book, files, host).RunAsync();
         while (!book.IsSeated && !keeping.IsCompleted)
         {

@@ -17,7 +17,7 @@ public sealed class WorkerTests
     /// <summary>The core belongs to the thread that has the turn: whoever else kept a reference could read it from another.</summary>
     [Fact]
     public void OnlyTheDriverAndTheWayThroughTheMailboxKeepTheCore() =>
-        Assert.Equivalent((string[])[nameof(CoreMailbox), nameof(DriverParts), nameof(RaftDriver)], OtherHoldersOf([typeof(RaftCore)]), strict: true);
+        Assert.Equivalent((string[])[nameof(CoreMailbox), nameof(DriverParts), nameof(HistoryCheck), nameof(RaftDriver)], OtherHoldersOf([typeof(RaftCore)]), strict: true);
 
     [Fact]
     public void TheDriverKeepsItsPartsToItself()

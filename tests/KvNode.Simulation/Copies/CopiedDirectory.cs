@@ -8,6 +8,8 @@ namespace KvNode.Simulation.Copies;
 /// <summary>The files of a member at one moment.</summary>
 internal sealed record CopiedDirectory(ulong Id, Membership Founders, DirectoryPrint Print)
 {
+    public const int ElectionTicks = 10;
+
     private static readonly EntryId First = new(1, 1);
 
     public HardState HardState { get; init; } = new(1, 0);
@@ -21,7 +23,7 @@ internal sealed record CopiedDirectory(ulong Id, Membership Founders, DirectoryP
     public byte[] Held { get; init; } = new HeldEntries().Encode();
 
     public RaftCore Open(ulong seed) => new(
-        new CoreOptions { NodeId = Id, ElectionTicks = 10, HeartbeatTicks = 2, HasQuickFailover = true, ProbeTicks = 10, Seed = seed },
+        new CoreOptions { NodeId = Id, ElectionTicks = ElectionTicks, HeartbeatTicks = 2, HasQuickFailover = true, ProbeTicks = 10, Seed = seed },
         new InitialState { HardState = HardState, Commit = Commit, Applied = First, BeforeFirst = First, Membership = Founders, Tail = Entries });
 
     public CopiedDirectory With(RaftCore core) => this with

@@ -1,5 +1,6 @@
 using KvNode.Raft;
 using KvNode.Raft.Core;
+using KvNode.Raft.Engine;
 
 namespace KvNode.Simulation.Copies;
 
@@ -10,6 +11,9 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
 
     private readonly PriorityQueue<Action, (int At, int Order)> _events = new();
     private readonly Dictionary<(ulong Process, ulong Member), (ulong Process, string Address, int At)> _heard = [];
+
+    // The sender's term and role when the receiver got its last greeting.
+    private readonly Dictionary<(ulong Receiver, ulong Sender), (ulong Term, bool IsLeader)> _greeted = [];
     private int _order;
 
     public int Now { get; private set; }
@@ -18,6 +22,9 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
 
     /// <summary>The events that explain a failure.</summary>
     public List<string> Story { get; } = [];
+
+    /// <summary>Judges a node that ends with an error. Copies that know only each other promise nothing, so they may.</summary>
+    public Func<SeatedNode, Exception, bool> MayEnd { get; init; } = static (node, _) => !node.IsProduction;
 
     public void Tell(string happening) => Story.Add($"{Now}: {happening}");
 
@@ -81,11 +88,24 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
                 to.Core!.ReportConnected(from.Id);
             }
 
+            Greet(from, to, message);
+
             _heard[(to.Process, from.Id)] = (process, from.Address, Now);
             _ = to.Connected.Add(from.Address);
-            to.Held.Hear(message);
             Step(to, message);
         });
+    }
+
+    /// <summary>As the driver does: on a new connection, before each message of an election, and as a new leader.</summary>
+    private void Greet(SeatedNode from, SeatedNode to, in Message message)
+    {
+        var standing = (from.Core!.Term, from.Core.IsLeader);
+        var isReconnected = !_heard.TryGetValue((to.Process, from.Id), out var last) || Now - last.At > CopiedDirectory.ElectionTicks;
+        if (isReconnected || HistoryCheck.NeedsGreeting(message) || _greeted.GetValueOrDefault((to.Process, from.Process)) != standing)
+        {
+            _greeted[(to.Process, from.Process)] = standing;
+            to.History.OnGreeting(from.Id, Greeting.Decode(from.History.GreetingFor(to.Id).Encode())!);
+        }
     }
 
     /// <summary>A connection carries both directions. So a clone, which nobody can call, gets the answers of a member that it has called.</summary>
@@ -100,13 +120,17 @@ internal sealed class CopyNetwork(Dice dice, List<SeatedNode> nodes)
     {
         try
         {
-            node.Core!.Step(message);
+            if (node.History.Accepts(message, Now))
+            {
+                node.Held.Hear(message);
+                node.Core!.Step(message);
+            }
+
             Drain(node);
         }
         catch (Exception e) when (e is LogCorruptException or InvariantException)
         {
-            // Copies that know only each other promise nothing.
-            Expect.That(!node.IsProduction, "a node ends", $"{node}: {e.Message}\n{string.Join('\n', Story)}");
+            Expect.That(MayEnd(node, e), "a node ends", $"{node}: {e.Message}\n{string.Join('\n', Story)}");
             node.IsRefused = true;
             node.Stop();
         }

@@ -183,8 +183,7 @@ internal sealed class CopyWorld
 
     private void ClaimIfDue(SeatedNode node)
     {
-        var isSettled = node.IsSeated && !node.IsInDoubt && SeatRules.IsSettled(node.Id, node.Address, node.Seats, node.Core!.Membership, static _ => false);
-        if (!isSettled && !node.IsAsking && _dice.Chance(0.3))
+        if (node.NeedsRound && _dice.Chance(0.3))
         {
             // The --join of moved members names each other, and so does that of copies.
             var join = _nodes.Where(other => _isMoving || (!other.IsProduction && !node.IsProduction)).Select(static other => other.Address);

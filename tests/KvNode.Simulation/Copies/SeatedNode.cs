@@ -7,6 +7,7 @@ namespace KvNode.Simulation.Copies;
 /// <summary>One directory, and the process that runs on it, with the server's own core and witness. Its disk takes no time.</summary>
 internal sealed class SeatedNode(CopiedDirectory directory, string address)
 {
+    private readonly List<TermName> _appliedNames = [];
     private CopiedDirectory _directory = directory;
 
     public ulong Id => _directory.Id;
@@ -40,13 +41,22 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
     /// <inheritdoc cref="Book"/>
     public SeatWitness Witness { get; private set; } = null!;
 
+    /// <inheritdoc cref="Book"/>
+    public HistoryCheck History { get; private set; } = null!;
+
     public HeldEntries Held { get; private set; } = new();
+
+    /// <summary>The last reason for which it has waited for its seat.</summary>
+    public string? Obstacle { get; set; }
 
     public bool IsSeated => Core is not null && Book.IsSeated;
 
     public bool IsAsking { get; set; }
 
     public bool IsInDoubt { get; set; }
+
+    /// <summary>Its keeper would ask the witnesses now.</summary>
+    public bool NeedsRound => !IsAsking && (!IsSeated || IsInDoubt || !SeatRules.IsSettled(Id, Address, Seats, Core!.Membership, static _ => false));
 
     /// <summary>The addresses that witnesses have told it.</summary>
     public HashSet<string> Learned { get; } = [];
@@ -63,7 +73,7 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
 
     public override string ToString() =>
         $"{Id} at {Address}{(IsProduction ? "" : ", a copy")}{(IsSeated ? ", seated" : "")}{(IsRefused ? ", refused" : "")}: {Seats.Own}, term {Core?.Term}, last {Core?.Log.Last}, "
-        + $"commit {Core?.Commit}, leader {Core?.Leader}, {Seats.Floor}, granted {string.Join(' ', Seats.Granted.OrderBy(static seat => seat.Key))}";
+        + $"commit {Core?.Commit}, leader {Core?.Leader}, {Seats.Floor}, loss {Seats.Loss}, granted {string.Join(' ', Seats.Granted.OrderBy(static seat => seat.Key))}";
 
     public void Start(ulong process, CopyNetwork network)
     {
@@ -71,6 +81,7 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
         (IsAsking, IsInDoubt) = (false, false);
         Learned.Clear();
         Connected.Clear();
+        _appliedNames.Clear();
         Drain(static _ => { });
         var start = new Claimant
         {
@@ -80,9 +91,14 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
             Directory = _directory.Print,
             State = Seats,
             Members = Core.Membership,
-            Contradicts = entry => entry.Index <= Core.Commit && Core.Log.TryTerm(entry.Index, out var term) && term != entry.Term,
         };
-        Book = new SeatBook(start, state => Seats = state);
+        Book = new SeatBook(start, state => Seats = state, () => _appliedNames);
+        History = new HistoryCheck(Core, Held, new HistoryHost
+        {
+            AppliedNames = () => _appliedNames,
+            Patience = Raft.Engine.Seats.ForkTimeouts * CopiedDirectory.ElectionTicks,
+            RolledBack = (_, _) => NoteRollback(network),
+        });
         Witness = new SeatWitness(Book, new SimulatedWitnessHost(network, this));
         SetSeated(Book.IsSeated);
     }
@@ -93,10 +109,21 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
         (Core, Process) = (null, 0);
     }
 
+    /// <summary>Gives a stopped node other files in the place of its own.</summary>
+    public void Replace(CopiedDirectory files) => (_directory, Seats) = (files, files.Seats);
+
+    public void NoteRollback(CopyNetwork network)
+    {
+        network.Tell($"{Id} at {Address} learns that it has gone back in time");
+        Store(Seats with { Loss = Loss.Rollback });
+        SetSeated(false);
+    }
+
     public void SetSeated(bool isSeated)
     {
         Book.IsSeated = isSeated;
         Core!.SetSeated(isSeated, Seats.Floor);
+        Obstacle = null;
         if (isSeated)
         {
             Store(Seats with { Own = Seats.Own with { Address = Address }, Directory = _directory.Print });
@@ -113,6 +140,7 @@ internal sealed class SeatedNode(CopiedDirectory directory, string address)
         while (Core!.TakeReady() is { IsEmpty: false } ready)
         {
             var applied = ready.Committed.IsEmpty ? 0 : ready.Committed.Span[^1].Id.Index;
+            _appliedNames.AddRange(ready.Committed.ToArray().Select(static entry => TermName.In(entry)).OfType<TermName>());
             Core.OnPersisted(ready.Persist.Sequence);
             foreach (var message in ready.Messages.Concat(ready.MessagesAfterPersist))
             {

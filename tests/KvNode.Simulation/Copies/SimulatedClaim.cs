@@ -17,7 +17,7 @@ internal sealed class SimulatedClaim(CopyNetwork network, SeatedNode node, Actio
             StringComparer.Ordinal);
         _ = addresses.Remove(_me.Address);
         _ = addresses.Add(_me.Home.Address);
-        var inquiry = new SeatClaim(ClaimStep.Inquire, _process, _me.IsSeated, _me.LastIndex, new Seat(0, _me.Address), _me.Home);
+        var inquiry = new SeatClaim(ClaimStep.Inquire, _process, _me.IsSeated, _me.Last.Index, new Seat(0, _me.Address), _me.Home);
         Ask([.. addresses.Select(address => (address, inquiry))], OnReports);
     }
 
@@ -31,14 +31,20 @@ internal sealed class SimulatedClaim(CopyNetwork network, SeatedNode node, Actio
                 break;
             case SeatVerdict.Take take:
                 node.Store(node.Seats with { ContestedEpoch = take.Seat.Epoch });
-                AskForGrants(take.Seat, take.Witnesses, granted => OnGrants(take, granted));
+                AskForGrants(take.Seat, take.Witnesses, take.LacksEntries, granted => OnGrants(take, granted));
                 return;
             case SeatVerdict.Announce announce:
-                AskForGrants(_me.Home, announce.Witnesses, _ => node.IsAsking = false);
+                AskForGrants(_me.Home, announce.Witnesses, lacksEntries: false, _ => node.IsAsking = false);
                 return;
             case SeatVerdict.Yield yielding:
                 node.Store(node.Seats with { ContestedEpoch = yielding.Epoch });
                 node.SetSeated(false);
+                break;
+            case SeatVerdict.RolledBack:
+                node.NoteRollback(network);
+                break;
+            case SeatVerdict.Wait wait:
+                node.Obstacle = wait.Reason;
                 break;
             case SeatVerdict.Refuse refuse:
                 Expect.That(!node.IsProduction, "original refused", $"{node} is refused for {refuse.Holder}:\n{string.Join('\n', network.Story)}");
@@ -65,8 +71,11 @@ internal sealed class SimulatedClaim(CopyNetwork network, SeatedNode node, Actio
         }
     }
 
-    private void AskForGrants(Seat seat, IReadOnlyList<SeatReport> witnesses, Action<List<(SeatedNode, SeatReport)>> then) =>
-        Ask([.. witnesses.Select(witness => (witness.Address, new SeatClaim(ClaimStep.Take, _process, _me.IsSeated, _me.LastIndex, seat, witness.Seat)))], then);
+    private void AskForGrants(Seat seat, IReadOnlyList<SeatReport> witnesses, bool lacksEntries, Action<List<(SeatedNode, SeatReport)>> then)
+    {
+        var claim = new SeatClaim(ClaimStep.Take, _process, _me.IsSeated, _me.Last.Index, seat, Seen: default) { LacksEntries = lacksEntries };
+        Ask([.. witnesses.Select(witness => (witness.Address, claim with { Seen = witness.Seat }))], then);
+    }
 
     private void Ask(List<(string Address, SeatClaim Claim)> calls, Action<List<(SeatedNode, SeatReport)>> then)
     {

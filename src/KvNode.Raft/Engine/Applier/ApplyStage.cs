@@ -39,6 +39,7 @@ internal sealed class ApplyStage
     private ulong _appliedIndex;
     private long _clockMs;
     private volatile ClockSteps _steps;
+    private volatile IReadOnlyList<TermName> _names;
 
     /// <param name="applied">Told the index that is applied, by the thread that applied it; not for <see cref="TryRunHere(ReadOnlySpan{LogEntry})"/>.</param>
     public ApplyStage(
@@ -55,6 +56,7 @@ internal sealed class ApplyStage
         _appliedIndex = appliedIndex;
         _clockMs = state.ClockMs;
         _steps = state.Steps;
+        _names = state.Names;
         _node = start.NodeId;
         _incarnation = start.Incarnation;
         _level = start.Level;
@@ -69,6 +71,9 @@ internal sealed class ApplyStage
 
     /// <summary>They include the step of an entry before that entry counts as applied. Any thread.</summary>
     public ClockSteps Steps => _steps;
+
+    /// <summary>They include the name in an entry before that entry counts as applied. Any thread.</summary>
+    public IReadOnlyList<TermName> Names => _names;
 
     /// <summary>Hands committed entries over, for <see cref="TryRunHere()"/> or <see cref="Wake"/>; their payloads stay until they are
     /// reported applied.</summary>
@@ -149,6 +154,7 @@ internal sealed class ApplyStage
 #endif
         _state = state;
         _steps = state.Steps;
+        _names = state.Names;
         Volatile.Write(ref _clockMs, state.ClockMs);
         Volatile.Write(ref _appliedIndex, index);
         GiveUpExecuted();
@@ -378,6 +384,11 @@ internal sealed class ApplyStage
             }
 
             _state.SetMembership(membership);
+        }
+        else if (TermName.In(entry) is { } name)
+        {
+            _state.AddName(name);
+            _names = _state.Names;
         }
 
         if (_items.Count == before)

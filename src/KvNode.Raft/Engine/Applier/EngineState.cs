@@ -4,7 +4,7 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// The engine's own replicated state: the configuration, the state's clock and its steps, and the last executed part of each node.
+/// The engine's own replicated state: the configuration, the state's clock and its steps, the names of the newest terms, and the last executed part of each node.
 /// The state machine stores it with its own. Only applied entries change it, so it is the same on every node at the
 /// same index.
 /// </summary>
@@ -13,6 +13,7 @@ namespace KvNode.Raft.Engine;
 /// 0 u8 version (2)   1 u8 steps   2 u16 sessions   4 u32 membership bytes   8 i64 clock   16 membership
 /// then per session: u64 node   u64 incarnation   u64 last sequence   u64 index of its last part
 /// then the <see cref="ClockSteps"/>. With any of these the version is 3
+/// then the <see cref="TermName"/>s. With any of these the version is 4
 /// </code>
 /// Little-endian, sessions by node id. Used by whoever applies; one thread at a time.
 /// </remarks>
@@ -20,7 +21,9 @@ internal sealed class EngineState
 {
     private const byte Version = 2;
     private const byte VersionWithSteps = 3;
+    private const byte VersionWithNames = 4;
     private const int StepsMax = 64;
+    private const int NamesMax = 128;
     private const int HeaderBytes = 16;
     private const int SessionBytes = 32;
 
@@ -32,6 +35,7 @@ internal sealed class EngineState
     private byte[] _encoded = [];
     private byte[] _membershipBytes = Membership.Empty.Encode();
     private byte[] _stepBytes = [];
+    private byte[] _nameBytes = [];
 
     private readonly record struct Session(ulong Node, ulong Incarnation, ulong Sequence, ulong Index);
 
@@ -43,6 +47,11 @@ internal sealed class EngineState
     /// <summary>The newest ones.</summary>
     public ClockSteps Steps { get; private set; } = ClockSteps.None;
 
+    /// <summary>The newest ones, in the order of their terms. A change makes a new list.</summary>
+    public IReadOnlyList<TermName> Names { get; private set; } = [];
+
+    private byte VersionInUse => _nameBytes.Length > 0 ? VersionWithNames : VersionWithoutNames(Steps.All.Length);
+
     /// <exception cref="FormatException">Not what <see cref="Encode"/> makes.</exception>
     public static EngineState Decode(ReadOnlySpan<byte> bytes)
     {
@@ -52,22 +61,31 @@ internal sealed class EngineState
             return state;
         }
 
-        if (bytes.Length < HeaderBytes || bytes[0] != (bytes[1] == 0 ? Version : VersionWithSteps))
+        if (bytes.Length < HeaderBytes || (bytes[0] != VersionWithNames && bytes[0] != VersionWithoutNames(bytes[1])))
         {
             throw new FormatException("the engine's part of the state has a format that this program does not know");
         }
 
         var sessions = BinaryPrimitives.ReadUInt16LittleEndian(bytes[2..]);
         var membershipBytes = BinaryPrimitives.ReadInt32LittleEndian(bytes[4..]);
-        var stepsAt = bytes.Length - (bytes[1] * ClockSteps.StepBytes);
-        if (membershipBytes < 0 || HeaderBytes + (long)membershipBytes + (sessions * SessionBytes) != stepsAt)
+        var end = HeaderBytes + (long)membershipBytes + (sessions * SessionBytes) + (bytes[1] * ClockSteps.StepBytes);
+        if (membershipBytes < 0 || (bytes[0] == VersionWithNames ? end >= bytes.Length : end != bytes.Length))
         {
             throw new FormatException("the engine's part of the state has a wrong length");
         }
 
+        var namesAt = (int)end;
+        var stepsAt = namesAt - (bytes[1] * ClockSteps.StepBytes);
+        if (bytes[0] == VersionWithNames)
+        {
+            var names = new CoreReader(bytes[namesAt..]);
+            state.SetNames(TermName.Read(ref names));
+            names.End();
+        }
+
         state.ClockMs = BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]);
         state.SetMembership(Membership.Decode(bytes.Slice(HeaderBytes, membershipBytes)));
-        state.SetSteps(ClockSteps.Decode(bytes[stepsAt..]));
+        state.SetSteps(ClockSteps.Decode(bytes[stepsAt..namesAt]));
         for (var at = HeaderBytes + membershipBytes; at < stepsAt; at += SessionBytes)
         {
             state._sessions.Add(new Session(
@@ -97,6 +115,8 @@ internal sealed class EngineState
         Membership = membership;
         _membershipBytes = membership.Encode();
     }
+
+    public void AddName(TermName name) => SetNames([.. Names.TakeLast(NamesMax - 1), name]);
 
     /// <summary>True exactly once for each part; false for a copy, and for one that a later one of its node has passed.</summary>
     public bool TryExecute(in EntryPart part, ulong index)
@@ -142,14 +162,14 @@ internal sealed class EngineState
     /// <summary>Valid until the next call.</summary>
     public ReadOnlySpan<byte> Encode()
     {
-        var length = HeaderBytes + _membershipBytes.Length + (_sessions.Count * SessionBytes) + _stepBytes.Length;
+        var length = HeaderBytes + _membershipBytes.Length + (_sessions.Count * SessionBytes) + _stepBytes.Length + _nameBytes.Length;
         if (_encoded.Length < length)
         {
             _encoded = new byte[length * 2];
         }
 
         var bytes = _encoded.AsSpan(0, length);
-        bytes[0] = _stepBytes.Length == 0 ? Version : VersionWithSteps;
+        bytes[0] = VersionInUse;
         bytes[1] = (byte)Steps.All.Length;
         BinaryPrimitives.WriteUInt16LittleEndian(bytes[2..], (ushort)_sessions.Count);
         BinaryPrimitives.WriteInt32LittleEndian(bytes[4..], _membershipBytes.Length);
@@ -166,7 +186,18 @@ internal sealed class EngineState
         }
 
         _stepBytes.CopyTo(bytes[at..]);
+        _nameBytes.CopyTo(bytes[(at + _stepBytes.Length)..]);
         return bytes;
+    }
+
+    private static byte VersionWithoutNames(int steps) => steps == 0 ? Version : VersionWithSteps;
+
+    private void SetNames(TermName[] names)
+    {
+        var writer = new CoreWriter();
+        TermName.Write(writer, names);
+        Names = names;
+        _nameBytes = writer.ToArray();
     }
 
     private void SetSteps(ClockSteps steps) => (Steps, _stepBytes) = (steps, steps.Encode());

@@ -244,6 +244,9 @@ public sealed partial class RaftEngine
                 case NoteKind.Memory:
                     engine._mailbox.Post(new Event { Kind = EventKind.Memory, Peer = from, Index = tag.Number });
                     break;
+                case NoteKind.Greeting when Greeting.Decode(note) is { } greeting:
+                    engine._mailbox.Post(new Event { Kind = EventKind.Greeting, Peer = from, State = greeting });
+                    break;
                 default:
                     engine.NotesReader?.OnNote(from, note);
                     break;

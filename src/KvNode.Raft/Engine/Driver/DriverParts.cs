@@ -32,6 +32,9 @@ internal sealed record DriverParts
 
     public HeldEntries Held { get; init; } = new();
 
+    /// <summary>Null: the node has no seat to lose, and compares no histories.</summary>
+    public HistoryCheck? History { get; init; }
+
     /// <summary>Null: the node does not share its thread pool with an application.</summary>
     public PoolWatch? SharedPool { get; init; }
 

@@ -27,6 +27,9 @@ internal enum EventKind : byte
     /// <summary>Peer, and its <see cref="WriteMemory"/> as the Index.</summary>
     Memory,
 
+    /// <summary>Peer. State: its <see cref="Engine.Greeting"/>.</summary>
+    Greeting,
+
     /// <summary>A proposal that may be overtaken, sealed. Payload: its bytes, in memory that the log can keep; State: the proposal.</summary>
     Large,
 

@@ -38,6 +38,7 @@ internal sealed class RaftDriver
     private readonly LargeWrites _largeWrites;
     private readonly ProposalExpiry _expiry;
     private readonly ProposalSteps _steps;
+    private readonly Greeter _greeter;
 
     // Messages that may leave only when the persist with their sequence is done, and the highest sequence that is.
     private readonly Queue<(ulong Sequence, Message Message)> _held = new();
@@ -79,6 +80,7 @@ internal sealed class RaftDriver
         _largeWrites = new LargeWrites(options, parts.Start, _core, _cluster, _time, pending, _links, CatchUp, _intake);
         _expiry = new ProposalExpiry(options, _core, _cluster, _time, pending, _persist, Commits, Lag, _reads, _applier);
         _steps = new ProposalSteps(pending, parts.Start);
+        _greeter = new Greeter(parts.History, _links);
         Configure();
     }
 
@@ -208,6 +210,11 @@ internal sealed class RaftDriver
             // Before anything leaves: a peer that learns of a commit or may take over must not be ahead of this node's own reads,
             // and what is sent may leave at once.
             PublishView();
+            if (ready.SoftStateChanged && _core.IsLeader)
+            {
+                _greeter.GreetAll();
+            }
+
             foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.Messages))
             {
                 Send(message);
@@ -381,8 +388,12 @@ internal sealed class RaftDriver
     {
         switch (item.Kind)
         {
-            case EventKind.Message:
+            case EventKind.Message when _parts.History?.Accepts(item.Message, _time.RunningNs) != false:
                 Receive(ref item);
+                Release(ref item);
+                break;
+            case EventKind.Message:
+                Release(ref item);
                 break;
             case EventKind.Forward:
                 _entry.AcceptForward(item);
@@ -407,6 +418,9 @@ internal sealed class RaftDriver
                 break;
             case EventKind.Memory:
                 _memories.OnTold(item.Peer, new WriteMemory((uint)item.Index), Membership);
+                break;
+            case EventKind.Greeting:
+                _parts.History?.OnGreeting(item.Peer, (Greeting)item.State!);
                 break;
             case EventKind.Large:
                 _largeWrites.Add((Proposal)item.State!, item.Payload);
@@ -465,9 +479,6 @@ internal sealed class RaftDriver
 
                 _core.Step(item.Message);
             }
-
-            entries.AsSpan(0, count).Clear();
-            ArrayPool<LogEntry>.Shared.Return(entries);
         }
         else
         {
@@ -479,14 +490,28 @@ internal sealed class RaftDriver
             _time.HearLeader();
             Lag.Hear(item.Message.Type is MessageType.Append or MessageType.Ping or MessageType.Pong ? item.Message.Commit : 0);
         }
+    }
 
-        item.Buffer?.Release();
+    private static void Release(ref Event message)
+    {
+        if (message.Rented is { } entries)
+        {
+            entries.AsSpan(0, message.Message.Entries.Length).Clear();
+            ArrayPool<LogEntry>.Shared.Return(entries);
+        }
+
+        message.Buffer?.Release();
     }
 
     private void PublishView() => View.Publish(_core, _cluster.IsAloneAndCaughtUp);
 
     private void Send(in Message message)
     {
+        if (HistoryCheck.NeedsGreeting(message))
+        {
+            _greeter.Greet(message.To);
+        }
+
         var clockMs = _clock.ClockMsFor(message);
         _links.Send(HeldEntries.Tell(message, _core) with { ClockMs = clockMs, IsServing = _parts.Machine.HasClients });
     }
@@ -595,6 +620,7 @@ internal sealed class RaftDriver
 
     private void OnConnected(ulong peer, int level)
     {
+        _greeter.OnConnected(peer, level);
         _changes.OnConnected(peer, level);
         _memories.OnConnected(peer, level);
         // Messages on the earlier connection may be lost, and the peer may have lost entries too.

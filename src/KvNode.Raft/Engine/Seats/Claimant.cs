@@ -22,10 +22,13 @@ internal sealed record Claimant
 
     public ulong Applied { get; init; }
 
-    public ulong LastIndex { get; init; }
+    /// <summary>The end of its log.</summary>
+    public EntryId Last { get; init; }
 
-    /// <summary>Tells whether this node has committed another entry at that entry's index.</summary>
-    public Func<EntryId, bool> Contradicts { get; init; } = static _ => false;
+    public LogHistory History { get; init; } = LogHistory.Empty;
+
+    /// <summary>The path of the data directory, for advice.</summary>
+    public string Location { get; init; } = "DIR";
 
     /// <summary>The durability is below high, so a power cut may take acknowledged entries from the original.</summary>
     public bool MayLoseTail { get; init; }
@@ -43,6 +46,12 @@ internal sealed record Claimant
         (IsSeated ? WitnessFlags.Seated : WitnessFlags.None)
         | (IsAtHome ? WitnessFlags.AtHome : WitnessFlags.None)
         | (State.IsVouchedFor || IsSameDirectory ? WitnessFlags.Original : WitnessFlags.None);
+
+    /// <summary>A member that has got a floor may restart before it has caught up. A copy of it at another address must have the entries themselves.</summary>
+    public ulong PromisedIndex => IsAtHome ? Math.Max(Last.Index, State.Floor.Last.Index) : Last.Index;
+
+    /// <inheritdoc cref="LogHistory.IsForkOf"/>
+    public bool IsForkOf(SeatReport witness) => History.IsForkOf(witness.History);
 }
 
 /// <summary>The next step of a node that claims its seat.</summary>
@@ -55,7 +64,14 @@ internal abstract record SeatVerdict
     /// <param name="Members">The newest configuration that is known.</param>
     /// <param name="IsProven">The node is the original, so it counts as a witness itself.</param>
     /// <param name="NeedsFloor">Another process may have acted as the member since this directory did.</param>
-    public sealed record Take(Seat Seat, IReadOnlyList<SeatReport> Witnesses, Membership Members, bool IsProven, bool NeedsFloor) : SeatVerdict;
+    public sealed record Take(Seat Seat, IReadOnlyList<SeatReport> Witnesses, Membership Members, bool IsProven, bool NeedsFloor) : SeatVerdict
+    {
+        /// <inheritdoc cref="SeatClaim.LacksEntries"/>
+        public bool LacksEntries { get; init; }
+    }
+
+    /// <summary>The node is at its own address, and this witness knows of entries that it lacks. It stores that, because the witness may be gone after a restart.</summary>
+    public sealed record RolledBack(SeatReport Witness) : SeatVerdict;
 
     /// <summary>The node has its seat, and tells the witnesses that have missed its move.</summary>
     public sealed record Announce(IReadOnlyList<SeatReport> Witnesses) : SeatVerdict;

@@ -41,6 +41,11 @@ internal sealed class HeldEntries(Dictionary<ulong, ulong> stored)
 
     public ulong Of(ulong member) => stored.GetValueOrDefault(member);
 
+    /// <summary>The member has lost entries, and gets a floor in their place. That floor covers the index, and may cover no more.</summary>
+    public void Lower(ulong member, ulong index) => stored[member] = Math.Min(Of(member), index);
+
+    public HeldEntries Copy() => new(new Dictionary<ulong, ulong>(stored));
+
     /// <summary>Forgets former members. A leader adds the entries that were committed after each member's last acknowledgement.</summary>
     public HeldEntries Update(RaftCore core)
     {

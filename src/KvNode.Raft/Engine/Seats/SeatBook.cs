@@ -10,6 +10,7 @@ internal sealed class SeatBook
 
     private readonly Action<SeatState> _store;
     private readonly Claimant _start;
+    private readonly Func<IReadOnlyList<TermName>> _appliedNames;
     private readonly Lock _storing = new();
     private readonly Lock _lock = new();
     private readonly List<string> _callers = [];
@@ -18,8 +19,9 @@ internal sealed class SeatBook
 
     /// <param name="start">The node as it starts.</param>
     /// <param name="store">Makes a state durable.</param>
-    public SeatBook(Claimant start, Action<SeatState> store)
+    public SeatBook(Claimant start, Action<SeatState> store, Func<IReadOnlyList<TermName>> appliedNames)
     {
+        _appliedNames = appliedNames;
         _store = store;
         _start = start;
         _state = start.State;
@@ -84,8 +86,15 @@ internal sealed class SeatBook
     }
 
     /// <summary>Raft thread.</summary>
-    public Claimant Describe(RaftCore core) =>
-        _start with { State = _state, IsSeated = _isSeated, Members = core.Membership, Applied = core.Applied, LastIndex = core.Log.Last.Index };
+    public Claimant Describe(RaftCore core) => _start with
+    {
+        State = _state,
+        IsSeated = _isSeated,
+        Members = core.Membership,
+        Applied = core.Applied,
+        Last = core.Log.Last,
+        History = LogHistory.Of(core, _appliedNames()),
+    };
 
     /// <summary>Stores a change durably, and only then shows it.</summary>
     /// <param name="change">Null: it changes nothing.</param>

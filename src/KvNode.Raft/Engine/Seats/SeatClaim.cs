@@ -21,8 +21,10 @@ internal enum ClaimStep : byte
 /// <param name="Seen">The seat as the receiver has reported it. In an inquiry, the seat as the sender's directory has it.</param>
 internal sealed record SeatClaim(ClaimStep Step, ulong Process, bool IsSeated, ulong LastIndex, Seat Wanted, Seat Seen)
 {
-    /// <inheritdoc cref="SeatState.IsVouchedFor"/>
-    public bool IsVouchedFor { get; init; }
+    /// <summary>The sender's log may end before entries that its member has acknowledged. A witness that grants the seat must not expect them of it.</summary>
+    public bool LacksEntries { get; init; }
+
+    public static SeatClaim Identify(SeatBook book) => new(ClaimStep.Identify, book.Process, book.IsSeated, LastIndex: 0, new Seat(0, ""), new Seat(0, ""));
 
     /// <returns>Null: the bytes are no claim.</returns>
     public static SeatClaim? Decode(ReadOnlySpan<byte> bytes)
@@ -32,7 +34,7 @@ internal sealed record SeatClaim(ClaimStep Step, ulong Process, bool IsSeated, u
             var reader = new CoreReader(bytes);
             var claim = new SeatClaim((ClaimStep)reader.Byte(), reader.Number(), reader.Byte() != 0, reader.Number(), Seat.Read(ref reader), Seat.Read(ref reader))
             {
-                IsVouchedFor = reader.Byte() != 0,
+                LacksEntries = reader.Byte() != 0,
             };
             return claim.Step <= ClaimStep.Take ? claim : null;
         }
@@ -51,7 +53,7 @@ internal sealed record SeatClaim(ClaimStep Step, ulong Process, bool IsSeated, u
         writer.Number(LastIndex);
         Wanted.Write(writer);
         Seen.Write(writer);
-        writer.Byte(IsVouchedFor ? (byte)1 : (byte)0);
+        writer.Byte(LacksEntries ? (byte)1 : (byte)0);
         return writer.ToArray();
     }
 }

@@ -20,19 +20,21 @@ internal sealed class SeatFiles(IDisk disk, NodeIdentity identity)
 
     public string Location => disk.Location;
 
-    /// <exception cref="InvalidDataException">The file is damaged.</exception>
+    /// <summary>A damaged file may have held a floor, so it reads as <see cref="Loss.Damage"/>.</summary>
     public SeatState ReadSeats()
     {
         try
         {
             return Read(SeatsName) is { } content ? SeatState.Decode(content) : new SeatState();
         }
-        catch (FormatException e)
+        catch (FormatException)
         {
-            throw new InvalidDataException(
-                $"{Path.Combine(disk.Location, SeatsName)} is damaged: {e.Message}. Delete it, and the node asks the other members for its seat", e);
+            return new SeatState { Loss = Loss.Damage };
         }
     }
+
+    /// <summary>Call it before entries or votes leave a damaged log. From its next start on, the node takes no part until it has a floor. Durable when it returns.</summary>
+    public void NoteDamage() => WriteSeats(ReadSeats() with { Loss = Loss.Damage });
 
     /// <summary>Durable when it returns. A crash leaves the old file or the new one.</summary>
     public void WriteSeats(SeatState state) => DurableFile.Replace(disk, SeatsName, Frame(state.Encode()));

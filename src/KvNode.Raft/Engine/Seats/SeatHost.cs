@@ -17,6 +17,9 @@ internal sealed record SeatHost : IWitnessHost
 
     public required Func<Membership> Members { get; init; }
 
+    /// <summary>The node is a member of a cluster that has begun, and knows no leader.</summary>
+    public Func<bool> LacksLeader { get; init; } = static () => false;
+
     public required Action<bool, string> Note { get; init; }
 
     public required Action<Exception> Fail { get; init; }

@@ -25,10 +25,14 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 
     private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly QuorumWatch _quorum = new(book, host);
     private readonly HashSet<string> _learned = [];
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private volatile string? _obstacle;
     private volatile bool _isInDoubt;
+
+    // The evidence that this directory has gone back in time, until the file has the loss.
+    private volatile string? _rollback;
     private byte[] _storedHeld = [];
 
     /// <inheritdoc cref="NodeStatus.Waiting"/>
@@ -52,6 +56,14 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         Wake();
     }
 
+    /// <inheritdoc cref="HistoryHost.RolledBack"/>
+    public void OnRolledBack(ulong witness, ulong held)
+    {
+        var address = book.State.SeatOf(witness, host.Members())?.Address;
+        _rollback = Evidence(address ?? $"{witness:x16}", held);
+        Wake();
+    }
+
     /// <summary>Something may have changed that is worth a round, or a write of the files. Any thread.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
 
@@ -63,13 +75,14 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
             await options.WhenListening().WaitAsync(host.End);
             while (true)
             {
-                if (_isInDoubt || !IsSettled)
+                if (TryStoreRollback() && (_isInDoubt || !IsSettled))
                 {
                     _isInDoubt = false;
                     await RunRoundAsync();
                 }
 
                 await StoreAsync();
+                _quorum.Poll();
                 var pause = IsSettled ? IdleBeat.Round(StorePause) : RoundPause + backoff.Next();
                 await PauseAsync(IsEager && pause > RoundPause + EagerPause ? RoundPause + EagerPause : pause);
             }
@@ -87,12 +100,33 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     /// <summary>At a clean stop, when the raft thread and <see cref="RunAsync"/> have ended.</summary>
     public void Close()
     {
-        if (book.IsSeated && host.Members().Addresses.Count > 1)
+        if (TryStoreRollback() && book.IsSeated && host.Members().Addresses.Count > 1)
         {
             // A member that has joined a moment ago would otherwise have to claim its seat at its next start.
             StoreOwnSeat();
             StoreHeld(host.Held.Encode());
         }
+    }
+
+    private static string Evidence(string witness, ulong held) => $"the member at {witness} knows that this node had entry {held}, which its log lacks";
+
+    /// <returns>False: there is evidence, and the disk has refused it.</returns>
+    private bool TryStoreRollback()
+    {
+        if (_rollback is not { } evidence)
+        {
+            return true;
+        }
+
+        SetSeated(false);
+        if (!TryStore(() => book.TryChange(static state => state.Loss == Loss.None ? state with { Loss = Loss.Rollback } : null)))
+        {
+            return false;
+        }
+
+        _rollback = null;
+        host.Note(true, $"this node's directory has gone back in time: {evidence}. The node neither votes nor acknowledges until enough other members have answered it");
+        return true;
     }
 
     private void StoreHeld(byte[] held)
@@ -136,7 +170,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         _ = TryStore(() => book.TryChange(state =>
         {
             var isStored = state.Own.Address == book.Address && state.Directory == book.Directory && !state.IsVouchedFor;
-            return isStored ? null : state with { Own = state.Own with { Address = book.Address }, Directory = book.Directory, IsVouchedFor = false };
+            return isStored ? null : state with { Own = state.Own with { Address = book.Address }, Directory = book.Directory, IsVouchedFor = false, Loss = Loss.None };
         }));
     }
 
@@ -160,7 +194,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     private async Task RunRoundAsync()
     {
         var me = await host.AskCoreAsync(book.Describe);
-        var question = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.LastIndex, new Seat(0, me.Address), me.Home);
+        var question = new SeatClaim(ClaimStep.Inquire, me.Process, me.IsSeated, me.Last.Index, new Seat(0, me.Address), me.Home);
         var failures = new ConcurrentDictionary<string, string>(StringComparer.Ordinal);
         var inquiry = new SeatInquiry(me, async address => (await host.AskAsync(address, expected: 0, question, AskTimeout, cause => failures[address] = cause)).Report);
         var reports = await inquiry.RunAsync(AddressesToAsk(me), IsEager && me.IsAtHome ? () => host.WaitAsync(EagerPause) : null);
@@ -204,8 +238,12 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
             case SeatVerdict.Take take when TryContest(take.Seat.Epoch):
                 await TakeAsync(me, take);
                 break;
+            case SeatVerdict.RolledBack { Witness: var witness }:
+                _rollback = Evidence(witness.Address, witness.Held);
+                Wake();
+                break;
             case SeatVerdict.Announce announce:
-                _ = await AskForGrantsAsync(me, me.Home, announce.Witnesses);
+                _ = await AskForGrantsAsync(me, me.Home, announce.Witnesses, lacksEntries: false);
                 break;
             case SeatVerdict.Yield yielding:
                 SetSeated(false);
@@ -214,7 +252,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
                 break;
             case SeatVerdict.Wait wait:
                 _obstacle = wait.Reason;
-                _notices.Say("", $"this node takes no part in its cluster yet: {wait.Reason}", mayPass: me.IsAtHome);
+                _notices.Say("", $"this node takes no part in its cluster yet: {wait.Reason}", mayPass: me.IsAtHome && me.State.Loss == Loss.None);
                 break;
             case SeatVerdict.Refuse refuse:
                 Refuse(me, refuse.Holder);
@@ -226,7 +264,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 
     private async Task TakeAsync(Claimant me, SeatVerdict.Take take)
     {
-        var granted = await AskForGrantsAsync(me, take.Seat, take.Witnesses);
+        var granted = await AskForGrantsAsync(me, take.Seat, take.Witnesses, take.LacksEntries);
         if (!SeatRules.HasWon(me.Node, take, granted))
         {
             return;
@@ -241,9 +279,9 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         }
     }
 
-    private async Task<List<SeatReport>> AskForGrantsAsync(Claimant me, Seat seat, IReadOnlyList<SeatReport> witnesses)
+    private async Task<List<SeatReport>> AskForGrantsAsync(Claimant me, Seat seat, IReadOnlyList<SeatReport> witnesses, bool lacksEntries)
     {
-        var claim = new SeatClaim(ClaimStep.Take, me.Process, me.IsSeated, me.LastIndex, seat, Seen: default) { IsVouchedFor = me.State.IsVouchedFor };
+        var claim = new SeatClaim(ClaimStep.Take, me.Process, me.IsSeated, me.Last.Index, seat, Seen: default) { LacksEntries = lacksEntries };
         var answers = await Task.WhenAll(witnesses.Select(witness => host.AskAsync(witness.Address, witness.Node, claim with { Seen = witness.Seat }, AskTimeout)));
         return [.. answers.Select(static answer => answer.Report).OfType<SeatReport>().Where(static report => report.IsEarlier || report.Has(WitnessFlags.Granted))];
     }

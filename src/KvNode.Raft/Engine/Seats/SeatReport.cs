@@ -22,6 +22,9 @@ internal enum WitnessFlags : byte
 
     /// <summary>The witness has reached the claimant at the address that it advertises.</summary>
     ReachesClaimant = 16,
+
+    /// <summary>The witness knows a leader.</summary>
+    HasLeader = 32,
 }
 
 /// <summary>A witness's answer to a <see cref="SeatClaim"/>. ON THE WIRE: the fields in the order of <see cref="Encode"/>; later releases may append more.</summary>
@@ -69,11 +72,22 @@ internal sealed record SeatReport
     /// <summary>More addresses at which members may be. By them, members that have all moved find each other.</summary>
     public IReadOnlyList<string> Callers { get; init; } = [];
 
+    /// <summary>The end of the witness's own log. <see cref="Floor"/> may be later.</summary>
+    public EntryId Last { get; init; }
+
+    /// <inheritdoc cref="SeatState.Loss"/>
+    public Loss Loss { get; init; }
+
+    public LogHistory History { get; init; } = LogHistory.Empty;
+
+    /// <summary>As <see cref="Held"/>, for all other members. By these a claimant finds a witness that has gone back in time, and does not know it yet.</summary>
+    public HeldEntries HeldByOthers { get; init; } = new();
+
     /// <exception cref="FormatException">The bytes are no report.</exception>
     public static SeatReport Decode(string address, ulong node, ReadOnlySpan<byte> bytes)
     {
         var reader = new CoreReader(bytes);
-        return new SeatReport
+        var report = new SeatReport
         {
             Address = address,
             Node = node,
@@ -90,6 +104,11 @@ internal sealed record SeatReport
             Seats = reader.Texts(),
             Callers = reader.Texts(),
         };
+
+        // The report of 1.4.0 ends here.
+        return reader.IsAtEnd
+            ? report with { Last = report.Floor.Last, History = LogHistory.Of(report.Committed) }
+            : report with { Last = reader.Entry(), Loss = (Loss)reader.Byte(), History = LogHistory.Read(ref reader), HeldByOthers = HeldEntries.Decode(reader.Block()) };
     }
 
     public bool Has(WitnessFlags flag) => Flags.HasFlag(flag);
@@ -112,6 +131,10 @@ internal sealed record SeatReport
         writer.Block(Members.Encode());
         writer.Texts(Seats);
         writer.Texts(Callers);
+        writer.Entry(Last);
+        writer.Byte((byte)Loss);
+        History.Write(writer);
+        writer.Block(HeldByOthers.Encode());
         return writer.ToArray();
     }
 }

@@ -8,17 +8,22 @@ namespace KvNode.Raft.Engine;
 /// </summary>
 internal static class SeatRules
 {
-    private const string IfOnly = "Only if the original is gone for good, stop this node and run 'kvnode claim'. See docs/copies.md";
+    private const string IfOriginalIsGone = "Only if the original is gone for good";
 
     /// <summary>The start takes part without a question. A witness that knows better refuses its connections, and then it asks.</summary>
     public static bool IsSeatedAtStart(Claimant me)
     {
+        var isOnlyVoter = me.Members.IsOnlyVoter(me.Node);
+        if (HasLost(me) && !isOnlyVoter)
+        {
+            return false;
+        }
+
         if (!me.Members.Contains(me.Node) || me.Members.Addresses.Count == 1)
         {
             return true;
         }
 
-        var isOnlyVoter = me.Members is { IsJoint: false, Voters: [var only] } && only == me.Node;
         return me.IsAtHome && !me.State.IsContested && (isOnlyVoter || me.IsSameDirectory);
     }
 
@@ -58,7 +63,8 @@ internal static class SeatRules
 
         var isReached = witnesses.Exists(witness => ReachesAtHome(me, witness));
         var isUndisputed = me.IsAtHome && !me.State.IsContested && !hasRival && twin is null;
-        var hasAllEntries = me.MayLoseTail || !witnesses.Exists(witness => Lacks(me, witness));
+        var knowing = me.MayLoseTail ? null : witnesses.Find(witness => Lacks(me, witness));
+        var hasAllEntries = knowing is null && !HasLost(me);
 
         // A witness of an earlier release cannot call back. In a rolling upgrade it may be the only one.
         var isUnchecked = isComplete && witnesses.Count > 0 && witnesses.TrueForAll(static witness => witness.IsEarlier);
@@ -66,18 +72,26 @@ internal static class SeatRules
 
         // Any node can tell that a call to this address arrives here, even one that this node does not know yet.
         var answersAtHome = isUnchecked || reports.Any(report => report.Node != me.Node && ReachesAtHome(me, report));
-        if ((isUndisputed && hasAllEntries && answersAtHome) || (isComplete && !members.Contains(me.Node)))
+
+        // A log that has lost its end may be from before the node was added.
+        var isRemoved = isComplete && !members.Contains(me.Node) && !(HasLost(me) && ReferenceEquals(members, me.Members));
+        if ((isUndisputed && hasAllEntries && answersAtHome) || isRemoved)
         {
             return new SeatVerdict.Keep();
         }
 
-        if (Obstacle(me, witnesses, twin, isReached) is { } obstacle)
+        if (knowing is not null && me.IsAtHome && isReached && me.State is { Loss: Loss.None, IsVouchedFor: false })
+        {
+            return new SeatVerdict.RolledBack(knowing);
+        }
+
+        if (Obstacle(me, witnesses, members, twin, isReached) is { } obstacle)
         {
             return new SeatVerdict.Wait(obstacle);
         }
 
         var isProven = me.State.IsVouchedFor || (!hasRival && hasAllEntries && (isReached || me.IsSameDirectory));
-        return TakeIfEnough(me, witnesses, members, isProven);
+        return TakeIfEnough(me, witnesses, members, isProven, hasAllEntries);
     }
 
     /// <param name="granted">The answers of the witnesses that have moved the seat.</param>
@@ -86,7 +100,7 @@ internal static class SeatRules
     /// <summary>The claimant's record once it has won.</summary>
     public static SeatState StateAfter(Claimant me, SeatVerdict.Take take, IReadOnlyList<SeatReport> granted)
     {
-        var state = me.State with { Own = take.Seat, Directory = me.Directory, IsVouchedFor = false, ContestedEpoch = 0 };
+        var state = me.State with { Own = take.Seat, Directory = me.Directory, IsVouchedFor = false, ContestedEpoch = 0, Loss = Loss.None };
         var needsFloor = take.NeedsFloor;
 #if PLANTED_BUGS
         needsFloor &= !Planted.Is(Bug.CopyVotesFreely);
@@ -217,7 +231,7 @@ internal static class SeatRules
     {
         // The witnesses of the move may not have known of these entries. If one of them has them now, this node will get them too.
         var lacksEntries = Lacks(me, member) && !witnesses.Exists(witness => witness.Seat.Address == me.Address && witness.Committed.Index >= member.Held);
-        return IsOfOwnHistory(me, member, witnesses) && HasMissedMove(me, member) && member.Holder != SeatHolder.Serving && !lacksEntries && !me.Contradicts(member.Committed);
+        return IsOfOwnHistory(me, member, witnesses) && HasMissedMove(me, member) && member.Holder != SeatHolder.Serving && !lacksEntries && !me.IsForkOf(member);
     }
 
     /// <summary>Production and a cluster of its copies have the same ids. An announcement from one to the other would join their histories.</summary>
@@ -245,14 +259,29 @@ internal static class SeatRules
             return false;
         }
 #endif
-        return witness.Held > me.LastIndex;
+        return witness.Held > me.PromisedIndex && !me.IsForkOf(witness);
     }
+
+    private static bool HasLost(Claimant me)
+    {
+#if PLANTED_BUGS
+        if (Planted.Is(Bug.DamageCostsNoPromise) && me.State.Loss == Loss.Damage)
+        {
+            return false;
+        }
+#endif
+        return me.State.Loss != Loss.None;
+    }
+
+    /// <summary>Each other voter has answered, so nobody else can know more.</summary>
+    private static bool HaveAllMet(Claimant me, Membership members, List<SeatReport> witnesses) =>
+        members.Addresses.Keys.All(member => member == me.Node || !members.IsVoter(member) || witnesses.Exists(witness => witness.Node == member));
 
     private static Membership NewestMembers(Claimant me, List<SeatReport> witnesses) =>
         witnesses.Where(witness => witness.Applied > me.Applied).MaxBy(static witness => witness.Applied)?.Members ?? me.Members;
 
     /// <summary>The reason why this start must not take the seat now, however many witnesses answer.</summary>
-    private static string? Obstacle(Claimant me, List<SeatReport> witnesses, SeatReport? twin, bool isReached)
+    private static string? Obstacle(Claimant me, List<SeatReport> witnesses, Membership members, SeatReport? twin, bool isReached)
     {
         // Of two processes that claim one seat, the one at home goes first.
         var rival = twin?.Address ?? witnesses.Find(witness => witness.Holder == SeatHolder.Claiming && !(me.IsAtHome && witness.Seat.Address != me.Address))?.Seat.Address;
@@ -261,9 +290,15 @@ internal static class SeatRules
             return $"another process with this node's id answers at {rival}. Stop the one that runs on a copy";
         }
 
-        if (witnesses.Find(witness => me.Contradicts(witness.Committed)) is { } forked)
+        if (!members.Contains(me.Node))
         {
-            return $"this directory and the member at {forked.Address} have committed different entries, so one of them is of a copied cluster";
+            return $"it has lost entries, and does not know its members. Give one of them as --join, or run {SeatAdvice.SetAside(me.Location)}";
+        }
+
+        if (!me.IsAtHome && witnesses.Find(witness => witness.Has(WitnessFlags.AtHome) && me.IsForkOf(witness)) is { } forked)
+        {
+            return $"this directory and the member at {forked.Address} have committed different entries, so one of them is of a copied or restored cluster. "
+                + SeatAdvice.LastResort(me, members, witnesses, "Only if the other members of its own cluster are gone for good");
         }
 
         if (me.State.IsVouchedFor)
@@ -271,10 +306,10 @@ internal static class SeatRules
             return null;
         }
 
-        if (witnesses.Find(witness => Lacks(me, witness) && !ReachesAtHome(me, witness)) is { } knowing)
+        if (OldCopy(me, witnesses, members) is { } knowing)
         {
-            return $"its log ends at entry {me.LastIndex}, but the member at {knowing.Seat.Address} had entry {knowing.Held}, so this directory is an old copy. "
-                + $"To make it a cluster of its own, run 'kvnode recover --force-new-cluster --advertise ADDRESS'. {IfOnly}";
+            return $"its log ends at entry {me.Last.Index}, but the member at {knowing.Seat.Address} had entry {knowing.Held}, so this directory is an old copy. "
+                + $"If all members were restored, start the others too. {SeatAdvice.LastResort(me, members, witnesses, IfOriginalIsGone)}";
         }
 
         if (isReached || me.IsSameDirectory)
@@ -284,7 +319,8 @@ internal static class SeatRules
 
         if (witnesses.Find(static witness => witness.Holder == SeatHolder.Stalled) is { } stalled)
         {
-            return $"{stalled.Seat.Address} accepts connections and does not answer, so the member may be frozen there. {IfOnly}";
+            return $"{stalled.Seat.Address} accepts connections and does not answer, so the member may be frozen there. "
+                + SeatAdvice.LastResort(me, members, witnesses, IfOriginalIsGone);
         }
 
         // A cloned machine often advertises the original's address.
@@ -293,19 +329,60 @@ internal static class SeatRules
             : null;
     }
 
-    private static SeatVerdict TakeIfEnough(Claimant me, List<SeatReport> witnesses, Membership members, bool isProven)
+    /// <summary>The witness by which this start is an old copy of a member that may be alive. A witness that has the seat at this very process is none.</summary>
+    /// <remarks>Volumes that are restored under new names are all old copies, except the newest. They go on once all have met, and none has stayed at its seat.</remarks>
+    private static SeatReport? OldCopy(Claimant me, List<SeatReport> witnesses, Membership members)
     {
-        var counted = witnesses.FindAll(witness => Counts(me, witness, witnesses));
+        var areAllRestored = !me.IsAtHome && HaveAllMet(me, members, witnesses)
+            && witnesses.TrueForAll(witness => !witness.IsEarlier && (!witness.Has(WitnessFlags.AtHome) || HasAccepted(me, witness)));
+        return areAllRestored ? null : witnesses.Find(witness => Lacks(me, witness) && !ReachesAtHome(me, witness) && !HasAccepted(me, witness));
+    }
+
+    /// <summary>The witness has relied on this process for its own seat, so it has this member's seat here.</summary>
+    private static bool HasAccepted(Claimant me, SeatReport witness) => witness.Holder == SeatHolder.Claimant && witness.Seat.Address == me.Address;
+
+    private static SeatVerdict TakeIfEnough(Claimant me, List<SeatReport> witnesses, Membership members, bool isProven, bool hasAllEntries)
+    {
+        var present = witnesses.FindAll(witness => Counts(me, witness, witnesses) && !me.IsForkOf(witness));
+        var counted = isProven ? present : present.FindAll(witness => KeepsPromises(me, witness, witnesses, members));
         if (!IsEnough(me.Node, members, counted, isProven))
         {
-            var missing = members.Addresses.Where(member => member.Key != me.Node && members.IsVoter(member.Key) && !counted.Exists(witness => witness.Node == member.Key));
-            var reason = $"it needs the word of more members, and has none from {string.Join(", ", missing.Select(static member => member.Value).Order(StringComparer.Ordinal))}";
-            return new SeatVerdict.Wait(isProven || me.IsAtHome ? reason : $"{reason}. {IfOnly}");
+            var need = HasLost(me) ? "it has lost entries or votes, so it needs the word of more members that have lost none" : "it needs the word of more members";
+            var condition = me.IsAtHome
+                ? "Start those that are down. Only if they are gone for good, or wait too"
+                : "If they have moved too, give the new address of one as --join. Only if they and the original are gone for good";
+            return new SeatVerdict.Wait($"{need}, and has none from {SeatAdvice.Missing(me, members, counted)}. {SeatAdvice.LastResort(me, members, witnesses, condition)}");
         }
 
         var epoch = witnesses.Select(static witness => witness.Seat.Epoch).Append(me.Home.Epoch).Append(me.State.ContestedEpoch).Max() + 1;
-        var needsFloor = !me.IsSameDirectory || me.State.IsContested || witnesses.Exists(witness => IsRival(me, witness));
-        return new SeatVerdict.Take(new Seat(epoch, me.Address), counted, members, isProven, needsFloor);
+        var needsFloor = !hasAllEntries || !me.IsSameDirectory || me.State.IsContested || witnesses.Exists(witness => IsRival(me, witness));
+        return new SeatVerdict.Take(new Seat(epoch, me.Address), counted, members, isProven, needsFloor) { LacksEntries = !hasAllEntries || me.State.IsVouchedFor };
+    }
+
+    /// <summary>The witness can stand in for promises that this member has made. Each of them is known to a majority, but not to a member that has lost its own.</summary>
+    /// <remarks>Once all voters have met, the newest of their logs has every write that still exists, so one that was restored counts too. Beside damage it does
+    /// not: the files that were set aside may have later writes, and only an operator may give those up.</remarks>
+    private static bool KeepsPromises(Claimant me, SeatReport witness, List<SeatReport> witnesses, Membership members)
+    {
+#if PLANTED_BUGS
+        if (Planted.Is(Bug.LostMembersGiveFloors))
+        {
+            return true;
+        }
+#endif
+        if (witness.IsEarlier)
+        {
+            return !HasLost(me);
+        }
+
+        var promised = Math.Max(witness.Last.Index, witness.Floor.Last.Index);
+        var isRolledBack = !me.MayLoseTail && witnesses.Exists(other => other.HeldByOthers.Of(witness.Node) > promised && !me.IsForkOf(other));
+        if (witness.Loss == Loss.None && !isRolledBack)
+        {
+            return true;
+        }
+
+        return witness.Loss != Loss.Damage && me.State.Loss != Loss.Damage && HaveAllMet(me, members, witnesses);
     }
 
     /// <summary>Copies must not vouch for each other beside an original, because they would take it into a second history. If all members have moved, they must.</summary>

@@ -4,6 +4,18 @@ using KvNode.Raft.Identity;
 
 namespace KvNode.Raft.Engine;
 
+/// <summary>Why a member may have forgotten its votes and acknowledgments. PERSISTED and ON THE WIRE.</summary>
+internal enum Loss : byte
+{
+    None = 0,
+
+    /// <summary>Another member knows of entries that its log lacks. Its files are sound, and of an earlier time.</summary>
+    Rollback = 1,
+
+    /// <summary>Its log or its file <c>seats</c> was damaged.</summary>
+    Damage = 2,
+}
+
 /// <summary>A node's durable knowledge of seats: its own, those that it has moved as a witness, and those of its own witnesses.
 /// PERSISTED: the fields in the order of <see cref="Encode"/>.</summary>
 internal sealed record SeatState
@@ -24,6 +36,9 @@ internal sealed record SeatState
 
     /// <summary>Some witnesses may have granted a claim and others not, so only a majority can settle the seat.</summary>
     public bool IsContested => ContestedEpoch != 0;
+
+    /// <summary>A loss holds until the node has a new <see cref="Floor"/>. Without one the field is left out, so that 1.4.0 can read the record.</summary>
+    public Loss Loss { get; init; }
 
     /// <summary>The finding that this directory is a copy; empty if there is none.</summary>
     public string Refusal { get; init; } = "";
@@ -49,6 +64,7 @@ internal sealed record SeatState
             state = state.WithGrant(member, Seat.Read(ref reader));
         }
 
+        state = state with { Loss = reader.IsAtEnd ? Loss.None : (Loss)reader.Byte() };
         reader.End();
         return state;
     }
@@ -84,6 +100,11 @@ internal sealed record SeatState
         foreach (var member in members)
         {
             Granted[member].Write(writer);
+        }
+
+        if (Loss != Loss.None)
+        {
+            writer.Byte((byte)Loss);
         }
 
         return writer.ToArray();

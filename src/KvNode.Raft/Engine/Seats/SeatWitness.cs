@@ -71,7 +71,7 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
         }
 
         // After the grant, so that the report covers all that the former holder has acknowledged here.
-        var report = await host.AskCoreAsync(core => Report(book.Describe(core), core, host.Held.Update(core).Of(member)));
+        var report = await host.AskCoreAsync(core => Report(book.Describe(core), core, host.Held.Update(core), member));
         if (claim.Step == ClaimStep.Inquire && (holder == SeatHolder.Serving || (holder != SeatHolder.Claimant && report.Held > claim.LastIndex)))
         {
             NoteCopy(claim.Process, member, $"{claim.Wanted.Address} (from {remote})", seat, holder);
@@ -87,7 +87,7 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
     }
 
     /// <summary>The part of a report that describes the witness. Raft thread.</summary>
-    private static SeatReport Report(Claimant witness, RaftCore core, ulong held)
+    private static SeatReport Report(Claimant witness, RaftCore core, HeldEntries held, ulong claimant)
     {
         _ = core.Log.TryTerm(core.Commit, out var term);
         return new SeatReport
@@ -95,9 +95,13 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
             Address = witness.Address,
             Node = witness.Node,
             Process = witness.Process,
-            Flags = witness.Flags,
+            Flags = witness.Flags | (core.Leader != 0 ? WitnessFlags.HasLeader : WitnessFlags.None),
             Own = witness.Home with { Address = witness.Address },
-            Held = held,
+            Held = held.Of(claimant),
+            HeldByOthers = held.Copy(),
+            Last = witness.Last,
+            Loss = witness.State.Loss,
+            History = witness.History,
             Floor = new VoteFloor(core.Term, core.Log.Last).RaisedTo(witness.State.Floor),
             Committed = new EntryId(term, core.Commit),
             Applied = witness.Applied,
@@ -143,11 +147,8 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
         return SeatRules.Judge(report, seat, claimant, book.Address);
     }
 
-    private Task<(SeatReport? Report, bool IsStalled)> IdentifyAsync(ulong member, string address)
-    {
-        var none = new Seat(0, "");
-        return host.AskAsync(address, member, new SeatClaim(ClaimStep.Identify, book.Process, book.IsSeated, LastIndex: 0, none, none), ProbeTimeout);
-    }
+    private Task<(SeatReport? Report, bool IsStalled)> IdentifyAsync(ulong member, string address) =>
+        host.AskAsync(address, member, SeatClaim.Identify(book), ProbeTimeout);
 
     private bool TryGrant(ulong member, SeatClaim claim)
     {
@@ -177,10 +178,15 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
 
         host.MovePeer(member, claim.Wanted.Address);
         var moves = claim.Seen.Address != claim.Wanted.Address;
-        if (moves || claim.IsVouchedFor)
+        if (moves || claim.LacksEntries)
         {
-            // Otherwise a leader goes on to tell the member what it has acknowledged, and a member with a disk that has lost it ends.
+            // Otherwise this node goes on to tell the member what it has had, and the member leaves its seat again.
             host.PostToCore(core => core.ReportReplaced(member));
+        }
+
+        if (claim.LacksEntries)
+        {
+            host.PostToCore(core => host.Held.Lower(member, core.Commit));
         }
 
         if (moves)

@@ -115,7 +115,7 @@ public sealed class LostTailTests
         cluster[1].ReportConnected(3);
         var lost = Assert.Throws<LogCorruptException>(() => cluster.Tick(20));
         Assert.Contains("of term 1 is committed in this log, but the leader has one of term 2", lost.Message, StringComparison.Ordinal);
-        Assert.Contains("let it join again with a new directory", lost.Message, StringComparison.Ordinal);
+        Assert.Contains("run 'kvnode set-aside'", lost.Message, StringComparison.Ordinal);
     }
 
     /// <summary>The whole state takes the place of what the follower has applied.</summary>

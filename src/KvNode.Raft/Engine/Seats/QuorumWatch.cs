@@ -1,0 +1,48 @@
+using System.Diagnostics;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>Tells the operator of a node that has its seat and has long had no leader which members are missing, and what to do if they are lost.</summary>
+/// <remarks>Its questions change nothing at the other members.</remarks>
+internal sealed class QuorumWatch(SeatBook book, SeatHost host)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
+
+    // Longer than members take that start together, or elect a leader.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan AskTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
+    private long _ledAt = Stopwatch.GetTimestamp();
+    private long _askedAt;
+    private Task _asking = Task.CompletedTask;
+
+    /// <summary>Begins to ask the members if that is due. It does not wait for them, because calls to dead machines take long. One thread at a time.</summary>
+    public void Poll()
+    {
+        if (!book.IsSeated || !host.LacksLeader())
+        {
+            _ledAt = Stopwatch.GetTimestamp();
+        }
+        else if (_asking.IsCompleted && Stopwatch.GetElapsedTime(_ledAt) >= Patience && Stopwatch.GetElapsedTime(_askedAt) >= Pause)
+        {
+            _asking.GetAwaiter().GetResult();
+            _askedAt = Stopwatch.GetTimestamp();
+            _asking = AdviseAsync();
+        }
+    }
+
+    private async Task AdviseAsync()
+    {
+        var me = await host.AskCoreAsync(book.Describe);
+        var answers = await Task.WhenAll(me.Members.Addresses.Keys.Where(member => member != me.Node).Select(member =>
+            host.AskAsync(me.State.SeatOf(member, me.Members)!.Value.Address, member, SeatClaim.Identify(book), AskTimeout)));
+        List<SeatReport> witnesses = [.. answers.Select(static answer => answer.Report).OfType<SeatReport>()];
+        if (host.LacksLeader() && !SeatAdvice.HasQuorum(me, me.Members, witnesses) && !witnesses.Exists(static witness => witness.Has(WitnessFlags.HasLeader)))
+        {
+            var missing = SeatAdvice.Missing(me, me.Members, witnesses.Where(witness => !me.IsForkOf(witness)));
+            var advice = SeatAdvice.LastResort(me, me.Members, witnesses, "Only if no quorum can come back");
+            _notices.Say("", $"this node has no quorum{(missing.Length > 0 ? $", and waits for {missing}" : "")}. {advice}");
+        }
+    }
+}
