@@ -10,6 +10,7 @@ public static class DataFiles
     public const string DraftSuffix = ".draft";
 
     public const string ArchiveTarget = "archive-target";
+    public const string AsidePrefix = "aside-";
     public const string ConfigApplied = "config-applied";
     public const string Dump = "dump.kvnode";
     public const string EmptyRevision = "empty-revision";
@@ -44,6 +45,7 @@ public static class DataFiles
     public const string Store = "lmdb";
     public const string StoreReserve = "store.reserve";
     public const string Unconfirmed = "unconfirmed";
+    public const string UnfinishedAsidePrefix = "unfinished-aside-";
     public const string UnusedRevision = "unused-revision";
     public const string Users = "users";
 
@@ -77,6 +79,7 @@ public static class DataFiles
         new(Snapshots + "/", "SnapshotDirectory", Keeps, Keeps, Keeps, Keeps, "the backups of `SAVE` and `BGSAVE`"),
         new(Dump + "*", "DumpFile", Keeps, Keeps, Keeps, Keeps, "the newest backup as one file"),
         new(Rescue + "/", "FileWatch", Keeps, Keeps, Keeps, Keeps, "the last backup of a single node that has lost files"),
+        new(AsidePrefix + "*/", "AsideFolder", Keeps, Keeps, Keeps, Keeps, "a state or a damaged log that was set aside; only you delete it"),
         new(Origin, "Origin", Keeps, Writes, Writes, Keeps, "the cluster from which this one was restored or recovered"),
         new(ArchiveTarget, "TargetNote", Keeps, Keeps, Keeps, Keeps, "the archive of `--backup-to`, as the node saw it last"),
 
@@ -106,6 +109,7 @@ public static class DataFiles
         new(Rejoin, "Rejoin", Keeps, Deletes, Deletes, Keeps, "marker: the node must join another cluster"),
         new(FilesLost, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a single node has lost files while it ran"),
         new(FilesLostOfMember, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a member has lost files while it ran"),
+        new(UnfinishedAsidePrefix + "*", "StateFiles", Keeps, Refuses, Deletes, Keeps, "marker: `set-aside` has not finished"),
         new(LoadingPrefix + DataFile.Id, "RedisVolume", Keeps, Refuses, Deletes, Keeps, "marker: a load of Redis's files has not finished"),
         new(RestoringPrefix + DataFile.Id, "RestoreTarget", Keeps, Refuses, Deletes, Keeps, "marker: a restore has not finished"),
     ];

@@ -234,6 +234,9 @@ internal static partial class Log
     [LoggerMessage(2504, LogLevel.Warning, "Deleting the state of this removed member, to join as a new one (--rejoin)")]
     public static partial void Rejoining(ILogger logger);
 
+    [LoggerMessage(7140, LogLevel.Warning, "The node has finished an interrupted kvnode set-aside. Its former files are in {Folder}")]
+    public static partial void SetAsideFinished(ILogger logger, string folder);
+
     [LoggerMessage(2510, LogLevel.Information, "Joining the cluster of {Member} as an empty node, as {File} says")]
     public static partial void JoiningByOrder(ILogger logger, string member, string file);
 

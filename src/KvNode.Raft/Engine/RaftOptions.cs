@@ -28,6 +28,9 @@ public sealed record RaftOptions
     /// a new cluster. Without effect on a node that is in a cluster.</summary>
     public string? Join { get; init; }
 
+    /// <summary>The node asks these in turn with <see cref="Join"/>. No single address can then refuse it for good, because it may have a stranger by now.</summary>
+    public IReadOnlyList<string> FurtherMembers { get; init; } = [];
+
     /// <summary>In the place of <see cref="Join"/>: the same addresses on every node. An empty node joins the cluster that one of them has. If all
     /// are empty, they begin one together.</summary>
     public IReadOnlyList<string> JoinList { get; init; } = [];

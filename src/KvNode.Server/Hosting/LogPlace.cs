@@ -43,5 +43,15 @@ internal static class LogPlace
         }
     }
 
+    /// <summary>As <see cref="RefuseOther"/>, but a log that is lost does not count.</summary>
+    /// <exception cref="DirectoryNotFoundException">The node's log is in another directory.</exception>
+    public static void RefuseOtherWithLog(string dataDirectory, string logDirectory)
+    {
+        if (Read(Path.Combine(dataDirectory, FileName)) is { Length: > 0 } noted && OwnLog.IsPresent(noted))
+        {
+            RefuseOther(dataDirectory, logDirectory);
+        }
+    }
+
     private static string? Read(string path) => File.Exists(path) ? File.ReadAllText(path).TrimEnd('\n') : null;
 }

@@ -58,6 +58,11 @@ internal static class Preflight
         options = await OwnEntry.ApplyAsync(options, log);
         NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
         RestoreTarget.RefuseUnfinished(options.DataDirectory);
+        if (StateFiles.FinishSettingAside(options.DataDirectory, options.LogDirectory) is { } aside)
+        {
+            Log.SetAsideFinished(log, aside.Data);
+        }
+
         new LossMark(options.DataDirectory).RefuseStart();
         new RedisVolume(options, log).DropUnfinished();
         ConvertEarlierFiles(options, log);

@@ -10,10 +10,14 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Hosting;
 
 /// <summary>The order that a node deletes its state and joins another cluster. It is a file until the node votes there, so it outlasts a crash.</summary>
-/// <remarks>PERSISTED: the file <c>rejoin</c> in the data directory has the line <c>cluster-to-leave node-id address</c>. The ids are hexadecimal; 0 is a new node id.</remarks>
+/// <remarks>PERSISTED: the file <c>rejoin</c> in the data directory has the line <c>cluster-to-leave node-id address</c>. The ids are hexadecimal; 0 is a new node id.
+/// An order of <c>kvnode set-aside</c> leaves no cluster, so it deletes nothing, and it has several addresses with commas between them.</remarks>
 internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action stop) : IRejoin
 {
     private const string FileName = DataFiles.Rejoin;
+
+    // Not 0, which is the cluster of a node that has lost its identity.
+    private const ulong NoCluster = ulong.MaxValue;
 
     private readonly Lock _lock = new();
     private bool _isOrdered;
@@ -29,9 +33,17 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
             return options;
         }
 
-        if (File.ReadAllText(path).TrimEnd().Split(' ') is not [var first, var second, var member] || IdOf(first) is not { } left || IdOf(second) is not { } node)
+        if (Read(path) is not var (left, node, member))
         {
-            throw new InvalidDataException($"{path} is damaged. Start the node on a new directory, with --join");
+            throw new InvalidDataException(
+                $"{path} is damaged, so the node does not know which cluster it must join. Run {AsideFolder.CommandFor(options.DataDirectory, options.LogDirectory)}");
+        }
+
+        if (left == NoCluster)
+        {
+            var members = Combine([.. options.JoinList.Append(options.Join).OfType<string>().Where(one => !options.IsOwnAddress(one))], member.Split(','));
+            Log.JoiningByOrder(log, string.Join(", ", members), path);
+            return options with { Join = members[0], JoinList = [], FurtherMembers = members };
         }
 
         Log.JoiningByOrder(log, member, path);
@@ -44,6 +56,19 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
         Write(options.DataDirectory, left, node: 0, member);
         return options with { Join = member, JoinList = [], NewNodeId = node == 0 ? null : node };
     }
+
+    /// <summary>Orders that the next start of an empty directory joins one of these members, and never begins a cluster.</summary>
+    public static void OrderNewNode(string dataDirectory, string[] members) => Write(dataDirectory, NoCluster, node: 0, string.Join(',', members));
+
+    /// <summary>The members of an earlier <see cref="OrderNewNode"/>; empty if there is no such order.</summary>
+    public static string[] MembersOfNewNode(string dataDirectory) =>
+        Path.Combine(dataDirectory, FileName) is var path && File.Exists(path) && Read(path) is (NoCluster, _, var members) ? members.Split(',') : [];
+
+    /// <summary>The members to ask, in order. A list with none of the known members belongs to a cluster that has moved or is a copy. The node
+    /// must not join the original then.</summary>
+    /// <param name="given">The addresses of <c>--join</c>, without the node's own.</param>
+    public static string[] Combine(string[] given, string[] known) =>
+        given.Length > 1 && !given.Intersect(known).Any() ? given : [.. given.Except([RaftOptions.WaitToBeAdded]).Union(known)];
 
     public bool Begin(string member, bool keepsId, IClientControl? client = null)
     {
@@ -71,6 +96,10 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
             }
         }
     }
+
+    /// <returns>Null: the file is damaged.</returns>
+    private static (ulong Left, ulong Node, string Member)? Read(string path) =>
+        File.ReadAllText(path).TrimEnd().Split(' ') is [var first, var second, var member] && IdOf(first) is { } left && IdOf(second) is { } node ? (left, node, member) : null;
 
     private static ulong? IdOf(string text) => ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
 

@@ -37,7 +37,7 @@ internal sealed class CommandLine
         [
             CliArguments.Describe(), CliArguments.DescribeShards(),
             servers.Backup(), new RestoreArguments(_flags).Command, new CheckArguments(_flags).Command, new LogArguments(_flags).Command, RecoverArguments.Describe(_flags),
-            SalvageArguments.Describe(_flags), ClaimArguments.Describe(_flags),
+            SalvageArguments.Describe(_flags), ClaimArguments.Describe(_flags), SetAsideArguments.Describe(_flags),
             servers.Sync(), servers.Compare(), servers.MoveSlots(),
             HelpRequests.DescribeCompletion(), HelpRequests.DescribeHelp(),
         ];

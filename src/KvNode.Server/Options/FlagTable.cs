@@ -47,7 +47,7 @@ internal sealed class FlagTable
         AddAnnounced();
 
         _group = "Membership";
-        AddJoin();
+        Join = AddJoin();
         AddPlacement();
 
         _group = "Replication";
@@ -96,6 +96,8 @@ internal sealed class FlagTable
     public Setting<string> LogDirectory { get; }
 
     public Setting<string> Advertise { get; }
+
+    public Setting<string[]> Join { get; }
 
     public Setting<int> MaxValue { get; }
 
@@ -301,9 +303,9 @@ internal sealed class FlagTable
             static (options, value) => options with { SkippedEntry = value });
     }
 
-    private void AddJoin()
+    private Setting<string[]> AddJoin()
     {
-        _ = Add<string[]>("--join", "HOST:PORT,...", "",
+        var join = Add<string[]>("--join", "HOST:PORT,...", "",
             "The same list on all nodes, which form one cluster. Or any one member, or `wait` to be added by one. Without it, an empty directory bootstraps a new cluster.",
             ValueParsers.JoinTargets, static (options, value) => options with { Join = value is [var one] ? one : null, JoinList = value is [_, _, ..] ? value : [] });
         AddSwitch("--rejoin", "false", "A node that starts as a removed member deletes its data, and joins as a new member.",
@@ -315,6 +317,7 @@ internal sealed class FlagTable
         _ = Add<int>("--hold-cluster-level", "N", "0",
             "Keeps the cluster level from rising above this one, so that you can roll back an upgrade. Release 1.4.0 has level 5; 0 is no hold.",
             ValueParsers.LevelHold, static (options, value) => options with { LevelHold = value });
+        return join;
     }
 
     /// <param name="take">Puts the value into the options; null: <see cref="FlagValues.ToOptions"/> does, because it needs other settings too.</param>

@@ -37,6 +37,10 @@ internal abstract record Invocation
 
     public sealed record Claim(string DataDirectory) : Invocation;
 
+    /// <param name="LogDirectory">Equal to the data directory unless set.</param>
+    /// <param name="Members">The addresses of <c>--join</c>, without the node's own.</param>
+    public sealed record SetAside(string DataDirectory, string LogDirectory, string[] Members) : Invocation;
+
     public sealed record Restore(RestoreOptions Options) : Invocation;
 
     public sealed record ListLog(LogQuery Query) : Invocation;

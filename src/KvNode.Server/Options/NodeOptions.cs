@@ -112,6 +112,9 @@ internal sealed record NodeOptions
     /// <summary>No flag sets it: the id that a node keeps when it joins another cluster.</summary>
     public ulong? NewNodeId { get; init; }
 
+    /// <summary>No flag sets it: the members that a node asks in turn with <see cref="Join"/>, after <c>kvnode set-aside</c>.</summary>
+    public string[] FurtherMembers { get; init; } = [];
+
     /// <summary><c>--join</c> with a list, in the place of <see cref="Join"/>.</summary>
     public string[] JoinList { get; init; } = [];
 

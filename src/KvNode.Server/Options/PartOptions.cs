@@ -41,6 +41,7 @@ internal static class PartOptions
         NewNodeId = options.NewNodeId,
         Join = options.Join,
         JoinList = options.JoinList,
+        FurtherMembers = options.FurtherMembers,
         Durability = options.Durability,
         TakesTurnsOnLoop = options.Threads == 1,
         Compression = options.PeerCompression,

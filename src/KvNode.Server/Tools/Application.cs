@@ -63,6 +63,8 @@ internal static class Application
                 return StatusWriter.RunOnConsole(output => new SalvageTool(salvage, output).Run());
             case Invocation.Claim claim:
                 return ClaimTool.Run(claim.DataDirectory, Console.Out);
+            case Invocation.SetAside aside:
+                return new SetAsideTool(aside, Console.Out).Run();
             case Invocation.Restore restore:
                 return StatusWriter.RunOnConsole(output => new RestoreTool(restore.Options, output).Run());
             case Invocation.ListLog list:

@@ -309,7 +309,7 @@ internal sealed class Joiner(
         }
         catch (TransportException e)
         {
-            if (target == options.Join && !identity.IsMember && IsForGood(e))
+            if (target == options.Join && options.FurtherMembers.Count == 0 && !identity.IsMember && IsForGood(e))
             {
                 throw new JoinRefusedException($"this node cannot join: {e.Message}");
             }
@@ -400,7 +400,7 @@ internal sealed class Joiner(
         var candidates = new List<string>();
         Add(driver.Membership.Addresses.GetValueOrDefault(driver.View.Leader));
         Add(options.Join == RaftOptions.WaitToBeAdded ? null : options.Join);
-        foreach (var address in _found.Concat(driver.Membership.Addresses.Values).Concat(HasBegun ? options.JoinList : []))
+        foreach (var address in _found.Concat(options.FurtherMembers).Concat(driver.Membership.Addresses.Values).Concat(HasBegun ? options.JoinList : []))
         {
             Add(address);
         }

@@ -1,0 +1,115 @@
+using System.Globalization;
+using KvNode.Native;
+using KvNode.Server.Options;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>A folder <c>aside-TIME</c> keeps files that a node no longer uses, and that may be the only copy of some writes. Only the operator deletes it.</summary>
+/// <remarks>It has the layout of a data directory, so the tools read it. With a separate <c>--log-dir</c>, that directory gets a folder of the same name.</remarks>
+internal sealed record AsideFolder(string DataDirectory, string LogDirectory, string Name)
+{
+    /// <summary>The folder in the data directory.</summary>
+    public string Data => Path.GetFullPath(Path.Combine(DataDirectory, Name));
+
+    /// <summary>The folder in the log directory.</summary>
+    public string Log => Path.GetFullPath(Path.Combine(LogDirectory, Name));
+
+    /// <summary>Chooses a name that is not in use, and makes nothing yet.</summary>
+    public static AsideFolder New(string dataDirectory, string logDirectory)
+    {
+        for (var time = DateTimeOffset.UtcNow; ; time = time.AddSeconds(1))
+        {
+            var folder = new AsideFolder(dataDirectory, logDirectory, DataFiles.AsidePrefix + time.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture));
+            if (!Path.Exists(folder.Data) && !Path.Exists(folder.Log))
+            {
+                return folder;
+            }
+        }
+    }
+
+    /// <returns>Null: the data directory has none.</returns>
+    public static AsideFolder? FindNewest(string dataDirectory, string logDirectory) =>
+        Directory.GetDirectories(dataDirectory, DataFiles.AsidePrefix + "*").Max(StringComparer.Ordinal) is { } path
+            ? new AsideFolder(dataDirectory, logDirectory, Path.GetFileName(path))
+            : null;
+
+    /// <summary>The command that sets a member's state aside, in quotes, for a message.</summary>
+    public static string CommandFor(string dataDirectory, string logDirectory) => $"'kvnode set-aside {FlagsOf(dataDirectory, logDirectory)}'";
+
+    /// <summary>The flags that name a node's directories.</summary>
+    public static string FlagsOf(string dataDirectory, string logDirectory) =>
+        $"--data {WordOf(dataDirectory)}" + (NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? "" : $" --log-dir {WordOf(logDirectory)}");
+
+    /// <summary>A full path as one word of a shell.</summary>
+    public static string WordOf(string path) => Path.GetFullPath(path) is var full && full.Contains(' ', StringComparison.Ordinal) ? $"\"{full}\"" : full;
+
+    /// <summary>Makes the place for the files of a node's folder, such as <c>wal</c>, durably and on their own file system.</summary>
+    /// <remarks>A folder that is a link or a mount point is the operator's choice of a disk. So its files stay within it, and the aside folder gets a link to them.</remarks>
+    /// <param name="folder">A path in the data or the log directory.</param>
+    /// <param name="isMounted">A mount of the same file system shows only when a rename fails.</param>
+    public string MakePlaceFor(string folder, bool isMounted = false)
+    {
+        var place = Path.Combine(MakeIn(Path.GetDirectoryName(folder)!), Path.GetFileName(folder));
+        if (!isMounted && !IsOwnDisk(folder))
+        {
+            return Make(place);
+        }
+
+        var inner = MakeIn(folder);
+        if (!Path.Exists(place))
+        {
+            _ = Directory.CreateSymbolicLink(place, Path.Combine("..", Path.GetFileName(folder), Name));
+            Libc.SyncDirectory(Path.GetDirectoryName(place)!);
+        }
+
+        return inner;
+    }
+
+    /// <summary>Moves a file or a folder of the data or the log directory here. That is durable when this returns, and a crash loses no file.</summary>
+    public void Take(string path)
+    {
+        var parent = Path.GetDirectoryName(path)!;
+        var isFolder = Directory.Exists(path);
+        try
+        {
+            if (!isFolder || !IsOwnDisk(path))
+            {
+                Move([path], parent, MakeIn(parent));
+                return;
+            }
+        }
+        catch (IOException e) when (isFolder && SystemError.Of(e) == Linux.EBUSY)
+        {
+            // It is a mount point.
+        }
+
+        var entries = Directory.GetFileSystemEntries(path).Where(static entry => !IsNotOfNode(Path.GetFileName(entry)));
+        Move([.. entries], path, MakePlaceFor(path, isMounted: true));
+    }
+
+    private static bool IsNotOfNode(string name) => name == "lost+found" || name.StartsWith(DataFiles.AsidePrefix, StringComparison.Ordinal);
+
+    private static bool IsOwnDisk(string folder) =>
+        new DirectoryInfo(folder).LinkTarget is not null || FileStatus.Of(folder)?.Device != FileStatus.Of(Path.GetDirectoryName(folder)!)?.Device;
+
+    private static string Make(string folder)
+    {
+        _ = PrivateFiles.CreateDirectory(folder);
+        Libc.SyncDirectory(Path.GetDirectoryName(folder)!);
+        return folder;
+    }
+
+    private static void Move(string[] paths, string source, string target)
+    {
+        foreach (var path in paths)
+        {
+            // Despite its name, this also renames a file. It never copies, and never replaces.
+            Rename.Directory(path, Path.Combine(target, Path.GetFileName(path)));
+        }
+
+        Libc.SyncDirectory(target);
+        Libc.SyncDirectory(source);
+    }
+
+    private string MakeIn(string directory) => Make(Path.Combine(directory, Name));
+}
