@@ -156,4 +156,8 @@ public enum ProposalStep
 }
 
 /// <summary>The log is damaged where a torn last write cannot explain it; starting could lose acknowledged entries.</summary>
-public sealed class LogCorruptException(string message) : IOException(message);
+public sealed class LogCorruptException(string message) : IOException(message)
+{
+    /// <summary>The id of the segment that has the damage; 0: the fault is not in one segment.</summary>
+    internal ulong Segment { get; init; }
+}

@@ -189,6 +189,9 @@ internal static partial class Log
     [LoggerMessage(2000, LogLevel.Warning, "The last write to the log was torn by a crash and is cut off: {Detail}")]
     public static partial void TornTail(ILogger logger, string detail);
 
+    [LoggerMessage(7120, LogLevel.Warning, "The scrub could not read the Raft log, and tries again after its next pass: {Reason}")]
+    public static partial void LogNotScrubbed(ILogger logger, string reason);
+
     [LoggerMessage(2001, LogLevel.Error, "Writes are refused: {Reason}")]
     public static partial void WritesRefused(ILogger logger, string reason);
 

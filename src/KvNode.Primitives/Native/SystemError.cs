@@ -11,6 +11,9 @@ public static class SystemError
     /// <summary>The disk or the user's quota has no room.</summary>
     public static bool IsDiskFull(IOException failure) => Of(failure) is ENOSPC or EDQUOT;
 
+    /// <summary>The device has failed, as at a bad sector.</summary>
+    public static bool IsDeviceError(IOException failure) => Of(failure) == EIO;
+
     public static int Of(IOException failure) => OfCode(failure.HResult);
 
     /// <param name="code">An errno, a code of Windows, or an HRESULT. One without a counterpart stays as it is.</param>

@@ -8,8 +8,9 @@ public sealed class CommittedLog
     private readonly WriteAheadLog _log;
     private readonly ApplyStage _apply;
     private readonly IReplicatedStateMachine _machine;
+    private readonly OldLog _old;
 
-    internal CommittedLog(WriteAheadLog log, ApplyStage apply, IReplicatedStateMachine machine) => (_log, _apply, _machine) = (log, apply, machine);
+    internal CommittedLog(WriteAheadLog log, ApplyStage apply, IReplicatedStateMachine machine, OldLog old) => (_log, _apply, _machine, _old) = (log, apply, machine, old);
 
     /// <summary>The last entry that the log does not have any more.</summary>
     public EntryId BeforeFirst => _log.BeforeFirst;
@@ -38,10 +39,16 @@ public sealed class CommittedLog
     /// <returns>Null unless the log has the entry, or it is <see cref="BeforeFirst"/>.</returns>
     public ulong? TermOf(ulong index) => _log.TryTerm(index, out var term) ? term : null;
 
-    /// <summary>As many entries as fit into the buffer, and at least one. None if the first one is not in the log any more.</summary>
+    /// <summary>As many entries as fit into the buffer, and at least one. None if the first one is not in the log any more,
+    /// also because this call has found damage, and the node has dropped that part.</summary>
     /// <param name="last">Not after <see cref="Last"/>.</param>
     /// <param name="buffer">Takes the payloads. One that is larger gets memory of its own.</param>
-    /// <exception cref="LogCorruptException">The bytes on disk are not those that were written.</exception>
+    /// <exception cref="LogCorruptException">The log is damaged, and the store cannot take its entries.</exception>
     public List<LoggedEntry> Read(ulong first, ulong last, Memory<byte> buffer) =>
-        AppliedEntries.Amend(_log.ReadEntries(first, last, buffer.Length, buffer), _machine).ConvertAll(static entry => new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+        _old.Read(first, last, buffer.Length, buffer).ConvertAll(static entry => new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+
+    /// <summary>Verifies all segments, and drops the log up to the end of each damaged one.</summary>
+    /// <param name="afterStep">Runs after about each MiB. It may wait, and its exception ends the call.</param>
+    /// <exception cref="IOException">A segment cannot be opened.</exception>
+    public void Scrub(Action afterStep) => _old.Scrub(afterStep);
 }

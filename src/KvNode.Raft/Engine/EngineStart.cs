@@ -16,7 +16,7 @@ internal static class EngineStart
     public static WriteAheadLog OpenOwnLog(
         IDisk disk, WalOptions options, IReplicatedStateMachine machine, NodeIdentity? identity, ulong newId)
     {
-        var image = WalRecovery.InspectBeforeReplay(disk, StoredEntries.Of(machine));
+        var image = CoveredDamage.Inspect(machine, stored => WalRecovery.InspectBeforeReplay(disk, stored));
         OwnLog.Check(image, disk.Location, identity?.NodeId, machine.Durable.Index);
         var log = WriteAheadLog.Open(disk, options, newId, image);
         if (image.Used.Count == 0)

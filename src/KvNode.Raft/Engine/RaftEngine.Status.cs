@@ -196,7 +196,7 @@ public sealed partial class RaftEngine
     public void SendRepair(ulong member) => _transfers?.Send(member, SnapshotOffer.RepairTerm);
 
     /// <summary>After the start.</summary>
-    public CommittedLog OpenLog() => new(_log!, _apply!, _machine!);
+    public CommittedLog OpenLog() => new(_log!, _apply!, _machine!, _oldLog!);
 
     /// <summary>The members' addresses, sorted, as the engine's part of a state has them: those in force at its entry.</summary>
     /// <exception cref="FormatException">Not what the engine gave to <see cref="IReplicatedStateMachine.Apply"/>.</exception>

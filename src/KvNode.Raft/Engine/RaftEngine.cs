@@ -36,6 +36,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private IReplicatedStateMachine? _machine;
     private NodeIdentity? _identity;
     private WriteAheadLog? _log;
+    private OldLog? _oldLog;
     private PersistStage? _persist;
     private ApplyStage? _apply;
     private RaftDriver? _driver;
@@ -335,11 +336,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         var log = EngineStart.OpenOwnLog(disk, wal, machine, known, _disks?.NewNodeId ?? _options.NewNodeId ?? NodeIdentity.RandomId());
         Volatile.Write(ref _log, log);
         identity = _identity = NodeIdentity.OpenOrCreate(data, log.LogId, (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
-        if (known?.Damage is { } damage)
-        {
-            Note(isWarning: true, $"{damage}. The node has restored it from '{IdentityCopy.FileName}'. Check the disk");
-        }
-
+        MendedDamage.Report(known, log.Image, Note);
         return log;
     }
 
@@ -350,6 +347,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
         _persist = new PersistStage(log, PersistOptions.Of(_options, machine), OnPersisted);
+        _oldLog = new OldLog(log, machine, apply, Note, Fail, _isStopping);
         var identity = _identity!;
         _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level));
         _transfers = new SnapshotTransfers(
@@ -373,7 +371,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Persist = _persist,
                 Apply = apply,
                 Links = _links,
-                Fetcher = new LogFetcher(log, machine, _mailbox, Fail),
+                Fetcher = new LogFetcher(log, _oldLog, _mailbox, Fail),
                 Snapshots = _transfers,
                 Held = seatHost.Held,
                 History = _seats.History,

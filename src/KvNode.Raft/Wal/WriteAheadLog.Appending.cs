@@ -6,8 +6,7 @@ internal sealed partial class WriteAheadLog
     // A write that ends within a block makes the kernel read that block first, if it has evicted the segment's zeros.
     private const int BlockBytes = 4096;
 
-    // Records with what the log adds to them; used only when there is something to add.
-    private WalRecord[] _completed = [];
+    private readonly TruncationTerms _truncations = new();
 
     /// <summary>
     /// Writes the records as one frame, in order; not synced. Entries must continue the log as it is at that point of the
@@ -23,7 +22,7 @@ internal sealed partial class WriteAheadLog
         var payloadBytes = FrameEncoder.PayloadBytes(records);
         Invariant.Check(payloadBytes <= WalFormat.FramePayloadBytesMax);
         var layout = FrameLayout.For((int)payloadBytes);
-        Reserve(layout.Bytes);
+        MakeRoom(layout.Bytes);
         _ = _pool.Pace.Admit(layout.Bytes);
 
         var front = _blank ? SegmentHeader.Bytes : 0;
@@ -60,7 +59,7 @@ internal sealed partial class WriteAheadLog
         _state = state;
         Remember(records, start + front, header.Sequence);
         Volatile.Write(ref _bytesWritten, _bytesWritten + buffer.Length);
-        _completed.AsSpan().Clear();
+        _truncations.Clear();
     }
 
     private void Write(long start, ReadOnlySpan<byte> padded, int frameBytes)
@@ -92,7 +91,7 @@ internal sealed partial class WriteAheadLog
         {
             if (records[i].Kind == RecordKind.Truncate)
             {
-                records = CompleteTruncation(records, i);
+                records = _truncations.Complete(records, i, this);
             }
 
             Invariant.Check(records[i].IsKnown);
@@ -100,37 +99,6 @@ internal sealed partial class WriteAheadLog
         }
 
         return state;
-    }
-
-    private ReadOnlySpan<WalRecord> CompleteTruncation(ReadOnlySpan<WalRecord> records, int at)
-    {
-        var from = records[at].Id.Index;
-        var known = TryTermInFrame(records[..at], from - 1, out var term) || TryTerm(from - 1, out term);
-        Invariant.Check(known);
-        if (_completed.Length < records.Length)
-        {
-            _completed = new WalRecord[Math.Max(records.Length, 2 * _completed.Length)];
-        }
-
-        // Onto itself, from the second one on.
-        records.CopyTo(_completed);
-        _completed[at] = records[at] with { Id = new EntryId(term, from) };
-        return _completed.AsSpan(0, records.Length);
-    }
-
-    private static bool TryTermInFrame(ReadOnlySpan<WalRecord> before, ulong index, out ulong term)
-    {
-        term = 0;
-        for (var i = before.Length - 1; i >= 0; i--)
-        {
-            if (before[i].Id.Index == index && before[i].Kind is RecordKind.Entry or RecordKind.SnapshotMarker)
-            {
-                term = before[i].Id.Term;
-                return true;
-            }
-        }
-
-        return false;
     }
 
     /// <summary>The frame is written: publishes what it says.</summary>

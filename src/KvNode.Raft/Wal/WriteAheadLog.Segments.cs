@@ -6,7 +6,7 @@ namespace KvNode.Raft.Wal;
 internal sealed partial class WriteAheadLog
 {
     /// <param name="IndexMax">The highest index of an entry written in it, void or not.</param>
-    private readonly record struct Sealed(ulong Id, long Bytes, ulong IndexMax);
+    private readonly record struct Sealed(ulong Id, long Bytes, ulong IndexMax, ulong NextSequence);
 
     // End of the bytes that a failed write may have left in the active segment; 0 when there are none.
     private long _dirtyEnd;
@@ -15,23 +15,8 @@ internal sealed partial class WriteAheadLog
     /// <exception cref="DiskFullException">There is no room. Try again later.</exception>
     public void Reserve(long frameBytes)
     {
-        ThrowIfFailed();
-        _pool.ThrowIfBroken();
-        Heal();
-        if (_offset + frameBytes <= _capacity)
-        {
-            return;
-        }
-
-        if (!_blank)
-        {
-            Roll();
-        }
-
-        if (_offset + frameBytes > _capacity)
-        {
-            Extend(_offset + frameBytes);
-        }
+        using var appending = _appendGate.EnterScope();
+        MakeRoom(frameBytes);
     }
 
     /// <summary>
@@ -40,8 +25,9 @@ internal sealed partial class WriteAheadLog
     /// stands. The caller may give up only entries that the state machine holds durably.
     /// </summary>
     /// <param name="keptBytes">Of a log that is no larger nothing is given up.</param>
+    /// <param name="lastSegment">Later segments stay.</param>
     /// <returns>Segments given up.</returns>
-    public int Retire(ulong index, long keptBytes = 0)
+    public int Retire(ulong index, long keptBytes = 0, ulong lastSegment = ulong.MaxValue)
     {
         lock (_gate)
         {
@@ -49,7 +35,7 @@ internal sealed partial class WriteAheadLog
             var restarted = _marker.Index <= index && _marker.Sequence <= durable ? _marker.Segment : 0;
             var keep = durable < _activeFirstSequence ? 1 : 0;
             var count = 0;
-            while (Bytes > keptBytes && _sealed.Count > keep && _sealed.Peek() is var next
+            while (Bytes > keptBytes && _sealed.Count > keep && _sealed.Peek() is var next && next.Id <= lastSegment
                 && (next.IndexMax <= index || next.Id < restarted))
             {
                 var oldest = _sealed.Dequeue();
@@ -74,16 +60,11 @@ internal sealed partial class WriteAheadLog
     public void LeaveLargeSegment()
     {
         using var appending = _appendGate.EnterScope();
-        Reserve(frameBytes: 0);
-        if (_blank || _capacity <= Options.FirstSegmentBytes)
+        MakeRoom(frameBytes: 0);
+        if (!_blank && _capacity > Options.FirstSegmentBytes)
         {
-            return;
+            LeaveSegment();
         }
-
-        // The last segment with a durable frame always stays, so the new one gets a frame that says nothing new.
-        Roll();
-        Append([WalRecord.Commit(Commit)]);
-        Sync();
     }
 
     /// <summary>The path of a segment in use that somebody has deleted, moved or replaced; null: there is none. Any thread.</summary>
@@ -100,6 +81,39 @@ internal sealed partial class WriteAheadLog
         }
 
         return null;
+    }
+
+    private void MakeRoom(long frameBytes)
+    {
+        ThrowIfFailed();
+        _pool.ThrowIfBroken();
+        Heal();
+        if (_offset + frameBytes <= _capacity)
+        {
+            return;
+        }
+
+        if (!_blank)
+        {
+            Roll();
+        }
+
+        if (_offset + frameBytes > _capacity)
+        {
+            Extend(_offset + frameBytes);
+        }
+    }
+
+    /// <summary>The last segment with a durable frame always stays, so the new one gets a frame that says nothing new.</summary>
+    private void LeaveSegment()
+    {
+        if (!_blank)
+        {
+            Roll();
+        }
+
+        Append([WalRecord.Commit(Commit)]);
+        Sync();
     }
 
     private (ulong First, (ulong Segment, FileId? File) Active) ReadNames()
@@ -125,7 +139,7 @@ internal sealed partial class WriteAheadLog
         for (var i = 0; i < Image.Used.Count - 1; i++)
         {
             var segment = Image.Used[i];
-            _sealed.Enqueue(new Sealed(segment.Id, segment.Bytes, segment.IndexMax));
+            _sealed.Enqueue(new Sealed(segment.Id, segment.Bytes, segment.IndexMax, Image.Used[i + 1].Header.FirstSequence));
             _sealedBytes += segment.Bytes;
         }
 
@@ -191,7 +205,7 @@ internal sealed partial class WriteAheadLog
     {
         // Even where the durability level asks for no sync: recovery relies on it, and it is once per segment.
         Sync();
-        Activate(_activeId + 1, new Sealed(_activeId, _capacity, _activeIndexMax));
+        Activate(_activeId + 1, new Sealed(_activeId, _capacity, _activeIndexMax, _nextSequence));
     }
 
     /// <summary>Makes the blank active segment larger, for a frame that does not fit.</summary>
@@ -222,22 +236,8 @@ internal sealed partial class WriteAheadLog
         var start = _blank ? 0 : _offset;
 
         // At least one sector: only a write shows whether a copy-on-write file system has room for an overwrite.
-        WriteZeros(start, Math.Max(FindEnd(start, _dirtyEnd), start + WalFormat.SectorBytes));
+        WriteZeros(start, Math.Max(SegmentPool.FindEnd(_active!, start, _dirtyEnd), start + WalFormat.SectorBytes));
         _dirtyEnd = 0;
-    }
-
-    /// <summary>The end of the bytes that are not zero. In a hole behind them, a full disk has no room for zeros.</summary>
-    private long FindEnd(long from, long to)
-    {
-        var window = new byte[Math.Min(WalRecovery.WindowBytes, to - from)];
-        var end = from;
-        for (int count; from < to && (count = _active!.Read(from, window)) > 0; from += count)
-        {
-            var last = window.AsSpan(0, count).LastIndexOfAnyExcept((byte)0);
-            end = last < 0 ? end : from + last + 1;
-        }
-
-        return end;
     }
 
     private void WriteZeros(long from, long to)

@@ -10,10 +10,7 @@ internal readonly record struct WalMetrics(
 // Syncs: one at a time, from any thread.
 internal sealed partial class WriteAheadLog
 {
-    private long _syncs;
-    private long _syncTicks;
-    private long _syncTicksMax;
-    private long _syncTicksUsual;
+    private readonly SyncTimes _syncs = new();
 
     /// <summary>
     /// Entries up to this index, as they are now, are synced. A truncation takes it back; a snapshot marker takes it to 0
@@ -24,15 +21,10 @@ internal sealed partial class WriteAheadLog
     /// <summary>Entries up to this index are in the log's files, synced or not.</summary>
     public ulong WrittenIndex => Volatile.Read(ref _writtenIndex);
 
-    public WalMetrics Metrics => new(
-        Volatile.Read(ref _entries),
-        Volatile.Read(ref _syncs),
-        Microseconds(Volatile.Read(ref _syncTicks)),
-        Microseconds(Volatile.Read(ref _syncTicksMax)),
-        Volatile.Read(ref _bytesWritten));
+    public WalMetrics Metrics => new(Volatile.Read(ref _entries), _syncs.Count, _syncs.Microseconds, _syncs.MicrosecondsMax, Volatile.Read(ref _bytesWritten));
 
-    /// <summary>How long a sync usually takes now: about half of the last ones took less. A few slow ones do not move it much.</summary>
-    public long UsualSyncMicroseconds => Microseconds(Volatile.Read(ref _syncTicksUsual));
+    /// <inheritdoc cref="SyncTimes.UsualMicroseconds"/>
+    public long UsualSyncMicroseconds => _syncs.UsualMicroseconds;
 
     /// <summary>Makes all that was written durable.</summary>
     /// <exception cref="SyncFailedException">It is not, and will never be known to be.</exception>
@@ -62,17 +54,6 @@ internal sealed partial class WriteAheadLog
             }
         }
     }
-
-    /// <summary>Each value moves the estimate by the same part, up or down, so the estimate rests where both are as frequent.</summary>
-    private static long TowardsMedian(long estimate, long value)
-    {
-        var step = (estimate / 16) + 1;
-        return estimate == 0 ? value
-            : value > estimate ? Math.Min(value, estimate + step)
-            : Math.Max(value, estimate - step);
-    }
-
-    private static long Microseconds(long ticks) => (long)(ticks * (1_000_000.0 / Stopwatch.Frequency));
 
     private void SyncLocked()
     {
@@ -109,11 +90,7 @@ internal sealed partial class WriteAheadLog
             DiskShare.EndLogSync();
         }
 
-        var ticks = Stopwatch.GetTimestamp() - started;
-        Volatile.Write(ref _syncs, _syncs + 1);
-        Volatile.Write(ref _syncTicks, _syncTicks + ticks);
-        Volatile.Write(ref _syncTicksMax, Math.Max(_syncTicksMax, ticks));
-        Volatile.Write(ref _syncTicksUsual, TowardsMedian(_syncTicksUsual, ticks));
+        _syncs.Add(Stopwatch.GetTimestamp() - started);
         Volatile.Write(ref _durableSequence, sequence);
         Volatile.Write(ref _durableIndex, index);
     }

@@ -18,7 +18,7 @@ internal sealed partial class WriteAheadLog : IDisposable
     // Held during an append. After a fatal error the log may be closed while a socket loop still writes from the buffer.
     private readonly Lock _appendGate = new();
 
-    // Covers _map, _sealed, _firstSegment, _marker, _named and _activeFirstSequence. Never held while files are used, but for
+    // Covers _map, _sealed, _firstSegment, _marker, _named, _damagedSegment and _activeFirstSequence. Never held while files are used, but for
     // what the pool does in a retirement.
     private readonly Lock _gate = new();
     private readonly LogMap _map;
@@ -119,6 +119,7 @@ internal sealed partial class WriteAheadLog : IDisposable
         // An earlier process may have been killed between a rename and its sync.
         disk.SyncDirectory();
         WalRepair.Run(disk, options, image);
+        CoveredDamage.DeleteSegments(disk, image);
         if (image.Used.Count == 0)
         {
             image.LogId = newLogId;

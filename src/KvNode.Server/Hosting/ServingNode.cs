@@ -14,6 +14,7 @@ internal sealed class ServingNode : Node
     private readonly AutoCompaction _compaction;
     private readonly RepairOrder _repairOrder;
     private readonly Scrub _scrub;
+    private readonly LogScrub _logScrub;
     private readonly Periodic _periodic;
 
     // Null until the node has replayed its log.
@@ -30,6 +31,7 @@ internal sealed class ServingNode : Node
         _compaction = new AutoCompaction(engine, store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repairOrder = new RepairOrder(parts.Repair, engine, store, parts.Machine, parts.Executor.State.Users, parts.Gate, parts.Restart, log);
         _scrub = new Scrub(engine, store, parts.Repair.Passes, parts.Repair.Health, _repairOrder, options.ScrubSharePercent, engine.Fail, log);
+        _logScrub = new LogScrub(engine, parts.Repair.Passes, options.ScrubSharePercent, log);
         _periodic = new Periodic(parts, NewJobs());
         parts.Machine.Questions = new QuestionTable(
         [
@@ -77,6 +79,7 @@ internal sealed class ServingNode : Node
         await _periodic.DisposeAsync();
         await steps.RunAsync(_compaction.Rounds.StopAsync);
         await steps.RunAsync(_scrub.StopAsync);
+        await steps.RunAsync(_logScrub.StopAsync);
         await steps.RunAsync(_repairOrder.StopAsync);
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();
@@ -121,6 +124,7 @@ internal sealed class ServingNode : Node
             _ => store.Reserve.Poll(),
             _compaction.Rounds.Poll,
             _scrub.Poll,
+            _logScrub.Rounds.Poll,
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
             new RemovedGuestWatch(options, Parts.Stranded).Poll,

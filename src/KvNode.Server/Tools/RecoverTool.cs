@@ -129,6 +129,11 @@ internal static class RecoverTool
             return;
         }
 
+        if (found.DroppedLog is { } dropped)
+        {
+            output.WriteLine(dropped);
+        }
+
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
         jump.Report(output);
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");

@@ -9,7 +9,11 @@ namespace KvNode.Raft.Engine;
 /// <param name="Uncommitted">Entries that the node did not know to be committed, and that are now.</param>
 /// <param name="OldClusterId">0: the identity was lost.</param>
 /// <param name="WasLogLost"><paramref name="Last"/> is the last entry of the state machine.</param>
-public sealed record RecoveredCluster(ulong NodeId, ulong OldClusterId, ulong NewClusterId, EntryId Last, ulong Uncommitted, bool WasLogLost);
+public sealed record RecoveredCluster(ulong NodeId, ulong OldClusterId, ulong NewClusterId, EntryId Last, ulong Uncommitted, bool WasLogLost)
+{
+    /// <summary>Describes the damaged old segments that the recovery has deleted; null if there were none. The store has their entries.</summary>
+    public string? DroppedLog { get; init; }
+}
 
 /// <summary>
 /// Makes a stopped node a new cluster of one with everything that is in its log. It breaks Raft's promise on purpose:
@@ -47,7 +51,7 @@ public static class ClusterRecovery
         }
 
         var disk = FileDisk.OpenOrCreate(WalFormat.Folder(logDirectory));
-        var image = WalRecovery.Inspect(disk, stored: StoredEntries.Of(machine));
+        var image = CoveredDamage.Inspect(machine, stored => WalRecovery.Inspect(disk, stored: stored));
         var isLogLost = image.Used.Count == 0;
         var node = known?.NodeId ?? (isLogLost ? NodeIdentity.RandomId() : image.LogId);
         if (!isLogLost || machine.Durable.Index == 0)
@@ -70,7 +74,10 @@ public static class ClusterRecovery
         }
 
         EngineStart.BeginAlone(log, node, address, keptLevel, ChangeTransition.Reset, new EntryPart(node, identity.Incarnation, Sequence: 1, firstWrite));
-        return new RecoveredCluster(node, oldCluster, identity.ClusterId, last, uncommitted, isLogLost);
+        return new RecoveredCluster(node, oldCluster, identity.ClusterId, last, uncommitted, isLogLost)
+        {
+            DroppedLog = image.DroppedDamage is { } damage ? CoveredDamage.Describe(damage, image.BeforeFirst.Index) : null,
+        };
     }
 
     /// <summary>The first write needs an incarnation of its own: otherwise it would pass for a copy of an earlier one.</summary>

@@ -8,7 +8,7 @@ namespace KvNode.Raft.Engine;
 /// Reads what left memory back from the log on disk, on a thread of its own while there is something to read; not faster than
 /// a follower that is far behind needs to come near, for it takes processors and disks from those that are up to date.
 /// </summary>
-internal sealed class LogFetcher(WriteAheadLog log, IReplicatedStateMachine machine, Mailbox mailbox, Action<Exception> fail) : IEntryFetcher
+internal sealed class LogFetcher(WriteAheadLog log, OldLog old, Mailbox mailbox, Action<Exception> fail) : IEntryFetcher
 {
     private const double BytesPerSecondMin = 16 << 20;
 
@@ -46,14 +46,18 @@ internal sealed class LogFetcher(WriteAheadLog log, IReplicatedStateMachine mach
         {
             while (TryTake(out var request))
             {
-                var entries = AppliedEntries.Amend(log.ReadEntries(request.FirstIndex, ulong.MaxValue, request.BytesMax), machine);
+                var entries = old.Read(request.FirstIndex, ulong.MaxValue, request.BytesMax);
                 Thread.Sleep(PauseFor(entries));
                 mailbox.Post(new Event { Kind = EventKind.Fetched, Peer = request.Peer, State = entries.ToArray() });
             }
         }
         catch (Exception e)
         {
-            fail(e);
+            // A stop may interrupt the dropping of damaged log, and close the store under it.
+            if (!old.IsStopping)
+            {
+                fail(e);
+            }
         }
     }
 

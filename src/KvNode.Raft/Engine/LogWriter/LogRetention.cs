@@ -35,6 +35,13 @@ internal sealed class LogRetention(
         var safe = Math.Min(core.Applied, core.Durable);
         var slowest = SlowestMatch();
         Evict(core.Log.BytesInMemory > options.CacheBytesMax ? safe : Math.Min(safe, slowest));
+        if (log.HasDamage)
+        {
+            // Neither a member nor the archive holds this part back: OldLog has the reasons.
+            log.DropDamaged(Math.Min(machine.Durable.Index, core.Log.Releasable));
+            CompactCore();
+        }
+
         if (log.ActiveSegment == _activeSegment && persist.Refusal is null)
         {
             return;
@@ -110,10 +117,15 @@ internal sealed class LogRetention(
     {
         // The machine may be ahead of what this thread has been told.
         var count = log.Retire(Math.Min(index, core.Log.Releasable), keptBytes);
+        CompactCore();
+        return count;
+    }
+
+    private void CompactCore()
+    {
         var gone = log.FirstIndex - 1;
         Evict(gone);
         core.Log.Compact(gone);
-        return count;
     }
 
     private void Evict(ulong through)

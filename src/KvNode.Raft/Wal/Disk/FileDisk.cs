@@ -140,6 +140,8 @@ internal sealed class FileDisk : IDisk
 
         public void SyncData() => Libc.SyncData(_handle, _path);
 
+        public void LeavePageCache() => PageCache.Drop(_handle, 0, 0);
+
         public void WriteBackStep(double urgency) => new WriteBack(_handle) { Urgency = urgency }.Step();
 
         public void Dispose() => _handle.Dispose();

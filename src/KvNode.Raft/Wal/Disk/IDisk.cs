@@ -64,6 +64,11 @@ internal interface IDiskFile : IDisposable
     /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>
     void SyncData();
 
+    /// <summary>The next read of the synced bytes comes from the disk, where the system allows that.</summary>
+    void LeavePageCache()
+    {
+    }
+
     /// <summary>Hands what was written to the disk, and then gives way to the log. It makes nothing durable.</summary>
     /// <param name="urgency">As <see cref="WriteBack.Urgency"/>.</param>
     /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>

@@ -216,6 +216,20 @@ internal sealed class SegmentPool : IDisposable
     /// <summary>Overwrites a range with zeros and syncs it.</summary>
     public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, pace: null);
 
+    /// <summary>The end of the bytes that are not zero. In a hole behind them, a full disk has no room for zeros.</summary>
+    public static long FindEnd(IDiskFile file, long from, long to)
+    {
+        var window = new byte[Math.Min(ZeroChunkBytes, to - from)];
+        var end = from;
+        for (int count; from < to && (count = file.Read(from, window)) > 0; from += count)
+        {
+            var last = window.AsSpan(0, count).LastIndexOfAnyExcept((byte)0);
+            end = last < 0 ? end : from + last + 1;
+        }
+
+        return end;
+    }
+
     private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping, SegmentPace? pace)
     {
         var dirty = 0L;

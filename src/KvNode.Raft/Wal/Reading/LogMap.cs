@@ -154,7 +154,31 @@ internal sealed class LogMap
         }
 
         _marks.RemoveRange(0, gone);
-        var last = _marks.Count == 0 ? Last.Index : _marks[0].Index - 1;
+        ForgetThrough(LastIndexThrough(segment));
+    }
+
+    /// <summary>The last entry that is in this segment or in an earlier one. It may be forgotten already.</summary>
+    public ulong LastIndexThrough(ulong segment)
+    {
+        foreach (var mark in _marks)
+        {
+            if (mark.Segment > segment)
+            {
+                return mark.Index - 1;
+            }
+        }
+
+        return Last.Index;
+    }
+
+    /// <summary>The log begins after this entry, if it does not begin later. The marks stay, because the next entries are found from them.</summary>
+    public void ForgetThrough(ulong last)
+    {
+        if (last <= BeforeFirst.Index)
+        {
+            return;
+        }
+
         Invariant.Check(TryTerm(last, out var term));
         BeforeFirst = new EntryId(term, last);
         var runs = 0;

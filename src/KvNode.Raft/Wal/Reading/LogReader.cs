@@ -145,5 +145,8 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
 
     private LogCorruptException Broken(LogPiece piece, long offset) => new(
         $"the log is damaged: {Path.Combine(disk.Location, WalFormat.SegmentName(piece.Start.Segment))} "
-        + $"at byte {offset}: a frame that was sound is not any more");
+        + $"at byte {offset}: a frame that was sound is not any more")
+    {
+        Segment = piece.Start.Segment,
+    };
 }

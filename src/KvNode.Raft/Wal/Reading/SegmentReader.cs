@@ -112,10 +112,22 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
         return Accept(header, layout, available[..layout.Bytes], crc);
     }
 
+    /// <summary>As <see cref="ReadFrame"/> for a caller that needs no payload. It refills by itself, and a large frame takes no more memory than its head.</summary>
+    public FrameStatus VerifyFrame()
+    {
+        var status = ReadFrame();
+        if (status == FrameStatus.NeedsRefill)
+        {
+            Fill();
+            status = ReadFrame();
+        }
+
+        return status == FrameStatus.NeedsRefill ? VerifyLargeFrame() : status;
+    }
+
     /// <summary>Brings the next frame (whole) into memory. Payloads handed out before are overwritten.</summary>
     public void Refill()
     {
-        Payload = default;
         var needed = WalFormat.SectorBytes;
         var available = WindowFrom(Offset);
         if (available.Length >= WalFormat.SectorBytes
@@ -129,11 +141,44 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
             _window = LargeArrays.Make(needed);
         }
 
+        Fill();
+    }
+
+    private void Fill()
+    {
+        Payload = default;
         _windowStart = Offset;
         _windowBytes = (int)Math.Min(_window.Length, _length - Offset);
         var count = _file.Read(Offset, _window.AsSpan(0, _windowBytes));
         _window.AsSpan(count, _windowBytes - count).Clear();
     }
+
+    /// <summary>The window begins with the frame's sound header.</summary>
+    private FrameStatus VerifyLargeFrame()
+    {
+        Invariant.Check(FrameHeader.TryDecode(_window, out var header, out var crc));
+        var layout = FrameLayout.For(header.PayloadBytes);
+        var head = new byte[layout.HeadBytes];
+        _ = _file.Read(Offset, head);
+        _windowBytes = 0;
+        var status = JudgeHead(header, layout, head);
+        for (var at = layout.HeadBytes; status == FrameStatus.Sound && at < layout.Bytes; at += _window.Length)
+        {
+            var sectors = _window.AsSpan(0, Math.Min(_window.Length, layout.Bytes - at));
+            _ = _file.Read(Offset + at, sectors);
+            status = JudgeBody(TableOf(layout, head)[((at - layout.HeadBytes) / WalFormat.SectorBytes)..], sectors);
+        }
+
+        if (status == FrameStatus.Sound)
+        {
+            MoveAfter(header, layout, crc);
+        }
+
+        return status;
+    }
+
+    private static ReadOnlySpan<uint> TableOf(in FrameLayout layout, ReadOnlySpan<byte> head) =>
+        MemoryMarshal.Cast<byte, uint>(head[FrameHeader.Bytes..layout.PayloadOffset]);
 
     private Memory<byte> WindowFrom(long offset)
     {
@@ -161,7 +206,12 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
 
     private FrameStatus Accept(in FrameHeader header, in FrameLayout layout, Memory<byte> frame, uint crc)
     {
-        var status = Judge(header, layout, frame.Span);
+        var status = JudgeHead(header, layout, frame.Span);
+        if (status == FrameStatus.Sound)
+        {
+            status = JudgeBody(TableOf(layout, frame.Span), frame.Span[layout.HeadBytes..]);
+        }
+
         if (status != FrameStatus.Sound)
         {
             return status;
@@ -170,16 +220,21 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
         var payload = frame.Slice(layout.PayloadOffset, header.PayloadBytes);
         FrameEncoder.ApplyMask(payload.Span, header.Mask);
         Invariant.Check(MemoryMarshal.Read<uint>(payload.Span[^WalFormat.EndMarkBytes..]) == WalFormat.EndMark);
-        Header = header;
         Payload = payload[..^WalFormat.EndMarkBytes];
+        MoveAfter(header, layout, crc);
+        return FrameStatus.Sound;
+    }
+
+    private void MoveAfter(in FrameHeader header, in FrameLayout layout, uint crc)
+    {
+        Header = header;
         Offset += layout.Bytes;
         NextSequence = header.Sequence + 1;
         _anyNext = false;
         Chain = crc;
-        return FrameStatus.Sound;
     }
 
-    private FrameStatus Judge(in FrameHeader header, in FrameLayout layout, ReadOnlySpan<byte> frame)
+    private FrameStatus JudgeHead(in FrameHeader header, in FrameLayout layout, ReadOnlySpan<byte> frame)
     {
         if (Crc32C.Of(frame[FrameHeader.Bytes..layout.HeadBytes]) != header.HeadCrc)
         {
@@ -194,13 +249,19 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
             return Bad(FrameStatus.Rotten, "a frame head's checksum does not match");
         }
 
-        var table = MemoryMarshal.Cast<byte, uint>(frame[FrameHeader.Bytes..layout.PayloadOffset]);
+        return FrameStatus.Sound;
+    }
+
+    /// <param name="table">Begins with the checksum of the first of these sectors.</param>
+    private FrameStatus JudgeBody(ReadOnlySpan<uint> table, ReadOnlySpan<byte> body)
+    {
+        var bodySectors = body.Length / WalFormat.SectorBytes;
         var torn = false;
         Span<uint> crcs = stackalloc uint[64];
-        for (var i = 0; i < layout.BodySectors; i += crcs.Length)
+        for (var i = 0; i < bodySectors; i += crcs.Length)
         {
-            var count = Math.Min(crcs.Length, layout.BodySectors - i);
-            var sectors = frame.Slice(layout.HeadBytes + (i * WalFormat.SectorBytes), count * WalFormat.SectorBytes);
+            var count = Math.Min(crcs.Length, bodySectors - i);
+            var sectors = body.Slice(i * WalFormat.SectorBytes, count * WalFormat.SectorBytes);
             SectorChecksums.Compute(sectors, crcs[..count]);
             for (var j = 0; j < count; j++)
             {

@@ -5,6 +5,9 @@ namespace KvNode.Raft.Wal;
 /// <param name="Durable">The index of its last entry.</param>
 internal readonly record struct StoredEntries(ulong Installed, ulong Durable)
 {
+    /// <summary>The inspection takes the log as if the segments before this one were retired. See <see cref="CoveredDamage"/>.</summary>
+    public ulong FirstSegment { get; init; }
+
     public static StoredEntries Of(IReplicatedStateMachine machine) => new(machine.InstalledAt.Index, machine.Durable.Index);
 
     /// <summary>Whether the segment between these states has only stored entries, all of one term, and neither a truncation nor a snapshot marker.</summary>

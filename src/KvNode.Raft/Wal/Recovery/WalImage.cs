@@ -26,6 +26,9 @@ internal sealed class WalImage
     /// <summary>Ids of files to be filled with zeros and used again.</summary>
     public List<ulong> Spares { get; } = [];
 
+    /// <summary>The damage for which the image leaves out the oldest segments; null if there is none. The opening of the log deletes them.</summary>
+    public LogCorruptException? DroppedDamage { get; set; }
+
     /// <summary>Unfinished files.</summary>
     public List<ulong> Drafts { get; } = [];
 

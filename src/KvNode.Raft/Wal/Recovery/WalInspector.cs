@@ -28,6 +28,11 @@ internal static class WalInspector
         catch (Exception e) when (e is LogCorruptException or InvalidDataException)
         {
             findings.Add(e.Message);
+            if (e is LogCorruptException { Segment: not 0 } && !isEarlier && applied is { } stored && CoveredDamage.IsDroppable(disk, stored, installed))
+            {
+                findings.Add("log: the store holds all entries of the damaged segments, so the node drops them after its next start");
+            }
+
             return new WalReport(Sound: false, findings, default);
         }
     }

@@ -132,7 +132,7 @@ internal sealed class WalRecovery
             }
         }
 
-        if (_image.Used.Count == 0 && _image.Blank.Count > 0 && _image.Blank[0].Id != 1)
+        if (_image.Used.Count == 0 && _image.Blank.Count > 0 && _image.Blank[0].Id != 1 && _stored.FirstSegment == 0)
         {
             Refuse(WalFormat.SegmentName(_image.Blank[0].Id), 0, "all segments before this blank one are missing");
         }
@@ -157,6 +157,7 @@ internal sealed class WalRecovery
             }
         }
 
+        _ = ids.RemoveAll(id => id < _stored.FirstSegment);
         ids.Sort();
         return ids;
     }
@@ -449,5 +450,8 @@ internal sealed class WalRecovery
 
     [DoesNotReturn]
     private void Refuse(string name, long offset, string reason) =>
-        throw new LogCorruptException($"the log is damaged: {Describe(name, offset, reason)}");
+        throw new LogCorruptException($"the log is damaged: {Describe(name, offset, reason)}")
+        {
+            Segment = WalFormat.TryParseName(name, WalFormat.SegmentSuffix, out var id) ? id : 0,
+        };
 }

@@ -151,7 +151,7 @@ internal sealed class Scrubber(IConsensusEngine engine, ScrubSteps steps, ScrubP
     }
 
     /// <summary>The time of a step includes its waits for the disk, so the share bounds both.</summary>
-    private static TimeSpan PauseAfter(StepCost cost, int share)
+    public static TimeSpan PauseAfter(StepCost cost, int share)
     {
         var pause = (cost.Time + StepOverhead) * (100 - share) / share;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, cost.PauseMin.Ticks, Limits.ScrubPauseMax.Ticks));
