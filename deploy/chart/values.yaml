@@ -70,6 +70,11 @@ restore:
   # Flags of "kvnode restore", such as ["--to-time", "2026-12-25T10:00:00Z"].
   flags: []
 
+# Only for "helm template": a Job that runs "kvnode set-aside" or "kvnode claim" on the volume of one pod, such as kvnode-1.
+task:
+  pod: ""
+  command: set-aside
+
 # Resources of the Prometheus Operator.
 prometheus:
   # A ServiceMonitor.

@@ -160,4 +160,7 @@ public sealed class LogCorruptException(string message) : IOException(message)
 {
     /// <summary>The id of the segment that has the damage; 0: the fault is not in one segment.</summary>
     internal ulong Segment { get; init; }
+
+    /// <summary>The first byte of that segment that cannot be trusted; null: the bytes are sound, and a newer program has written them.</summary>
+    internal long? Offset { get; init; }
 }

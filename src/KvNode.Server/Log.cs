@@ -240,6 +240,13 @@ internal static partial class Log
     [LoggerMessage(7140, LogLevel.Warning, "The node has finished an interrupted kvnode set-aside. Its former files are in {Folder}")]
     public static partial void SetAsideFinished(ILogger logger, string folder);
 
+    [LoggerMessage(7141, LogLevel.Error, "The start has found that {Finding}. The node keeps its log up to entry {Index}, and has set the damaged files aside in {Folder}. "
+        + "It gets the rest from the other members. Check the disk")]
+    public static partial void LogCut(ILogger logger, string finding, ulong index, string folder);
+
+    [LoggerMessage(7142, LogLevel.Error, "The start has found that {Finding}. The node waits until the disk has room to set the damaged files aside in {Folder}: {Reason}")]
+    public static partial void LogCutWaits(ILogger logger, string finding, string folder, string reason);
+
     [LoggerMessage(2510, LogLevel.Information, "Joining the cluster of {Member} as an empty node, as {File} says")]
     public static partial void JoiningByOrder(ILogger logger, string member, string file);
 

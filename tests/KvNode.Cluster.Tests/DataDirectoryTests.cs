@@ -96,7 +96,7 @@ public sealed class DataDirectoryTests : IDisposable
     {
         FillAndStop();
         var identity = File.ReadAllBytes(PathOf("identity"));
-        foreach (var (marker, reason) in new[] { (Loading, "has not finished"), (Restoring, "has not finished"), ("repair", "is damaged. Delete it") })
+        foreach (var (marker, reason) in new[] { (Loading, "has not finished"), (Restoring, "has not finished"), ("repair", "is damaged. To go on, delete") })
         {
             Put(marker);
             var refused = Recover();

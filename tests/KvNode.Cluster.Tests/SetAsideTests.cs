@@ -14,9 +14,10 @@ public sealed class SetAsideTests
         var node = cluster.Nodes[0];
         Assert.Equal(ExitCodes.InUse, SetAside(node, "--log-dir", logs.Path).ExitCode);
         var id = FillAndKill(cluster, node);
-        Assert.Contains("--log-dir", SetAside(node).Errors, StringComparison.Ordinal);
 
-        var report = SetAside(node, "--log-dir", logs.Path).Text;
+        // The tool finds the log without its flag.
+        var report = SetAside(node).Text;
+        Assert.Equal(report, SetAside(node).Text);
         Assert.Equal(report, SetAside(node, "--log-dir", logs.Path).Text);
         Assert.Single(Directory.GetDirectories(node.Data, "aside-*"));
         var first = cluster.Nodes.Single(other => report.Contains($"cluster of {other.Advertised},", StringComparison.Ordinal));
@@ -34,7 +35,7 @@ public sealed class SetAsideTests
         var node = cluster.Nodes[1];
         var id = FillAndKill(cluster, node);
         var others = string.Join(", ", cluster.Nodes.Where(other => other != node).Select(static other => other.Advertised).Order(StringComparer.Ordinal));
-        string[][] losses = [["identity"], ["lmdb"], ["wal"], ["position", "seats", "held", "users"], ["position", "lmdb"], ["position", "wal"], ["identity", "lmdb"]];
+        string[][] losses = [["identity"], ["position", "seats", "held", "users"], ["position", "lmdb"], ["position", "wal"], ["identity", "lmdb"]];
         foreach (var lost in losses)
         {
             using var copy = new TempDirectory("copy");

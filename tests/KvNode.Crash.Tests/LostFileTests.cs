@@ -199,7 +199,7 @@ public sealed class LostFileTests : IDisposable
     }
 
     [Fact]
-    public void RecoverGivesUpNoLogThatIsElsewhereOrDamaged()
+    public void RecoverGivesUpNoLogThatIsElsewhereAndSetsADamagedOneAside()
     {
         using var node = StartWithKey("--log-dir", Logs);
         Assert.Equal(ExitCodes.Success, node.Terminate());
@@ -209,9 +209,7 @@ public sealed class LostFileTests : IDisposable
 
         var wal = Path.Combine(Logs, "wal");
         File.WriteAllText(FileLoss.UsedSegments(wal)[0], "");
-        Assert.Contains($"move '{wal}' away", Recover("--log-dir", Logs).Errors, StringComparison.Ordinal);
-        Directory.Move(wal, wal + ".old");
-        Assert.Equal(ExitCodes.Success, Recover("--log-dir", Logs).ExitCode);
+        Assert.Contains($"The damaged files are in '{Logs}/aside-", Recover("--log-dir", Logs).Text, StringComparison.Ordinal);
         using var again = node.Restart();
         Assert.Equal("value", Ask(again, "GET", "key").Text);
     }

@@ -11,9 +11,9 @@ namespace KvNode.Raft.Identity;
 /// </remarks>
 public static class OwnLog
 {
-    private const string IfLost =
-        "is lost for good, remove this node from its cluster and let it join again with new directories. "
-        + "A single node goes on with the data of its store after 'kvnode recover --force-new-cluster'";
+    /// <summary>Ends each refusal. A host that knows which kind of node this is puts that node's command in its place.</summary>
+    public const string IfLost =
+        "a member of a larger cluster joins it again after kvnode set-aside, and a single node goes on with its store after kvnode recover --force-new-cluster";
 
     /// <summary>The log's folder has a file. A refused start may have left it empty.</summary>
     public static bool IsPresent(string logDirectory) =>
@@ -59,7 +59,7 @@ public static class OwnLog
             {
                 throw new LogCorruptException(
                     $"the log or the store holds data of a node, but the file '{NodeIdentity.FileName}' that says which one is "
-                    + $"missing. Mount the disk that has it, or correct --data. If it {IfLost}");
+                    + $"missing. Mount the disk that has it, or correct --data. If it is lost for good, {IfLost}");
             }
         }
         else if (image.Used.Count == 0)
@@ -70,10 +70,10 @@ public static class OwnLog
         {
             throw new LogCorruptException(
                 $"the log in '{place}' is that of node {image.LogId:x16}, but this is node {node:x16}. Mount the disk that has this "
-                + $"node's log, or correct --log-dir. If that log {IfLost}");
+                + $"node's log, or correct --log-dir. If that log is lost for good, {IfLost}");
         }
     }
 
     private static DirectoryNotFoundException Missing(string place) => new(
-        $"there is no log in '{place}'. Mount the disk that has this node's log, or correct --log-dir. If that log {IfLost}");
+        $"there is no log in '{place}'. Mount the disk that has this node's log, or correct --log-dir. If that log is lost for good, {IfLost}");
 }

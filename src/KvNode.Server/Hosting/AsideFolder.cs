@@ -34,7 +34,9 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
             : null;
 
     /// <summary>The command that sets a member's state aside, in quotes, for a message.</summary>
-    public static string CommandFor(string dataDirectory, string logDirectory) => $"'kvnode set-aside {FlagsOf(dataDirectory, logDirectory)}'";
+    /// <param name="members">For <c>--join</c>.</param>
+    public static string CommandFor(string dataDirectory, string logDirectory, params string[] members) =>
+        $"'kvnode set-aside {FlagsOf(dataDirectory, logDirectory)}{(members.Length == 0 ? "" : $" --join {string.Join(',', members)}")}'";
 
     /// <summary>The flags that name a node's directories.</summary>
     public static string FlagsOf(string dataDirectory, string logDirectory) =>
@@ -43,26 +45,11 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
     /// <summary>A full path as one word of a shell.</summary>
     public static string WordOf(string path) => Path.GetFullPath(path) is var full && full.Contains(' ', StringComparison.Ordinal) ? $"\"{full}\"" : full;
 
-    /// <summary>Makes the place for the files of a node's folder, such as <c>wal</c>, durably and on their own file system.</summary>
-    /// <remarks>A folder that is a link or a mount point is the operator's choice of a disk. So its files stay within it, and the aside folder gets a link to them.</remarks>
-    /// <param name="folder">A path in the data or the log directory.</param>
-    /// <param name="isMounted">A mount of the same file system shows only when a rename fails.</param>
-    public string MakePlaceFor(string folder, bool isMounted = false)
+    /// <summary>Makes the folder for single files of the log, durably and on their own file system.</summary>
+    public string MakePlaceForLog()
     {
-        var place = Path.Combine(MakeIn(Path.GetDirectoryName(folder)!), Path.GetFileName(folder));
-        if (!isMounted && !IsOwnDisk(folder))
-        {
-            return Make(place);
-        }
-
-        var inner = MakeIn(folder);
-        if (!Path.Exists(place))
-        {
-            _ = Directory.CreateSymbolicLink(place, Path.Combine("..", Path.GetFileName(folder), Name));
-            Libc.SyncDirectory(Path.GetDirectoryName(place)!);
-        }
-
-        return inner;
+        var wal = Path.GetFullPath(Path.Combine(LogDirectory, DataFiles.Log));
+        return IsOwnDisk(wal) ? MakePlaceWithin(wal) : Make(Path.Combine(MakeIn(Path.GetDirectoryName(wal)!), DataFiles.Log));
     }
 
     /// <summary>Moves a file or a folder of the data or the log directory here. That is durable when this returns, and a crash loses no file.</summary>
@@ -84,7 +71,7 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
         }
 
         var entries = Directory.GetFileSystemEntries(path).Where(static entry => !IsNotOfNode(Path.GetFileName(entry)));
-        Move([.. entries], path, MakePlaceFor(path, isMounted: true));
+        Move([.. entries], path, MakePlaceWithin(path));
     }
 
     private static bool IsNotOfNode(string name) => name == "lost+found" || name.StartsWith(DataFiles.AsidePrefix, StringComparison.Ordinal);
@@ -109,6 +96,20 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
 
         Libc.SyncDirectory(target);
         Libc.SyncDirectory(source);
+    }
+
+    /// <summary>A folder that is a link or a mount point is the operator's choice of a disk. So its files stay within it, and the aside folder gets a link to them.</summary>
+    private string MakePlaceWithin(string folder)
+    {
+        var link = Path.Combine(MakeIn(Path.GetDirectoryName(folder)!), Path.GetFileName(folder));
+        var place = MakeIn(folder);
+        if (!Path.Exists(link))
+        {
+            _ = Directory.CreateSymbolicLink(link, Path.Combine("..", Path.GetFileName(folder), Name));
+            Libc.SyncDirectory(Path.GetDirectoryName(link)!);
+        }
+
+        return place;
     }
 
     private string MakeIn(string directory) => Make(Path.Combine(directory, Name));

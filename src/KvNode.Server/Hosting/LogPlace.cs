@@ -43,15 +43,12 @@ internal static class LogPlace
         }
     }
 
-    /// <summary>As <see cref="RefuseOther"/>, but a log that is lost does not count.</summary>
-    /// <exception cref="DirectoryNotFoundException">The node's log is in another directory.</exception>
-    public static void RefuseOtherWithLog(string dataDirectory, string logDirectory)
-    {
-        if (Read(Path.Combine(dataDirectory, FileName)) is { Length: > 0 } noted && OwnLog.IsPresent(noted))
-        {
-            RefuseOther(dataDirectory, logDirectory);
-        }
-    }
+    /// <summary>The directory of the last start, if it has a log or one that was set aside, and this one has none. Otherwise this one.</summary>
+    public static string Find(string dataDirectory, string logDirectory) =>
+        !OwnLog.IsPresent(logDirectory) && Read(Path.Combine(dataDirectory, FileName)) is { Length: > 0 } noted && HasLogOrAside(noted) ? noted : logDirectory;
+
+    private static bool HasLogOrAside(string directory) =>
+        OwnLog.IsPresent(directory) || (Directory.Exists(directory) && Directory.GetDirectories(directory, DataFiles.AsidePrefix + "*").Length > 0);
 
     private static string? Read(string path) => File.Exists(path) ? File.ReadAllText(path).TrimEnd('\n') : null;
 }

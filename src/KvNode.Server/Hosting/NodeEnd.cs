@@ -20,6 +20,9 @@ internal abstract record NodeEnd
     /// ran before anybody could tell it which cluster to join.</summary>
     public sealed record LeaveUnusedCluster(ulong ClusterId) : NodeEnd;
 
+    /// <summary>The start has found damage in the log, and the member has cut it off.</summary>
+    public sealed record LogCut : NodeEnd;
+
     /// <summary>The node was removed from its cluster, and its flags let it join again as a new member.</summary>
     public sealed record ForgetRemoval : NodeEnd;
 }

@@ -200,7 +200,8 @@ internal sealed class NodeParts
     private KvStateMachine LoadMachine()
     {
         Features.Configure(Options, Store, Logger);
-        var omissions = new OmissionFile(Options.DataDirectory);
+        var isMember = File.Exists(Path.Combine(Options.DataDirectory, DataFiles.Position));
+        var omissions = new OmissionFile(Options.DataDirectory, isMember ? AsideFolder.CommandFor(Options.DataDirectory, Options.LogDirectory) : null);
         var machine = new KvStateMachine(Store, Executor) { SkippedEntry = Options.SkippedEntry, OnlyMember = new OnlyMember(() => HasOthers), Omissions = omissions };
         var refused = new RefusedWrites(omissions, machine, () => Control is null ? null : Engine.OpenLog().BeforeFirst.Index, Logger);
         Executor.WriteRefused = refused.OnRefused;

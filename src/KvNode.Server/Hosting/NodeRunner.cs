@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using KvNode.Raft;
 using KvNode.Server.Health;
 using KvNode.Server.Options;
 using KvNode.Storage;
@@ -75,7 +76,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
         Node? earlier = null;
         while (true)
         {
-            var end = await RunOneAsync(start, earlier, listening);
+            var end = await RunOrAdviseAsync(start, earlier, listening);
             NodeScope.Current.ThrowIfFailed();
             switch (end)
             {
@@ -89,6 +90,9 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
                         StateFiles.Delete(start.Options);
                     }
 
+                    start = await PrepareAsync();
+                    break;
+                case NodeEnd.LogCut:
                     start = await PrepareAsync();
                     break;
                 case NodeEnd.LoadRedisFiles load:
@@ -116,6 +120,32 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
         _isRepairing = _repair.ReadMark() is { Stage: RepairStage.Due };
         var owner = new NodeOwner(Log, _kept.Changes, () => Stop("SHUTDOWN"), _stop.Task, FatalExit.NewHandler(TryOrderRepair, _kept.TryRestart));
         return NodeStart.PrepareAsync(_kept.ApplyTo(options), owner);
+    }
+
+    /// <summary>The node has closed its files when a refusal of its start arrives here.</summary>
+    private async Task<NodeEnd> RunOrAdviseAsync(NodeStart start, Node? earlier, Action listening)
+    {
+        var refused = new RefusedStart(start.Options, _isRepairing, Log);
+        try
+        {
+            return await RunOneAsync(start, earlier, listening);
+        }
+        catch (DirectoryNotFoundException e) when (RefusedStart.IsAboutOwner(e))
+        {
+            throw new DirectoryNotFoundException(refused.AdviseOnOwner(e), e);
+        }
+        catch (LogCorruptException e) when (RefusedStart.IsAboutOwner(e))
+        {
+            throw new LogCorruptException(refused.AdviseOnOwner(e));
+        }
+        catch (LogCorruptException e) when (!NodeScope.Current.HasFailed)
+        {
+            return await refused.TryCutLogAsync(e, _stop.Task) ? new NodeEnd.LogCut() : new NodeEnd.Stop(IsDrained: false);
+        }
+        catch (Exception e) when (StoreDamage.Explains(e) && refused.AdviseOnStore(e) is { } advice)
+        {
+            throw new InvalidDataException(advice, e);
+        }
     }
 
     /// <param name="earlier">The last node that has listened. It may have left connections open.</param>

@@ -35,13 +35,12 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
 
         if (Read(path) is not var (left, node, member))
         {
-            throw new InvalidDataException(
-                $"{path} is damaged, so the node does not know which cluster it must join. Run {AsideFolder.CommandFor(options.DataDirectory, options.LogDirectory)}");
+            throw new InvalidDataException($"{path} is damaged, so the node does not know which cluster it must join. {AdviseOnDamage(options, path)}");
         }
 
         if (left == NoCluster)
         {
-            var members = Combine([.. options.JoinList.Append(options.Join).OfType<string>().Where(one => !options.IsOwnAddress(one))], member.Split(','));
+            var members = Combine(OthersOfFlags(options), member.Split(','));
             Log.JoiningByOrder(log, string.Join(", ", members), path);
             return options with { Join = members[0], JoinList = [], FurtherMembers = members };
         }
@@ -70,6 +69,10 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
     public static string[] Combine(string[] given, string[] known) =>
         given.Length > 1 && !given.Intersect(known).Any() ? given : [.. given.Except([RaftOptions.WaitToBeAdded]).Union(known)];
 
+    /// <summary>The addresses of <c>--join</c>, without the node's own.</summary>
+    public static string[] OthersOfFlags(NodeOptions options) =>
+        [.. options.JoinList.Append(options.Join).OfType<string>().Where(one => one != RaftOptions.WaitToBeAdded && !options.IsOwnAddress(one))];
+
     public bool Begin(string member, bool keepsId, IClientControl? client = null)
     {
         lock (_lock)
@@ -95,6 +98,13 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
                 _hasFile = false;
             }
         }
+    }
+
+    private static string AdviseOnDamage(NodeOptions options, string path)
+    {
+        var node = new StoppedNode(options.DataDirectory, options.LogDirectory);
+        var known = node.FindMembers();
+        return node.IsOnlyVoter(known) ? $"To go on as a cluster of its own, delete '{Path.GetFullPath(path)}'" : $"Run {node.SetAsideCommand(known, options)}";
     }
 
     /// <returns>Null: the file is damaged.</returns>

@@ -2,6 +2,7 @@ using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Health;
+using KvNode.Server.Options;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -9,8 +10,17 @@ namespace KvNode.Server.Hosting;
 /// <summary>Reads where the store of a stopped node stands, although any of its files may be damaged. The caller must not hold the data directory's lock.</summary>
 internal sealed class StoppedNode(string dataDirectory, string logDirectory)
 {
+    private bool HasPosition => File.Exists(Path.Combine(dataDirectory, DataFiles.Position));
+
     /// <summary>Only a member of a larger cluster has the file <c>position</c>. If no file names another member, the entries that did are lost.</summary>
-    public bool IsOnlyVoter(KnownMembers known) => known.IsOnlyVoter && (known.Others.Length > 0 || !File.Exists(Path.Combine(dataDirectory, DataFiles.Position)));
+    public bool IsOnlyVoter(KnownMembers known) => known.IsOnlyVoter && (known.Others.Length > 0 || !HasPosition);
+
+    /// <summary>The files show that the node has other voters, even if they do not name them any more.</summary>
+    public bool IsMember(KnownMembers known) => !IsOnlyVoter(known) && (known.Others.Length > 0 || HasPosition);
+
+    /// <summary>The command for a message. If the files name no member, it hands on the <c>--join</c> of this start.</summary>
+    public string SetAsideCommand(KnownMembers known, NodeOptions options) =>
+        AsideFolder.CommandFor(dataDirectory, logDirectory, known.Others.Length > 0 ? [] : Rejoin.OthersOfFlags(options));
 
     public KnownMembers FindMembers() => KnownMembers.Find(dataDirectory, logDirectory, ReadPosition() ?? ReadStore() ?? default);
 

@@ -62,7 +62,7 @@ internal static class RecoverTool
 
         try
         {
-            BeginCluster(dataDirectory, logDirectory, address, output);
+            BeginCluster(dataDirectory, logDirectory, address, mayCutLog: pending is null, output);
         }
         catch (Exception e) when (pending is not null && (StoreDamage.Explains(e) || e is LogCorruptException))
         {
@@ -101,7 +101,7 @@ internal static class RecoverTool
         output.WriteLine($"{advice} If another member is left, recover that one instead.");
     }
 
-    private static void BeginCluster(string dataDirectory, string logDirectory, string address, TextWriter output)
+    private static void BeginCluster(string dataDirectory, string logDirectory, string address, bool mayCutLog, TextWriter output)
     {
         using var store = Store.Open(dataDirectory, new StoreOptions
         {
@@ -112,7 +112,17 @@ internal static class RecoverTool
         });
         using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
         var jump = new RevisionJump(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), store.ClockMs, store.ClockOffset);
-        var found = Recover(dataDirectory, logDirectory, machine, address, jump);
+        RecoveredCluster found;
+        try
+        {
+            found = Recover(dataDirectory, logDirectory, machine, address, jump);
+        }
+        catch (LogCorruptException) when (mayCutLog)
+        {
+            CutDamagedLog(dataDirectory, logDirectory, machine, output);
+            found = Recover(dataDirectory, logDirectory, machine, address, jump);
+        }
+
         Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
         TransferFeatures.NoteOriginal(dataDirectory, found.OldClusterId, isInPlace: true);
         DataFiles.Delete(dataDirectory, static file => file.Recover == FileEffect.Deletes);
@@ -139,6 +149,19 @@ internal static class RecoverTool
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
         output.WriteLine("left open may have become true. If this node replaces the old cluster, do not start its other nodes on their directories again.");
         output.WriteLine("Further nodes join this one with new directories. If it is a copy, the old cluster can run on beside it.");
+    }
+
+    /// <summary>If no cut helps, the next attempt fails as the first one did.</summary>
+    private static void CutDamagedLog(string dataDirectory, string logDirectory, KvStateMachine machine, TextWriter output)
+    {
+        if (DamagedLog.Find(dataDirectory, logDirectory, new StoredState(machine.Durable, machine.InstalledAt, machine.EngineState), ClusterLevel.OfThisProgram) is { } damaged)
+        {
+            var loss = RefusedStart.Describe(damaged.FindLoss());
+            var aside = AsideFolder.New(dataDirectory, logDirectory);
+            damaged.Cut(aside.MakePlaceForLog);
+            output.WriteLine($"WARNING: the log is damaged, and is kept up to entry {damaged.Last.Index}. This loses {loss}.");
+            output.WriteLine($"The damaged files are in '{aside.Log}'.");
+        }
     }
 
     private static RecoveredCluster Recover(string dataDirectory, string logDirectory, KvStateMachine machine, string address, RevisionJump jump)

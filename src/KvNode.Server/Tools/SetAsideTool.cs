@@ -1,7 +1,5 @@
 using KvNode.Commands;
 using KvNode.Native;
-using KvNode.Raft.Engine;
-using KvNode.Raft.Identity;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Storage;
@@ -13,7 +11,9 @@ namespace KvNode.Server.Tools;
 internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
 {
     private readonly string _data = Path.TrimEndingDirectorySeparator(Path.GetFullPath(order.DataDirectory));
-    private readonly string _log = Path.TrimEndingDirectorySeparator(Path.GetFullPath(order.LogDirectory));
+
+    // The node's next start would refuse a log that is left behind.
+    private readonly string _log = Path.TrimEndingDirectorySeparator(Path.GetFullPath(LogPlace.Find(order.DataDirectory, order.LogDirectory)));
 
     /// <returns>The process's exit code.</returns>
     /// <exception cref="DirectoryNotFoundException">There is nothing of a node there.</exception>
@@ -23,7 +23,6 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
     {
         CheckTool.RequireDirectory(_data);
         RestoreTarget.RefuseUnfinished(_data);
-        LogPlace.RefuseOtherWithLog(_data, _log);
 
         // Root often starts this tool, and another user the node.
         FileOwner.Become(_data);
@@ -60,7 +59,7 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
         }
 
         string[] members = [.. known.Others.Union(Rejoin.MembersOfNewNode(_data))];
-        if (members.Length == 0 && earlier is not null && !OwnLog.IsPresent(_log))
+        if (members.Length == 0 && earlier is not null)
         {
             members = new StoppedNode(earlier.Data, earlier.Log).FindMembers().Others;
         }

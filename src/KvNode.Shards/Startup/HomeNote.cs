@@ -68,7 +68,7 @@ internal sealed record HomeNote(ulong Cluster, string Place, string[] Members)
     public static HomeNote? TryRead(string directory)
     {
         var path = Path.Join(directory, FileName);
-        return File.Exists(path) ? TryParse(WordsOf(File.ReadAllText(path))) ?? throw new InvalidDataException($"{path} is damaged") : null;
+        return File.Exists(path) ? TryParse(WordsOf(File.ReadAllText(path))) ?? throw new InvalidDataException($"{path} is damaged. To go on, delete '{path}'") : null;
     }
 
     /// <summary>For a tool that has made a new cluster from the state of another one.</summary>

@@ -19,7 +19,7 @@ public sealed class EngineFilesTests
         {
             var refusal = await Assert.ThrowsAsync<DirectoryNotFoundException>(() => StartAsync(empty, data));
             Assert.Contains("there is no log in 'sim'. Mount the disk", refusal.Message, StringComparison.Ordinal);
-            Assert.Contains("remove this node from its cluster and let it join again", refusal.Message, StringComparison.Ordinal);
+            Assert.Contains("joins it again after kvnode set-aside", refusal.Message, StringComparison.Ordinal);
             Assert.Empty(empty.Names());
         }
     }

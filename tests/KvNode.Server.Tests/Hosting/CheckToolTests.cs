@@ -144,8 +144,8 @@ public sealed partial class CheckToolTests : IDisposable
         var refusal = Failure.Of(await Assert.ThrowsAnyAsync<IOException>(() => RunNodeAsync()));
         Assert.Equal(refusal.ExitCode, code);
         Assert.Equal(what.EndsWith("directory", StringComparison.Ordinal) || what == "no log" ? ExitCodes.NoInput : ExitCodes.BadData, code);
-        Assert.Contains(refusal.Message.Split(". ", 2)[1], text, StringComparison.Ordinal);
-        Assert.Contains("remove this node from its cluster and let it join again", text, StringComparison.Ordinal);
+        Assert.Contains(refusal.Message.Split(". ", 2)[1].Split(" is lost for good")[0], text, StringComparison.Ordinal);
+        Assert.Contains("joins it again after kvnode set-aside", text, StringComparison.Ordinal);
 
         // A recovery makes a missing part anew, but takes no foreign one.
         Assert.Equal(what == "another node's log", Record.Exception(() => RecoverTool.Run(Data, Log, "n:1", TextWriter.Null)) is IOException);

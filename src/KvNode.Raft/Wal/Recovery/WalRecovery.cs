@@ -16,6 +16,7 @@ internal sealed class WalRecovery
     public const int WindowBytes = 4 << 20;
 
     private const int LivePassesMax = 10;
+    private const string UnknownRecord = "a record in this frame is of an unknown kind";
 
     private readonly IDisk _disk;
     private readonly bool _isEarlier;
@@ -321,7 +322,7 @@ internal sealed class WalRecovery
         {
             if (!WalRecord.TryDecode(ref rest, out var record))
             {
-                Refuse(WalFormat.SegmentName(id), offset, "a record in this frame is of an unknown kind");
+                Refuse(WalFormat.SegmentName(id), offset, UnknownRecord);
             }
 
             if (_image.State.After(record, out var refusal) is not { } state
@@ -453,5 +454,6 @@ internal sealed class WalRecovery
         throw new LogCorruptException($"the log is damaged: {Describe(name, offset, reason)}")
         {
             Segment = WalFormat.TryParseName(name, WalFormat.SegmentSuffix, out var id) ? id : 0,
+            Offset = reason == UnknownRecord ? null : offset,
         };
 }

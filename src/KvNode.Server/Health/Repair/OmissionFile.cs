@@ -3,7 +3,6 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Identity;
 using KvNode.Server.Execution;
-using KvNode.Storage;
 
 namespace KvNode.Server.Health;
 
@@ -33,8 +32,9 @@ internal sealed class OmissionFile : IOmissions
     private int _written;
     private int _prunedAt = PrunedRecordsMin;
 
-    /// <exception cref="DiskFormatException">The file is damaged.</exception>
-    public OmissionFile(string directory)
+    /// <param name="remedyOfMember">The command for a member, whose store must not differ from the others'; null for a single node.</param>
+    /// <exception cref="InvalidDataException">The file is damaged.</exception>
+    public OmissionFile(string directory, string? remedyOfMember = null)
     {
         _directory = directory;
         var bytes = File.Exists(FilePath) ? File.ReadAllBytes(FilePath) : [];
@@ -47,7 +47,9 @@ internal sealed class OmissionFile : IOmissions
             else if (rest.Length > RecordBytes)
             {
                 // A crash can tear only the last record, whose client has got no reply.
-                throw new DiskFormatException($"the file '{FilePath}' is damaged. Delete it to start; writes that got -CORRUPT may then be executed");
+                throw new InvalidDataException($"the file '{FilePath}' is damaged. " + (remedyOfMember is null
+                    ? $"To start, delete '{Path.GetFullPath(FilePath)}'; writes that got -CORRUPT may then be executed"
+                    : $"Run {remedyOfMember}, and the node joins its cluster as a new member"));
             }
         }
     }

@@ -33,15 +33,8 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
     /// <summary>Replays the log into a <see cref="StandInMachine"/>, which has the same parameters.</summary>
     public async Task StartEngineAsync(Store store, KvStateMachine idle)
     {
-        try
-        {
-            var noted = repair.Position.Read() ?? throw CannotRepair("the file 'position' is missing or damaged");
-            await engine.StartAsync(new StandInMachine(noted, store, idle, OnReceived), CancellationToken.None);
-        }
-        catch (LogCorruptException e)
-        {
-            throw CannotRepair(e.Message);
-        }
+        var noted = repair.Position.Read() ?? throw CannotRepair("the file 'position' is missing or damaged");
+        await engine.StartAsync(new StandInMachine(noted, store, idle, OnReceived), CancellationToken.None);
     }
 
     public byte[] AnswerHealth()

@@ -30,7 +30,8 @@ internal sealed class RepairFiles(string dataDirectory)
     /// <returns>Null: the node has never repaired its store.</returns>
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
     public RepairMark? ReadMark() => File.Exists(MarkPath)
-        ? RepairMark.Parse(File.ReadAllText(MarkPath)) ?? throw new InvalidDataException($"{MarkPath} is damaged. Delete it, and the scrub checks the store again")
+        ? RepairMark.Parse(File.ReadAllText(MarkPath)) ?? throw new InvalidDataException(
+            $"{MarkPath} is damaged. To go on, delete '{Path.GetFullPath(MarkPath)}', and the scrub checks the store again")
         : null;
 
     /// <summary>From the next start on the node repairs its store, and does not serve from it.</summary>

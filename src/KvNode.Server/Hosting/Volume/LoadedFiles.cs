@@ -30,7 +30,7 @@ internal sealed class LoadedFiles(string directory)
         {
             if (line.Split(' ', 4) is not [var bytes, var ticks, var hash, var name])
             {
-                throw new InvalidDataException($"'{NotePath}' is damaged. Delete it to go on with the node's own data");
+                throw new InvalidDataException($"'{NotePath}' is damaged. To go on with the node's own data, delete '{Path.GetFullPath(NotePath)}'");
             }
 
             var file = new FileInfo(Path.Combine(directory, name));
