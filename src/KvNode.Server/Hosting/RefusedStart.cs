@@ -102,7 +102,8 @@ internal sealed class RefusedStart(NodeOptions options, bool isRepairing, ILogge
         if (isOnlyVoter && damaged is not null)
         {
             throw new LogCorruptException(
-                $"{finding}. No other voter has this log. Restore a backup, or run {RecoverCommand()}, which sets the damaged files aside and loses {Describe(damaged.FindLoss())}");
+                $"{finding}. No other voter has this log. Restore a backup, or run {RecoverCommand()}, "
+                + $"which sets the damaged files aside and loses {Describe(damaged.FindLoss())}");
         }
 
         throw new LogCorruptException(_node.IsMember(known)
