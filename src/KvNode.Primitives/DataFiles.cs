@@ -14,6 +14,7 @@ public static class DataFiles
     public const string ConfigApplied = "config-applied";
     public const string Dump = "dump.kvnode";
     public const string EmptyRevision = "empty-revision";
+    public const string Fallback = "fallback";
     public const string FilesLost = "files-lost";
     public const string FilesLostOfMember = "files-lost.member";
     public const string Held = "held";
@@ -42,6 +43,7 @@ public static class DataFiles
     public const string Seats = "seats";
     public const string SkippedPrefix = "skipped-";
     public const string Snapshots = "snapshots";
+    public const string Source = "source";
     public const string Store = "lmdb";
     public const string StoreReserve = "store.reserve";
     public const string Unconfirmed = "unconfirmed";
@@ -56,6 +58,8 @@ public static class DataFiles
         new(Repair, "RepairFiles", Deletes, Deletes, Deletes, Needs, "the stage and the cause of the last repair"),
         new(Position, "StateNote", Deletes, Keeps, Keeps, Needs, "a copy of the store's log position and of the members"),
         new(Users, "UsersNote", Deletes, Keeps, Keeps, Needs, "a copy of the users, for logins during a repair"),
+        new(Fallback, "Fallback", Deletes, Deletes, Deletes, Needs, "the entry up to which the old store is tried, because all voters await a repair"),
+        new(Source, "StoreSource", Deletes, Keeps, Deletes, Writes, "the member whose store a snapshot has copied"),
         new(Refused, "OmissionFile", Deletes, Keeps, Deletes, Keeps, "the writes in the Raft log that got `-CORRUPT`"),
 
         // The state. The identity goes last: a start after a crash then says that the log is missing.

@@ -169,6 +169,9 @@ public sealed record SnapshotMeta(
 {
     /// <summary>For the <c>meta.json</c> of a backup.</summary>
     public IReadOnlyList<SnapshotLabel> Labels { get; init; } = [];
+
+    /// <summary>The member that sends it. The engine fills it in for a snapshot that it receives.</summary>
+    public ulong Sender { get; init; }
 }
 
 /// <summary>A field that the state machine adds to a backup's description, for people.</summary>

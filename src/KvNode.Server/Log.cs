@@ -352,7 +352,9 @@ internal static partial class Log
     [LoggerMessage(2801, LogLevel.Information, "This node's store is sound: the scrub has verified {Records} keys and items in {Seconds} s. Members that took part: {Members}")]
     public static partial void ScrubClean(ILogger logger, long records, long seconds, int members);
 
-    [LoggerMessage(2802, LogLevel.Error, "The scrub has found that {Finding}. No majority agrees, so nothing is replaced. The manual says what to do, under 'Data corruption'")]
+    [LoggerMessage(2802, LogLevel.Error,
+        "The scrub has found that {Finding}. No majority agrees, so nothing is replaced. A store from a snapshot adds no vote to its sender's. Start the members that are down. "
+        + "If all are up, make the member with the right values the leader with RAFT TRANSFER, and replace those that differ from it by empty nodes, one at a time")]
     public static partial void ScrubDisputed(ILogger logger, string finding);
 
     [LoggerMessage(2803, LogLevel.Error, "The scrub has found that {Finding}. The old store and the list of keys will be in '{Folder}'")]
@@ -367,6 +369,13 @@ internal static partial class Log
 
     [LoggerMessage(2806, LogLevel.Information, "The store is repaired: a sound member's snapshot has taken its place")]
     public static partial void Repaired(ILogger logger);
+
+    [LoggerMessage(7100, LogLevel.Warning,
+        "All voters await a repair, so none can send a snapshot. This node tries its old store: up to entry {Index}, a write may delete or replace a damaged key")]
+    public static partial void FallingBack(ILogger logger, ulong index);
+
+    [LoggerMessage(7101, LogLevel.Information, "The old store has taken all writes up to entry {Index}. The other members can now repair their stores from it")]
+    public static partial void FellBack(ILogger logger, ulong index);
 
     [LoggerMessage(2850, LogLevel.Error, "The replay leaves out {Command} of entry {Index}, because {Finding}. Commands for that key fail until you overwrite or delete it")]
     public static partial void ReplayedWriteLost(ILogger logger, string command, ulong index, string finding);

@@ -209,7 +209,7 @@ public sealed class RepairTests
         Assert.Contains("this disk or machine is faulty", node.Process.ErrorText, StringComparison.Ordinal);
     }
 
-    private static Harness.Cluster StartFilled(ClusterOptions? options = null)
+    internal static Harness.Cluster StartFilled(ClusterOptions? options = null)
     {
         var cluster = Harness.Cluster.Start(3, options);
         using var client = new RetryingClient(() => cluster.Nodes);
@@ -218,7 +218,7 @@ public sealed class RepairTests
         return cluster;
     }
 
-    private static void Rot(ClusterNode node)
+    internal static void Rot(ClusterNode node)
     {
         Assert.Equal(ExitCodes.Success, node.Terminate());
         FlipIn(node, Value);
@@ -226,7 +226,7 @@ public sealed class RepairTests
     }
 
     /// <summary>Afterwards no member can catch up from the node's log.</summary>
-    private static void GiveUpLog(Harness.Cluster cluster, ClusterNode node)
+    internal static void GiveUpLog(Harness.Cluster cluster, ClusterNode node)
     {
         using var client = new RetryingClient(() => cluster.Nodes);
         cluster.WaitUntil(
@@ -240,7 +240,7 @@ public sealed class RepairTests
     }
 
     /// <summary>One follower leaves out the entry that sets a counter from 100 to 0, and all add 3.</summary>
-    private static ClusterNode MakeOneDiffer(Harness.Cluster cluster)
+    internal static ClusterNode MakeOneDiffer(Harness.Cluster cluster)
     {
         var leader = cluster.WaitForLeader();
         var node = cluster.SomeFollower(leader);
@@ -257,7 +257,7 @@ public sealed class RepairTests
         return node;
     }
 
-    private static string ReadLocally(ClusterNode node, string key)
+    internal static string ReadLocally(ClusterNode node, string key)
     {
         using var client = Harness.Cluster.Connect(node);
         _ = client.Call("READONLY");
@@ -265,13 +265,13 @@ public sealed class RepairTests
         return reply.IsError ? reply.ToString() : reply.Text;
     }
 
-    private static bool ScrubUntil(ClusterNode node, string line)
+    internal static bool ScrubUntil(ClusterNode node, string line)
     {
         Scrub(node);
         return node.Process.ErrorText.Contains(line, StringComparison.Ordinal);
     }
 
-    private static void RequireRepaired(Harness.Cluster cluster, ClusterNode node, string value = Value)
+    internal static void RequireRepaired(Harness.Cluster cluster, ClusterNode node, string value = Value)
     {
         cluster.WaitUntil(() => node.Process.ErrorText.Contains("The store is repaired", StringComparison.Ordinal), $"{node} is not repaired");
         WaitForCleanPass(cluster, node);

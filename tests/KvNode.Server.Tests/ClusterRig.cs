@@ -278,7 +278,7 @@ internal sealed class RigNode : IAsyncDisposable
         var log = NullLogger.Instance;
         var repair = new RepairContext(NodeFlags.Parse(["--data", Directory]), log);
         var order = new RepairOrder(repair, Engine, _store, _machine, executor.State.Users, StartupGate.CreateOpen(), new TaskCompletionSource<string>(), log);
-        var scrub = new Scrub(Engine, _store, repair.Passes, repair.Health, order, share: 1, Engine.Fail, log);
+        var scrub = new Scrub(Engine, _store, repair.Passes, repair.Health, repair.Source, order, share: 1, Engine.Fail, log);
         var events = new EventExchange(Engine, new ClusterEvents());
         return new QuestionTable(
         [

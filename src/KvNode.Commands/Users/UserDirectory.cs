@@ -42,6 +42,9 @@ internal sealed class UserDirectory : IFeature
     /// <summary>A user's rights have changed, or it is deleted. The apply thread; must not block.</summary>
     public event Action<User>? Changed;
 
+    /// <summary>The same, or a user is new.</summary>
+    public event Action? Edited;
+
     /// <summary>A line about users for this node's log. Any thread.</summary>
     public event Action<string>? Warned;
 
@@ -142,9 +145,20 @@ internal sealed class UserDirectory : IFeature
 
     public void Warn(string text) => Warned?.Invoke(text);
 
-    /// <summary>Adds a user that no store holds, for a node that has no state and no clients yet.</summary>
-    /// <param name="record">See <see cref="RecordOf"/>.</param>
-    public void Assume(string name, ReadOnlySpan<byte> record) => Set(name, RightsOf(record));
+    /// <summary>Takes users that no store holds in the place of all others, for a node that has no state.</summary>
+    /// <param name="records">By name. See <see cref="RecordOf"/>.</param>
+    public void Assume(IReadOnlyDictionary<string, byte[]> records)
+    {
+        foreach (var (name, record) in records)
+        {
+            Set(name, RightsOf(record));
+        }
+
+        foreach (var name in _users.Keys.Where(name => name != User.DefaultName && !records.ContainsKey(name)))
+        {
+            Delete(name);
+        }
+    }
 
     /// <summary>Takes the users of a store: at the start, and when a snapshot has replaced the state.</summary>
     public void Load(KeyspaceView view)
@@ -260,8 +274,10 @@ internal sealed class UserDirectory : IFeature
         {
             _stagedUsers = _stagedUsers.SetItem(name, new User(name, rights));
             _staged.Add((name, rights));
+            return;
         }
-        else if (_users.TryGetValue(name, out var user))
+
+        if (_users.TryGetValue(name, out var user))
         {
             _hasChanged = true;
             user.Change(rights);
@@ -271,6 +287,8 @@ internal sealed class UserDirectory : IFeature
         {
             _users = _users.Add(name, new User(name, rights));
         }
+
+        Edited?.Invoke();
     }
 
     private void Delete(string name)
@@ -287,6 +305,7 @@ internal sealed class UserDirectory : IFeature
         _hasChanged = true;
         user.Delete();
         Changed?.Invoke(user);
+        Edited?.Invoke();
     }
 }
 

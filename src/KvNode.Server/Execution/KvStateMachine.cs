@@ -62,6 +62,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>Gets the position of a <see cref="ScrubEntry"/>, while the store shows exactly the state after it. It must not wait.</summary>
     public Action<byte[]>? ScrubApplied { get; set; }
 
+    /// <summary>Gets a snapshot that has replaced the state. It must not wait.</summary>
+    public Action<SnapshotMeta>? SnapshotInstalled { get; set; }
+
     public bool DeclinesLead { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>CONFIG SET sets it.</summary>
@@ -310,7 +313,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true);
 
-    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, NoteNewState);
+    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, () => NoteNewState(meta));
 
     private StoreSnapshot OpenSnapshot(bool isForPeer)
     {
@@ -318,8 +321,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState, isForPeer);
     }
 
-    private void NoteNewState()
+    private void NoteNewState(SnapshotMeta snapshot)
     {
+        SnapshotInstalled?.Invoke(snapshot);
         LoadState();
         executor.Stats.Entries.AddChanges(1);
         executor.Channels.Tracking.ReleaseAll();

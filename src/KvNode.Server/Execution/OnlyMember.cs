@@ -15,6 +15,9 @@ internal sealed class OnlyMember(Func<bool> hasOthers)
     /// <summary>For a tool whose state no other node shares, whichever members the log names.</summary>
     public bool IsForAllEntries { get; init; }
 
+    /// <summary>The other members have given up their stores, and will get the entries up to this one by this node's snapshot.</summary>
+    public ulong FallbackIndex { get; init; }
+
     /// <summary>The <see cref="Storage.WriteView.IsOnlyCopy"/> of an entry.</summary>
     public Func<bool>? At(in CommittedEntry entry, ReadOnlySpan<byte> engineState)
     {
@@ -25,6 +28,11 @@ internal sealed class OnlyMember(Func<bool> hasOthers)
         }
 
         _nextIndex = entry.Id.Index + 1;
+        if (entry.Id.Index <= FallbackIndex)
+        {
+            return static () => true;
+        }
+
         return _wasAlone || IsForAllEntries ? _isStillAlone : null;
     }
 }

@@ -202,7 +202,8 @@ internal sealed class NodeParts
         Features.Configure(Options, Store, Logger);
         var isMember = File.Exists(Path.Combine(Options.DataDirectory, DataFiles.Position));
         var omissions = new OmissionFile(Options.DataDirectory, isMember ? AsideFolder.CommandFor(Options.DataDirectory, Options.LogDirectory) : null);
-        var machine = new KvStateMachine(Store, Executor) { SkippedEntry = Options.SkippedEntry, OnlyMember = new OnlyMember(() => HasOthers), Omissions = omissions };
+        var onlyMember = new OnlyMember(() => HasOthers) { FallbackIndex = Repair.Fallback.Index };
+        var machine = new KvStateMachine(Store, Executor) { SkippedEntry = Options.SkippedEntry, OnlyMember = onlyMember, Omissions = omissions };
         var refused = new RefusedWrites(omissions, machine, () => Control is null ? null : Engine.OpenLog().BeforeFirst.Index, Logger);
         Executor.WriteRefused = refused.OnRefused;
         Executor.WritesPostponed = refused.OnPostponed;

@@ -16,11 +16,9 @@ internal sealed class RepairingNode : Node
     private RepairingNode(NodeParts parts, RepairMark mark)
         : base(parts)
     {
-        var users = parts.Executor.State.Users;
-        parts.Gate.KnowsUsers = parts.Repair.Users.TryLoad(users);
-        users.IsPending = !parts.Gate.KnowsUsers;
+        LoadUsers();
         parts.Gate.Close(RepairFetch.Problem);
-        _fetch = new RepairFetch(parts.Repair, mark, parts.Engine, parts.Restart);
+        _fetch = new RepairFetch(parts.Repair, mark, parts.Engine, LoadUsers, parts.Restart);
         _periodic = new Periodic(parts, [_fetch.Rounds.Poll]);
         parts.Machine.Questions = new QuestionTable(
             MemberQuestions.AboutNode(parts.Engine, parts.Executor, parts.News.Addresses, parts.Probes, parts.EventExchange, _fetch.AnswerHealth));
@@ -51,5 +49,12 @@ internal sealed class RepairingNode : Node
     {
         await _periodic.DisposeAsync();
         await steps.RunAsync(_fetch.Rounds.StopAsync);
+    }
+
+    private void LoadUsers()
+    {
+        var users = Parts.Executor.State.Users;
+        Parts.Gate.KnowsUsers = Parts.Repair.Users.TryLoad(users);
+        users.IsPending = !Parts.Gate.KnowsUsers;
     }
 }

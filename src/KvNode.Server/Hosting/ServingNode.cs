@@ -30,7 +30,7 @@ internal sealed class ServingNode : Node
         _settings = new OwnSettings(options, changes, parts, settings);
         _compaction = new AutoCompaction(engine, store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repairOrder = new RepairOrder(parts.Repair, engine, store, parts.Machine, parts.Executor.State.Users, parts.Gate, parts.Restart, log);
-        _scrub = new Scrub(engine, store, parts.Repair.Passes, parts.Repair.Health, _repairOrder, options.ScrubSharePercent, engine.Fail, log);
+        _scrub = new Scrub(engine, store, parts.Repair.Passes, parts.Repair.Health, parts.Repair.Source, _repairOrder, options.ScrubSharePercent, engine.Fail, log);
         _logScrub = new LogScrub(engine, parts.Repair.Passes, options.ScrubSharePercent, log);
         _periodic = new Periodic(parts, NewJobs());
         parts.Machine.Questions = new QuestionTable(
@@ -47,7 +47,7 @@ internal sealed class ServingNode : Node
         repair.Position.Resume();
         return new ServingNode(new NodeParts(start, repair, OpenStore, opened), start.Owner.Changes);
 
-        Store OpenStore(StoreOptions options) => Store.Open(start.Options.DataDirectory, options with { Damaged = repair.Log.OnDamage, MadeDurable = repair.Position.Write });
+        Store OpenStore(StoreOptions options) => Store.Open(start.Options.DataDirectory, options with { Damaged = repair.OnDamage, MadeDurable = repair.Position.Write });
     }
 
     protected override async Task<NodeEnd?> ReplayAndListenAsync(ReplayListener loading)

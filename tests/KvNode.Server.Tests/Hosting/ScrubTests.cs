@@ -1,6 +1,8 @@
 using KvNode.Raft.Tests.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Health;
+using KvNode.Storage;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -31,12 +33,70 @@ public sealed class ScrubTests
     [InlineData("abb", "1", "Agreed")]
     [InlineData("ab", "2", "Outvoted")]
     [InlineData("abba-", "123 145", "Disputed")]
-    public void OnlyAMajorityOfAllVotersOverrulesAMember(string digests, string voters, string verdict)
+    public void OnlyAMajorityOfAllVotersOverrulesAMember(string digests, string voters, string verdict) => Assert.Equal(verdict, Vote(digests, "12345", voters));
+
+    /// <param name="sources">A digit for each member; 0: unknown, as that of release 1.4.0.</param>
+    [Theory]
+    [InlineData("abb", "122", "123", "Disputed")]
+    [InlineData("aab", "113", "123", "Disputed")]
+    [InlineData("abb", "199", "123", "Disputed")]
+    [InlineData("abb", "120", "123", "Disputed")]
+    [InlineData("abb", "223", "123", "Outvoted")]
+    [InlineData("abb", "121", "123", "Outvoted")]
+    [InlineData("aaa", "000", "123", "Agreed")]
+    [InlineData("aa-", "111", "123", "Agreed")]
+    [InlineData("aabbb", "12335", "12345", "Disputed")]
+    [InlineData("abbbb", "12335", "12345", "Outvoted")]
+    [InlineData("abb", "100", "23", "Outvoted")]
+    public void StoresOfOneSourceHaveOneVote(string digests, string sources, string voters, string verdict) => Assert.Equal(verdict, Vote(digests, sources, voters));
+
+    [Fact]
+    public void TheSourceOfAStoreIsUnknownUnlessItsFileIsSoundAndOfThatStore()
     {
-        var byMember = digests.Index().Where(static pair => pair.Item != '-').ToDictionary(static pair => (ulong)pair.Index + 1, static pair => (ulong)pair.Item);
-        var vote = RangeVote.Of(1, byMember, [.. voters.Split(' ').Select(static set => set.Select(static digit => (ulong)(digit - '0')).ToList())]);
-        Assert.Equal(verdict, vote.Verdict.ToString());
+        using var directory = new TempDirectory("source");
+        Assert.Equal((1UL, StoreSource.Unknown), (SourceAt(installed: 0), SourceAt(installed: 7)));
+        new StoreSource(directory.Path).Confirm(installed: 7, self: 1);
+        Assert.Equal((1UL, StoreSource.Unknown), (SourceAt(installed: 7), SourceAt(installed: 8)));
+
+        var bytes = File.ReadAllBytes(directory.Sub("source"));
+        bytes[^1] ^= 1;
+        File.WriteAllBytes(directory.Sub("source"), bytes);
+        Assert.Equal(StoreSource.Unknown, SourceAt(installed: 7));
+
+        ulong SourceAt(ulong installed) => new StoreSource(directory.Path).Of(installed, self: 1);
     }
+
+    [Theory]
+    [InlineData(1, "Hashed")]
+    [InlineData(2, "Absent")]
+    public void TheLastReleaseGetsNoDigestOfACopyAndGivesNoSource(ulong source, string state)
+    {
+        using var directory = new TempDirectory("ranges");
+        using var store = Store.Open(directory.Path, new StoreOptions { Fatal = static _ => { } });
+        var ranges = new HashedRanges(store);
+        _ = ranges.Hash(store.OpenView(), [], index: 7, source);
+        var argument = BitConverter.GetBytes(7UL);
+        Assert.Equal(state, StepAnswer.Decode(ranges.AnswerStep(argument, self: 1)).State.ToString());
+
+        var answer = ranges.AnswerVote(argument);
+        Assert.Equal((StepState.Hashed, source), (StepAnswer.Decode(answer).State, StepAnswer.Decode(answer).Source));
+        Assert.Equal(StepAnswer.Decode(answer) with { Source = StoreSource.Unknown }, StepAnswer.Decode(answer.AsSpan(0, 17)));
+    }
+
+    /// <param name="up">The other members that answer. Member 1 is damaged.</param>
+    /// <param name="voters">The digits of each set of voters.</param>
+    [Theory]
+    [InlineData("2", "12", false)]
+    [InlineData("23", "123", false)]
+    [InlineData("2", "123", true)]
+    [InlineData("24", "123", true)]
+    [InlineData("23", "1234", true)]
+    [InlineData("234", "12345", false)]
+    [InlineData("23", "12345", true)]
+    [InlineData("23", "234", false)]
+    [InlineData("234", "123 145", true)]
+    public void ARepairWaitsOnlyForAVoterWithoutWhichTheQuorumNeedsTheMember(string up, string voters, bool waits) =>
+        Assert.Equal(waits, DamageWatch.FindMissedVoter(1, SetsOf(voters), [.. SetsOf(up)[0]]) is not null);
 
     [Fact]
     public void APassFollowsTheStartAndThenEachInterval()
@@ -122,5 +182,14 @@ public sealed class ScrubTests
         var passes = new ScrubPasses(_health, TimeSpan.Zero, _time) { IsOnProbation = isRepaired };
         _time.Advance(Day);
         Assert.Equal(isRepaired, passes.IsDue);
+    }
+
+    private static List<ulong>[] SetsOf(string digits) => [.. digits.Split(' ').Select(static set => set.Select(static digit => (ulong)(digit - '0')).ToList())];
+
+    private static string Vote(string digests, string sources, string voters)
+    {
+        var hashed = digests.Index().Where(static pair => pair.Item != '-')
+            .ToDictionary(static pair => (ulong)pair.Index + 1, pair => new StepAnswer(StepState.Hashed, pair.Item, Source: SetsOf(sources)[0][pair.Index]));
+        return RangeVote.Of(1, hashed, SetsOf(voters)).Verdict.ToString();
     }
 }

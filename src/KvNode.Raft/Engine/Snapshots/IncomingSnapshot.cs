@@ -192,7 +192,7 @@ internal sealed class IncomingSnapshot(
             return;
         }
 
-        _writer ??= machine.CreateRestore(ReadMeta());
+        _writer ??= machine.CreateRestore(ReadMeta() with { Sender = from });
         if (room.SpareBytes <= 0)
         {
             throw new IOException("no room for the snapshot");

@@ -6,7 +6,7 @@ namespace KvNode.Server.Health;
 /// <summary>A member's answer to another one that wants to repair its store.</summary>
 /// <param name="CanSend">It serves clients from a store without a finding.</param>
 /// <param name="Turn">While it serves: its claim to stop serving. While it repairs: its claim to receive a snapshot.</param>
-internal readonly record struct MemberHealth(HealthState State, bool CanSend, TurnState Turn)
+internal readonly record struct MemberHealth(HealthState State, bool CanSend, TurnState Turn, FallbackState Fallback)
 {
     public static MemberQuestion Question { get; } = new("store health", ArgumentShape.None, firstRelease: "1.4.0");
 
@@ -14,8 +14,9 @@ internal readonly record struct MemberHealth(HealthState State, bool CanSend, Tu
     public static MemberQuestion SnapshotQuestion { get; } = new("repair", ArgumentShape.Numbers(1), firstRelease: "1.4.0");
 
     /// <summary>An earlier release gives the empty answer. It serves, and cannot send a snapshot for a repair.</summary>
-    public static MemberHealth Decode(ReadOnlySpan<byte> answer) =>
-        answer is [var state, var canSend, var turn, ..] ? new((HealthState)state, canSend == 1, (TurnState)turn) : default;
+    public static MemberHealth Decode(ReadOnlySpan<byte> answer) => answer is [var state, var canSend, var turn, .. var rest]
+        ? new((HealthState)state, canSend == 1, (TurnState)turn, rest.IsEmpty ? FallbackState.None : (FallbackState)rest[0])
+        : default;
 
     /// <returns>The health is null for a member that has not answered.</returns>
     public static Task<(RaftMember Member, MemberHealth? Health)[]> AskOthersAsync(IConsensusEngine engine, NodeStatus status)
@@ -36,6 +37,6 @@ internal readonly record struct MemberHealth(HealthState State, bool CanSend, Tu
         }
     }
 
-    /// <summary>ON THE WIRE: one byte for each.</summary>
-    public byte[] Encode() => [(byte)State, CanSend ? (byte)1 : (byte)0, (byte)Turn];
+    /// <summary>ON THE WIRE: one byte for each. Release 1.4.0 lacks the last one.</summary>
+    public byte[] Encode() => [(byte)State, CanSend ? (byte)1 : (byte)0, (byte)Turn, (byte)Fallback];
 }

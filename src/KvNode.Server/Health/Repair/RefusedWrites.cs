@@ -1,3 +1,4 @@
+using System.Runtime.ExceptionServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -16,6 +17,12 @@ internal sealed class RefusedWrites(OmissionFile omissions, KvStateMachine machi
     /// <exception cref="DiskFormatException">Clients could read keys that lack an acknowledged write.</exception>
     public void OnRefused(RefusedWrite write)
     {
+        if (machine.PresentIndex <= machine.OnlyMember?.FallbackIndex)
+        {
+            // Another member may have acknowledged the write.
+            ExceptionDispatchInfo.Throw(write.Damage);
+        }
+
         if (write.IsOfPrimary)
         {
             // The primary has executed it, so others may too.

@@ -20,6 +20,9 @@ internal sealed class RepairContext
         Files = new RepairFiles(DataDirectory);
         Position = new StateNote(DataDirectory);
         Users = new UsersNote(DataDirectory);
+        Source = new StoreSource(DataDirectory);
+        Fallback = new Fallback(DataDirectory);
+        Advice = new RepairAdvice(options);
         Mark = Files.ReadMark();
         Health = new StoreHealth { LastRepairMs = Mark?.UnixMs ?? 0 };
         Passes = new ScrubPasses(Health, TimeSpan.FromSeconds(options.ScrubSeconds), TimeProvider.System) { IsOnProbation = Mark is { Stage: RepairStage.Done } };
@@ -34,6 +37,12 @@ internal sealed class RepairContext
 
     public UsersNote Users { get; }
 
+    public StoreSource Source { get; }
+
+    public Fallback Fallback { get; }
+
+    public RepairAdvice Advice { get; }
+
     /// <summary>As of this node's start. Null: it has never repaired its store.</summary>
     public RepairMark? Mark { get; }
 
@@ -42,4 +51,11 @@ internal sealed class RepairContext
     public ScrubPasses Passes { get; }
 
     public RepairLog Log { get; }
+
+    /// <summary>The damage may end the process at once, so the repair's copy of the users must not wait.</summary>
+    public void OnDamage(Exception damage)
+    {
+        Log.OnDamage(damage);
+        Users.Update();
+    }
 }

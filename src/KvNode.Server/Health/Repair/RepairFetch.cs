@@ -1,3 +1,4 @@
+using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
@@ -9,7 +10,8 @@ namespace KvNode.Server.Health;
 /// <summary>The job of a repairing member: it waits for its turn, and asks a sound member for a snapshot until one has arrived. Any member can send it,
 /// because the leader may be the one with the damage. A sender that finds damage of its own stops offering, and the next round asks another.</summary>
 /// <param name="restart">Its completion replaces the node. The result is the reason for the log.</param>
-internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEngine engine, TaskCompletionSource<string> restart)
+/// <param name="loadUsers">Takes the users of the <see cref="UsersNote"/>, which has changed.</param>
+internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEngine engine, Action loadUsers, TaskCompletionSource<string> restart)
 {
     public const string Problem = "the node is repairing its store from another member";
 
@@ -41,7 +43,8 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
     {
         // In this order, because the claim ends after the work has begun.
         var turn = _turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
-        return new MemberHealth(repair.Health.State, CanSend: false, IsReceiving ? TurnState.Working : turn).Encode();
+        var fallback = repair.Fallback.IsPossibleAfter(mark) ? FallbackState.Possible : FallbackState.None;
+        return new MemberHealth(repair.Health.State, CanSend: false, IsReceiving ? TurnState.Working : turn, fallback).Encode();
     }
 
     private async Task RunRoundAsync(NodeStatus status)
@@ -49,11 +52,16 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
         if (_isReceived)
         {
             // Not at once, so that the sender hears of its success.
+            await repair.Source.AskSenderAsync(engine);
             _ = restart.TrySetResult("to go on with the repaired store");
         }
         else if (!restart.Task.IsCompleted)
         {
             await FetchAsync(status);
+            if (status.LeaderId != 0 && await repair.Users.TryFetchAsync(engine, status.LeaderId))
+            {
+                loadUsers();
+            }
         }
     }
 
@@ -107,8 +115,7 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
             _turn.Withdraw();
             if (round > RoundsBeforeComplaint)
             {
-                repair.Log.MustWait("no other member can send a snapshot. That takes one of version 1.4.0 or later with a sound store. "
-                    + $"To start on the old store, delete '{repair.Files.MarkPath}'");
+                DoWithoutSender(status, others);
             }
 
             return;
@@ -123,8 +130,46 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
         }
     }
 
-    private void OnReceived()
+    /// <summary>The voter with the lowest id that can fall back does so. The others see it as silent or serving meanwhile, so only one tries at a time.</summary>
+    private void DoWithoutSender(NodeStatus status, (RaftMember Member, MemberHealth? Health)[] others)
     {
+        var voters = status.VoterSets.SelectMany(static set => set).ToHashSet();
+        var isNext = voters.Contains(status.NodeId) && repair.Fallback.IsPossibleAfter(mark) && others.Where(other => voters.Contains(other.Member.Id)).All(IsStuck);
+        if (!isNext)
+        {
+            var orOldStore = mark.Cause == RepairCause.Difference ? $". Or delete '{repair.Files.MarkPath}', to serve from the store that differs" : "";
+            repair.Log.MustWait(repair.Advice.WithoutSender(others) + orOldStore);
+        }
+        else if (status.LeaderId != 0 && status.CommitIndex == status.LastLog.Index)
+        {
+            FallBack(status.CommitIndex);
+        }
+
+        bool IsStuck((RaftMember Member, MemberHealth? Health) other) => other.Health is { State: HealthState.Repairing, Turn: TurnState.Idle } health
+            && (health.Fallback != FallbackState.Possible || other.Member.Id > status.NodeId);
+    }
+
+    private void FallBack(ulong index)
+    {
+        try
+        {
+            repair.Fallback.Begin(mark, index);
+            repair.Files.GiveUp();
+        }
+        catch (Exception e) when (e is (IOException and not SyncFailedException) or UnauthorizedAccessException)
+        {
+            repair.Log.MustWait(e.Message);
+            return;
+        }
+
+        repair.Log.OnFallingBack(index);
+        _ = restart.TrySetResult("to try the old store");
+    }
+
+    private void OnReceived(SnapshotMeta snapshot)
+    {
+        repair.Source.OnInstalled(snapshot);
+        repair.Fallback.End();
         repair.Files.Advance(RepairStage.Due, RepairStage.Done);
         _isReceived = true;
     }

@@ -24,13 +24,14 @@ internal sealed class RepairOrder(
 
     public Rounds Rounds => field ??= new Rounds(RunRoundAsync);
 
-    private DamageWatch Watch => field ??= new DamageWatch(engine, store, repair.Health, _turn, _room, OrderForDamage, repair.Log.MustWait);
+    private DamageWatch Watch => field ??= new DamageWatch(engine, store, repair, _turn, _room, OrderForDamage);
 
-    private bool CanSend => repair.Health.State == HealthState.Ok && gate.IsOpen && !engine.Status.IsLoading;
+    private bool CanSend => repair.Health.State == HealthState.Ok && gate.IsOpen && !engine.Status.IsLoading && repair.Fallback.Index == 0;
 
     /// <summary>Replays the log. A store that is older than its noted position counts as damaged, so that the next start repairs it.</summary>
     public async Task StartEngineAsync()
     {
+        machine.SnapshotInstalled = repair.Source.OnInstalled;
         try
         {
             await engine.StartAsync(machine, CancellationToken.None);
@@ -41,7 +42,8 @@ internal sealed class RepairOrder(
         }
 
         // A new member must not wait for the next round. If its store broke after a crash in that second, it would not know that others can repair it.
-        engine.MembersChanged += OnMembersChanged;
+        engine.MembersChanged += KeepNotesUnlessStopped;
+        users.Edited += OnUsersEdited;
         KeepNotes();
     }
 
@@ -78,8 +80,12 @@ internal sealed class RepairOrder(
     {
         // In this order, because the claim ends after the work has begun.
         var turn = _turn.IsClaiming ? TurnState.Claiming : TurnState.Idle;
-        return new MemberHealth(repair.Health.State, CanSend, turn).Encode();
+        return new MemberHealth(repair.Health.State, CanSend, turn, repair.Fallback.Index == 0 ? FallbackState.None : FallbackState.Running).Encode();
     }
+
+    public byte[] AnswerSource(ReadOnlySpan<byte> argument) => repair.Source.Answer(argument, store.DurablePosition.InstalledIndex, engine.Status.NodeId);
+
+    public byte[] AnswerUsers(ReadOnlySpan<byte> argument) => repair.Users.Answer(argument);
 
     public byte[] AnswerSnapshot(ReadOnlySpan<byte> argument)
     {
@@ -120,6 +126,8 @@ internal sealed class RepairOrder(
     private async Task RunRoundAsync(NodeStatus status)
     {
         KeepNotes();
+        FinishFallback();
+        await repair.Source.AskSenderAsync(engine);
         machine.DeclinesLead = repair.Health.State == HealthState.Damaged;
 
         // A write that replaces a damaged key leaves the old record on disk, where backups and the neighbors' misses meet it until the next flush.
@@ -134,7 +142,37 @@ internal sealed class RepairOrder(
         }
     }
 
-    private void OnMembersChanged()
+    /// <summary>The flush removes the damaged records that the writes have replaced. A snapshot finds any others.</summary>
+    private void FinishFallback()
+    {
+        var index = repair.Fallback.Index;
+        if (index == 0 || store.AppliedIndex < index)
+        {
+            return;
+        }
+
+        if (store.DurableIndex < index)
+        {
+            store.RequestFlush();
+        }
+        else if (TryWrite(repair.Fallback.End))
+        {
+            var findings = repair.Health.Findings;
+            _ = repair.Health.State == HealthState.Damaged && repair.Health.TryClear(findings);
+            Log.FellBack(log, index);
+        }
+    }
+
+    /// <summary>The apply thread has no time for a file.</summary>
+    private void OnUsersEdited()
+    {
+        if (repair.Users.TryOutdate())
+        {
+            NodeWork.Queue(static order => order.KeepNotesUnlessStopped(), this);
+        }
+    }
+
+    private void KeepNotesUnlessStopped()
     {
         lock (_noting)
         {

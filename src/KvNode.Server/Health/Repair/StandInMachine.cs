@@ -10,7 +10,7 @@ namespace KvNode.Server.Health;
 /// <param name="store">An empty store, which receives the snapshot.</param>
 /// <param name="idle">The machine on that store. It only checks payloads and answers questions.</param>
 /// <param name="received">Runs when the snapshot is durable.</param>
-internal sealed class StandInMachine(NotedState noted, Store store, KvStateMachine idle, Action received) : IReplicatedStateMachine
+internal sealed class StandInMachine(NotedState noted, Store store, KvStateMachine idle, Action<SnapshotMeta> received) : IReplicatedStateMachine
 {
     public bool IsStandIn => true;
 
@@ -46,7 +46,7 @@ internal sealed class StandInMachine(NotedState noted, Store store, KvStateMachi
 
     public ISnapshotReader OpenSnapshot() => throw new IOException("this node has no state until it has repaired its store");
 
-    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, received);
+    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, () => received(meta));
 
     public bool IsLong(ReadOnlySpan<byte> payload) => false;
 

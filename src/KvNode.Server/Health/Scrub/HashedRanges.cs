@@ -31,7 +31,8 @@ internal sealed class HashedRanges(Store store)
     /// <summary>Disposes the view. It blocks.</summary>
     /// <returns>Null: the range is damaged, and the store has reported that.</returns>
     /// <param name="index">The step's entry; 0: it has none, so nobody asks for it.</param>
-    public (RangeDigest Range, TimeSpan Time)? Hash(StoreReadView view, byte[] start, ulong index)
+    /// <param name="source">Of the store that the view shows.</param>
+    public (RangeDigest Range, TimeSpan Time)? Hash(StoreReadView view, byte[] start, ulong index, ulong source)
     {
         var began = Stopwatch.GetTimestamp();
         List(0);
@@ -40,7 +41,7 @@ internal sealed class HashedRanges(Store store)
             var range = (_hasher ??= new RangeHasher()).Hash(view, start);
             var time = Stopwatch.GetElapsedTime(began);
             List(index);
-            Keep(index, new StepAnswer(StepState.Hashed, range.Value, time));
+            Keep(index, new StepAnswer(StepState.Hashed, range.Value, time, source));
             return (range, time);
         }
         catch (IOException e) when (StoreDamage.Explains(e))
@@ -54,16 +55,14 @@ internal sealed class HashedRanges(Store store)
         }
     }
 
-    public byte[] AnswerStep(ReadOnlySpan<byte> argument)
-    {
-        var index = MemberQuestion.NumberIn(argument);
+    public byte[] AnswerVote(ReadOnlySpan<byte> argument) => Find(MemberQuestion.NumberIn(argument)).Encode();
 
-        // In this order, because a step is announced after its entry shows as applied.
-        var isBehind = store.AppliedIndex <= index;
-        lock (_lock)
-        {
-            return _answers.GetValueOrDefault(index, new StepAnswer(isBehind ? StepState.Behind : StepState.Absent)).Encode();
-        }
+    /// <summary>A member of release 1.4.0 would count a copy as a vote, so it gets no digest of one.</summary>
+    public byte[] AnswerStep(ReadOnlySpan<byte> argument, ulong self)
+    {
+        var answer = Find(MemberQuestion.NumberIn(argument));
+        var isOfCopy = answer.State == StepState.Hashed && answer.Source != self;
+        return (isOfCopy ? default : answer).Encode();
     }
 
     /// <returns>A 1 and the next bytes of the list, which are none at its end. Empty: a newer range has taken its place.</returns>
@@ -97,6 +96,16 @@ internal sealed class HashedRanges(Store store)
         }
 
         return ["the other member has not listed its keys"];
+    }
+
+    private StepAnswer Find(ulong index)
+    {
+        // In this order, because a step is announced after its entry shows as applied.
+        var isBehind = store.AppliedIndex <= index;
+        lock (_lock)
+        {
+            return _answers.GetValueOrDefault(index, new StepAnswer(isBehind ? StepState.Behind : StepState.Absent));
+        }
     }
 
     private void List(ulong index)

@@ -12,7 +12,8 @@ namespace KvNode.Server.Health;
 /// <remarks>Any thread. The steps run one after the other.</remarks>
 /// <param name="fail">Ends the node.</param>
 internal sealed class ScrubSteps(
-    IConsensusEngine engine, Store store, HashedRanges ranges, ScrubPasses passes, StoreHealth health, IScrubOutcomes outcomes, Action<Exception> fail, ILogger log)
+    IConsensusEngine engine, Store store, HashedRanges ranges, ScrubPasses passes, StoreHealth health, StoreSource storeSource, IScrubOutcomes outcomes,
+    Action<Exception> fail, ILogger log)
 {
     // A member that catches up gets many steps at once. It leaves out the further ones, because each keeps a view open.
     private const int OpenStepsMax = 2;
@@ -29,6 +30,9 @@ internal sealed class ScrubSteps(
     private int _open;
     private volatile bool _isStopped;
 
+    // Each step of the present pass has found all voters equal to one store. This is the index of that store's last snapshot; null: a step has not.
+    private ulong? _equalInstalled;
+
     /// <summary>Ends with the newest step.</summary>
     public Task<StepCost> Last => Volatile.Read(ref _last);
 
@@ -38,6 +42,7 @@ internal sealed class ScrubSteps(
     {
         // Outside the lock, because it waits for the batch in progress, whose thread may be about to call.
         var view = store.OpenView(out _);
+        var installed = store.DurablePosition.InstalledIndex;
         lock (_lock)
         {
             if (_isStopped || _open == OpenStepsMax)
@@ -52,7 +57,7 @@ internal sealed class ScrubSteps(
                 ranges.Announce(view.Index);
             }
 
-            _last = RunAsync(_last, view, start, isCompared);
+            _last = RunAsync(_last, view, installed, start, isCompared);
         }
     }
 
@@ -67,12 +72,12 @@ internal sealed class ScrubSteps(
         }
     }
 
-    private async Task<StepCost> RunAsync(Task before, StoreReadView view, byte[] start, bool isCompared)
+    private async Task<StepCost> RunAsync(Task before, StoreReadView view, ulong installed, byte[] start, bool isCompared)
     {
         try
         {
             await before;
-            return await TakeAsync(view, start, isCompared);
+            return await TakeAsync(view, installed, start, isCompared);
         }
         catch (Exception e)
         {
@@ -88,21 +93,30 @@ internal sealed class ScrubSteps(
         }
     }
 
-    private async Task<StepCost> TakeAsync(StoreReadView view, byte[] start, bool isCompared)
+    private async Task<StepCost> TakeAsync(StoreReadView view, ulong installed, byte[] start, bool isCompared)
     {
         var (index, findings) = (isCompared ? view.Index : 0, health.Findings);
+        var self = engine.Status.NodeId;
+        var source = storeSource.Of(installed, self);
 
         // A cold range may take seconds, and the pool has few threads.
-        var hashed = await Task.Factory.StartNew(() => ranges.Hash(view, start, index), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        var hashed = await Task.Factory.StartNew(() => ranges.Hash(view, start, index, source), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         if (hashed is not var (range, time))
         {
             passes.NoteFailedStep();
             return default;
         }
 
-        var (members, cost) = isCompared ? await CompareAsync(index, range, time) : (1, new StepCost(time));
+        var own = new StepAnswer(StepState.Hashed, range.Value, time, source);
+        var (members, areAllEqual, cost) = isCompared ? await CompareAsync(index, own) : (1, false, new StepCost(time));
+        _equalInstalled = areAllEqual && (start.Length == 0 || _equalInstalled == installed) ? installed : null;
         if (passes.NoteStep(start, range.End, range.Records, findings, members) is { IsClean: true } pass)
         {
+            if (_equalInstalled is not null)
+            {
+                storeSource.Confirm(installed, self);
+            }
+
             Log.ScrubClean(log, pass.Records, (long)pass.Duration.TotalSeconds, pass.Members);
             outcomes.OnCleanPass();
         }
@@ -110,22 +124,23 @@ internal sealed class ScrubSteps(
         return cost;
     }
 
-    /// <returns>The number of members that have hashed the range, or 0 if that proves nothing.</returns>
-    private async Task<(int Members, StepCost Cost)> CompareAsync(ulong index, RangeDigest own, TimeSpan ownTime)
+    /// <returns>The number of members that have hashed the range, or 0 if that proves nothing. And whether all voters have this node's digest.</returns>
+    private async Task<(int Members, bool AreAllEqual, StepCost Cost)> CompareAsync(ulong index, StepAnswer own)
     {
         var status = engine.Status;
         var answers = await Task.WhenAll(status.Members.Where(member => member.Id != status.NodeId).Select(member => AskAsync(member.Id, index)));
-        var digests = answers.Where(static other => other.Answer.State == StepState.Hashed).ToDictionary(static other => other.Member, static other => other.Answer.Digest);
-        digests[status.NodeId] = own.Value;
-        var vote = RangeVote.Of(status.NodeId, digests, status.VoterSets);
+        var hashed = answers.Where(static other => other.Answer.State == StepState.Hashed).ToDictionary(static other => other.Member, static other => other.Answer);
+        hashed[status.NodeId] = own;
+        var vote = RangeVote.Of(status.NodeId, hashed, status.VoterSets);
         if (vote.Verdict is RangeVerdict.Outvoted or RangeVerdict.Disputed)
         {
             await ActAsync(vote, index, status.Members.First(member => member.Id == vote.Other).Address);
         }
 
-        var slowest = answers.Select(static other => other.Answer.Time).Append(ownTime).Max();
-        var cost = new StepCost(slowest, digests.Values.All(digest => digest == own.Value) ? default : ListingTime);
-        return (vote.Verdict == RangeVerdict.Uncompared ? 0 : digests.Count, cost);
+        var slowest = answers.Select(static other => other.Answer.Time).Append(own.Time).Max();
+        var cost = new StepCost(slowest, hashed.Values.All(other => other.Digest == own.Digest) ? default : ListingTime);
+        var areAllEqual = status.VoterSets.SelectMany(static voters => voters).All(voter => hashed.TryGetValue(voter, out var other) && other.Digest == own.Digest);
+        return (vote.Verdict == RangeVerdict.Uncompared ? 0 : hashed.Count, areAllEqual, cost);
     }
 
     private async Task ActAsync(RangeVote vote, ulong index, string address)
@@ -152,7 +167,8 @@ internal sealed class ScrubSteps(
         var clock = Stopwatch.StartNew();
         for (var poll = FirstPoll; ; poll = poll < PollMax ? 2 * poll : poll)
         {
-            var answer = StepAnswer.Decode(await engine.AskHostAsync(member, StepAnswer.Question.EncodeNumbers(index)));
+            var bytes = await engine.AskHostAsync(member, StepAnswer.VoteQuestion.EncodeNumbers(index));
+            var answer = StepAnswer.Decode(bytes is [] ? await engine.AskHostAsync(member, StepAnswer.Question.EncodeNumbers(index)) : bytes);
             var patience = answer.State switch
             {
                 StepState.Behind => Limits.ScrubLagMax,
