@@ -78,7 +78,7 @@ cd "$(dirname "$0")/.."
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 trials="LongTrialTests"
-soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests
+soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"

@@ -50,6 +50,9 @@ public static class StoreLimits
     /// <summary>The pages of a store that this machine creates. LMDB takes the kernel's size, up to 32 KiB.</summary>
     public static int NewPageBytes { get; } = Math.Min(Environment.SystemPageSize, 32 * 1024);
 
+    /// <summary>After a check has found the pages of the index of expiry sound, no read starts another one for so long.</summary>
+    public const int IndexCheckPauseMs = 600_000;
+
     /// <summary>The start checks all branches and leaves of a data file up to this size. See <c>StartCheck</c>.</summary>
     internal const long LeavesCheckedFileBytesMax = 32L << 20;
 

@@ -111,6 +111,19 @@ internal sealed class LmdbTransaction(LightningTransaction transaction, LmdbEnvi
 
     public MDBResultCode Delete(LightningDatabase database, ReadOnlySpan<byte> key) => transaction.Delete(database, key);
 
+    /// <summary>Frees all pages of a database. LMDB reads its branches for that, but no leaf unless a value has pages of its own.</summary>
+    public MDBResultCode Truncate(LightningDatabase database) => transaction.TruncateDatabase(database);
+
+    /// <summary>Stores the record of an empty tree for a named database, as LMDB's commit would. LMDB reads it at the transaction's first use of that database.</summary>
+    /// <param name="name">The key in the <see cref="MainDatabase"/>.</param>
+    public MDBResultCode ForgetTree(ReadOnlySpan<byte> name)
+    {
+        Span<byte> record = stackalloc byte[PageFile.TreeBytes];
+        PageFile.WriteEmptyTree(record);
+        using var cursor = OpenCursor(MainDatabase);
+        return cursor.Put(name, record, flags: (CursorPutOptions)PageFile.DataIsTree);
+    }
+
     public LmdbStatistics Statistics(LightningDatabase database)
     {
         LmdbException.ThrowIfError(transaction.ReadStats(database, out var stats), "statistics of a database");

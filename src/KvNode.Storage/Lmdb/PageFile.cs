@@ -113,6 +113,12 @@ internal sealed class PageFile : IDisposable
 
     public static ulong RootOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt64LittleEndian(tree[40..]);
 
+    public static void WriteEmptyTree(Span<byte> tree)
+    {
+        tree.Clear();
+        BinaryPrimitives.WriteUInt64LittleEndian(tree[40..], NoPage);
+    }
+
     public static int DepthOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt16LittleEndian(tree[6..]);
 
     public static int FlagsOf(ReadOnlySpan<byte> tree) => BinaryPrimitives.ReadUInt16LittleEndian(tree[4..]);

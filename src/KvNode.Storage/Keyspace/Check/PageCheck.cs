@@ -18,6 +18,18 @@ internal enum PageScope : byte
     Keys,
 }
 
+/// <summary>Asks a <see cref="PageCheck"/> to keep the findings in the index of expiry apart, because a store can replace that index.</summary>
+/// <param name="scope">For the index.</param>
+internal sealed class IndexFindings(PageScope scope)
+{
+    public PageScope Scope => scope;
+
+    public Findings Findings { get; } = new();
+
+    /// <summary>The damage is only within leaves, so the branches name exactly the pages of the index.</summary>
+    public bool HasSoundPageNumbers { get; set; }
+}
+
 /// <summary>Looks at each page of LMDB's trees before LMDB does: a damaged one would crash the process without a word.</summary>
 /// <remarks>It counts all pages too: each one belongs to one tree, or stands in the free list once.</remarks>
 internal sealed class PageCheck
@@ -29,18 +41,19 @@ internal sealed class PageCheck
     private const int IntegerKeys = 0x08;
 
     private readonly PageFile _file;
-    private readonly Findings _findings;
     private readonly CancellationToken _cancellation;
     private readonly IJobProgress? _progress;
     private readonly BitArray _seen;
 
     // One for each level of a tree.
     private readonly byte[]?[] _pages = new byte[]?[DepthMax + 1];
-    private readonly Queue<(byte[] Record, bool IsSystem)> _trees = new();
+    private readonly Queue<(byte[] Record, byte[] Name)> _trees = new();
 
+    private Findings _findings;
     private PageScope _scope;
     private bool _isInFreeList;
     private bool _isWalkable = true;
+    private bool _hasSoundPageNumbers = true;
     private long _seenCount = PageFile.MetaPages;
 
     private PageCheck(PageFile file, Findings findings, IJobProgress? progress, CancellationToken cancellation)
@@ -55,7 +68,9 @@ internal sealed class PageCheck
     /// <summary>The file has all of its pages (see <see cref="CutFile"/>).</summary>
     /// <param name="lostPages">Pages that are neither used nor free. They cost only their space. Known only if the scope has the leaves.</param>
     /// <returns>True when LMDB can walk through all pages of the scope.</returns>
-    public static bool Run(string path, Findings findings, out long lostPages, CancellationToken cancellation, IJobProgress? progress = null, PageScope scope = PageScope.Keys)
+    public static bool Run(
+        string path, Findings findings, out long lostPages, CancellationToken cancellation, IJobProgress? progress = null,
+        PageScope scope = PageScope.Keys, IndexFindings? index = null)
     {
         lostPages = 0;
         using var file = PageFile.Open(path);
@@ -78,14 +93,30 @@ internal sealed class PageCheck
         progress?.Begin("verifying the store", "pages", (long)file.Pages);
         var check = new PageCheck(file, findings, progress, cancellation);
         check.Walk(file.Main, PageScope.Keys);
+        byte[]? indexTree = null;
         while (check._trees.TryDequeue(out var tree))
         {
+            // LMDB keeps a tree's flags from its opening on, so a new tree does not mend them.
+            if (index is not null && tree.Name.SequenceEqual(DiskDatabases.TreeKeys[Tables.Expiry]) && (PageFile.FlagsOf(tree.Record) & TreeFlags) == 0)
+            {
+                indexTree = tree.Record;
+                continue;
+            }
+
             // LMDB's own functions read the system records.
-            check.Walk(tree.Record, tree.IsSystem ? PageScope.Keys : scope);
+            check.Walk(tree.Record, tree.Name.SequenceEqual(DiskDatabases.TreeKeys[Tables.SystemRecords]) ? PageScope.Keys : scope);
         }
 
         check._isInFreeList = true;
         check.Walk(file.FreeList, PageScope.Keys);
+        if (indexTree is not null)
+        {
+            // It comes last, so that a page with two owners counts against the index.
+            (check._isInFreeList, check._findings) = (false, index!.Findings);
+            check.Walk(indexTree, index.Scope);
+            index.HasSoundPageNumbers = check._hasSoundPageNumbers;
+        }
+
         lostPages = (long)file.Pages - check._seenCount;
         return check._isWalkable;
     }
@@ -117,6 +148,7 @@ internal sealed class PageCheck
         if (depth > DepthMax || (depth == 0) != (root == PageFile.NoPage) || !hasItsFlags || !hasItsCount)
         {
             _isWalkable = false;
+            _hasSoundPageNumbers = false;
             _findings.Add($"{_file.Name} has a damaged tree: {depth} levels from page {root}");
         }
         else if (depth > 0)
@@ -142,8 +174,10 @@ internal sealed class PageCheck
         }
 
         var page = _pages[depth] ??= new byte[_file.PageBytes];
-        if (!TryEnter(number, 1, page, isLeaf ? PageFile.LeafPage : PageFile.BranchPage) || !TryCheckNodes(number, page, isLeaf, out var count))
+        var isEntered = TryEnter(number, 1, page, isLeaf ? PageFile.LeafPage : PageFile.BranchPage);
+        if (!isEntered || !TryCheckNodes(number, page, isLeaf, out var count))
         {
+            _hasSoundPageNumbers &= isEntered && isLeaf;
             return;
         }
 
@@ -251,7 +285,7 @@ internal sealed class PageCheck
             case 0:
                 return length >= 0 && length <= page.Length - data;
             case PageFile.DataIsTree when length == PageFile.TreeBytes && length <= page.Length - data:
-                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).SequenceEqual(DiskDatabases.TreeKeys[Tables.SystemRecords])));
+                _trees.Enqueue((page[data..(data + length)], PageFile.KeyOf(page, node).ToArray()));
                 return true;
             case PageFile.DataOnOwnPages when length >= 0 && PageFile.ValueLinkBytes <= page.Length - data:
                 CheckValue(PageFile.ReadLong(page, data), length);

@@ -13,6 +13,9 @@ internal sealed class StartCheck(string path, PageScope? scope)
 {
     private readonly PageScope _scope = scope ?? ScopeOf(new FileInfo(path));
 
+    /// <summary>Damage in a page of the index of expiry, which the caller must mend or throw; null: the check has found none.</summary>
+    public DiskFormatException? IndexDamage { get; private set; }
+
     /// <summary>Runs before LMDB opens the file.</summary>
     /// <exception cref="DiskFormatException">The file is damaged.</exception>
     public void VerifyPages()
@@ -20,7 +23,9 @@ internal sealed class StartCheck(string path, PageScope? scope)
         // The keyspace creates a missing file, and refuses one that has lost its end.
         if (File.Exists(path) && CutFile.Find(path) is null)
         {
-            Verify(path, _scope);
+            var index = new IndexFindings(_scope == PageScope.Leaves ? PageScope.Keys : _scope);
+            Verify(path, _scope, index);
+            IndexDamage = index.Findings.Lines is [var finding, ..] ? DamagedRecord.Of(finding) : null;
         }
     }
 
@@ -50,10 +55,10 @@ internal sealed class StartCheck(string path, PageScope? scope)
     /// <inheritdoc cref="VerifyPages" path="/exception"/>
     public static void VerifyLeaves(string path) => Verify(path, PageScope.Leaves);
 
-    private static void Verify(string path, PageScope pages)
+    private static void Verify(string path, PageScope pages, IndexFindings? index = null)
     {
         var findings = new Findings();
-        _ = PageCheck.Run(path, findings, out _, CancellationToken.None, scope: pages);
+        _ = PageCheck.Run(path, findings, out _, CancellationToken.None, scope: pages, index: index);
         if (findings.Lines.Count > 0)
         {
             throw DamagedRecord.Of(findings.Lines[0]);

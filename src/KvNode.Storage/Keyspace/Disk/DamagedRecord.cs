@@ -18,6 +18,8 @@ internal static class DamagedRecord
         return new($"the store is damaged: the index of expiry has a wrong record for key {KeyText.Show(key)}") { Kind = DamageKind.Mendable };
     }
 
+    public static DiskFormatException OfExpiryPage(string finding) => new($"the store is damaged: in the index of expiry, {finding}") { Kind = DamageKind.Mendable };
+
     /// <summary>For a record that a reader found.</summary>
     public static DiskFormatException Found(DiskReader reader, int tree, ReadOnlySpan<byte> name, RecordFlaw flaw)
     {

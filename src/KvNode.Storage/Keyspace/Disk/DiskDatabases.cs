@@ -88,6 +88,14 @@ internal readonly struct DiskDatabases
         return isSound;
     }
 
+    /// <summary>Empties a table without reading its records, also for <see cref="DiskWriter.Before"/>. It must be the transaction's first use of the table.</summary>
+    /// <remarks>If the branches may name pages of others, it must free no pages. The tree's pages then stay unused until a compaction.</remarks>
+    public MDBResultCode Drop(LmdbTransaction transaction, int table, bool freesPages)
+    {
+        var result = freesPages ? transaction.Truncate(_tables[table]) : MDBResultCode.Success;
+        return result == MDBResultCode.Success ? transaction.ForgetTree(TreeKeys[table]) : result;
+    }
+
     private static void CheckFormat(LmdbTransaction transaction, LightningDatabase system, string directory)
     {
         if (!transaction.TryGet(system, Layout.FormatKey, out var record) ||

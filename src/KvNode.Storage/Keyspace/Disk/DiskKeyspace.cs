@@ -507,6 +507,10 @@ internal sealed class DiskKeyspace : IDisposable
         {
             reader.SamplePages();
         }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            // The reader has reported it. The caller's own keys may be in other pages.
+        }
         finally
         {
             _pool.Return(reader);

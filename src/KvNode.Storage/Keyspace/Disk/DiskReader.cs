@@ -21,7 +21,7 @@ internal sealed class DiskReader(
     private const long NoSnapshot = -1;
 
     private readonly LmdbTransaction _transaction = transaction;
-    private readonly TreeReader _trees = new(environment.Map, transaction, DiskDatabases.TreeKeys, environment.Damaged);
+    private readonly TreeReader _trees = new(environment.Map, transaction, DiskDatabases.TreeKeys, verifier.ReportPage);
     private readonly DiskDatabases _databases = databases;
     private readonly ReadVerifier _verifier = verifier;
     private readonly List<DiskCursor> _idleCursors = [];

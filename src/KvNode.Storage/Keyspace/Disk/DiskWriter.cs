@@ -204,6 +204,9 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
+    /// <inheritdoc cref="DiskDatabases.Drop"/>
+    public void DropTree(int table, bool freesPages) => Check(_databases.Drop(Active(), table, freesPages), "drop of a table");
+
     /// <inheritdoc cref="DiskReader.TryGetSealed"/>
     public bool TryGetSealed(scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> record) => _databases.TryReadSystem(Active(), name, out record) && !record.IsEmpty;
 

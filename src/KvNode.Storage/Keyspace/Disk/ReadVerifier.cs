@@ -15,6 +15,8 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
 
     private readonly VerifiedSet _longRecords = new();
     private RecordName? _mendable;
+    private bool _suspectsIndex;
+    private long _indexClearedUntilMs;
 
     // The search for a wrong bit of a long value takes milliseconds, and a client may retry its read in a loop.
     private KnownFlaw? _lastFlaw;
@@ -40,8 +42,8 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
     /// <summary>A record up to this length with a short name is of the table in which it was found.</summary>
     public int UnsharedBytesMax { get; private set; } = CheckedPages.InlineBytes;
 
-    /// <summary>A reader has found a <see cref="DamageKind.Mendable"/> record, and no flush has looked at it yet.</summary>
-    public bool HasMendable => Volatile.Read(ref _mendable) is not null;
+    /// <summary>A reader has found a <see cref="DamageKind.Mendable"/> record or a malformed page, and no flush has looked at it yet.</summary>
+    public bool HasMendable => Volatile.Read(ref _mendable) is not null || Volatile.Read(ref _suspectsIndex);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Verify(DiskReader reader, int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
@@ -78,6 +80,27 @@ internal sealed class ReadVerifier(Action<Exception>? damaged)
 
     /// <returns>Null: there is none.</returns>
     public RecordName? TakeMendable() => Interlocked.Exchange(ref _mendable, null);
+
+    /// <summary>Tells of a malformed page. A reader does not know its table, so the next flush finds out whether it is of the index of expiry.</summary>
+    public void ReportPage(Exception damage)
+    {
+        if (Environment.TickCount64 >= Volatile.Read(ref _indexClearedUntilMs))
+        {
+            Volatile.Write(ref _suspectsIndex, true);
+        }
+
+        damaged?.Invoke(damage);
+    }
+
+    /// <returns>True once after <see cref="ReportPage"/>.</returns>
+    public bool TakeSuspicion() => Interlocked.Exchange(ref _suspectsIndex, false);
+
+    /// <summary>The malformed page is another table's, and further reads of it must not start one check after the other.</summary>
+    public void OnIndexCleared()
+    {
+        Volatile.Write(ref _indexClearedUntilMs, Environment.TickCount64 + StoreLimits.IndexCheckPauseMs);
+        _ = TakeSuspicion();
+    }
 
     private RecordFlaw FlawOf(DiskReader reader, int tree, ReadOnlySpan<byte> name)
     {

@@ -25,6 +25,12 @@ internal sealed class RottenRecords(DiskKeyspace disk, ReadVerifier verifier)
     /// <inheritdoc cref="ReadVerifier.HasMendable"/>
     public bool HasMendable => verifier.HasMendable;
 
+    /// <inheritdoc cref="ReadVerifier.TakeSuspicion"/>
+    public bool TakeSuspicion() => verifier.TakeSuspicion();
+
+    /// <inheritdoc cref="ReadVerifier.OnIndexCleared"/>
+    public void OnIndexCleared() => verifier.OnIndexCleared();
+
     /// <summary>Reads what earlier flushes have found. Before the first reader.</summary>
     public void Load(DiskReader reader) => verifier.Doubts = _storedDoubts = DoubtfulGaps.Read(reader);
 

@@ -110,6 +110,7 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
             }
         }
 
+        var entries = new KeyList();
         VisitHeads((table, key, stored) =>
         {
             if (stored.IsEmpty || ValueHead.ExpireAt(stored) is not (not 0 and var expireAtMs))
@@ -117,13 +118,29 @@ internal sealed class FlushHealer(DiskWriter writer, RottenRecords rotten, Flush
                 return;
             }
 
-            var entry = ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, key)], expireAtMs, table, key);
-            if (!writer.TryGet(Tables.Expiry, entry, out _))
+            entries.Add(Tables.Expiry, ExpiryKey.Write(new byte[ExpiryKey.BytesOf(table, key)], expireAtMs, table, key));
+            if (entries.IsFull)
             {
-                writer.PutIndexed(Tables.Expiry, entry);
-                Count(table);
+                AddMissing();
             }
         });
+        AddMissing();
+
+        // In the order of the index, because a page that is met twice is written twice.
+        void AddMissing()
+        {
+            entries.Sort();
+            for (var i = 0; i < entries.Count; i++)
+            {
+                if (!writer.TryGet(Tables.Expiry, entries.KeyAt(i), out _))
+                {
+                    writer.PutIndexed(Tables.Expiry, entries.KeyAt(i));
+                    Count(ExpiryKey.Table(entries.KeyAt(i)));
+                }
+            }
+
+            entries.Clear();
+        }
 
         void Count(int table) => counts[table] += new KeyCounts(0, Tables.HasUserKeys(table) ? 1 : 0);
     }

@@ -691,6 +691,7 @@ internal sealed class Flusher
                     _published.Layers.Disk.FreeReplacedPages();
                 }
 
+                _ = _published.Layers.Disk.Rotten.TakeSuspicion() && IndexRenewal.TryRun(_published.Layers.Disk, ThrowIfStopIsLate);
                 _published.Layers.Disk.Rotten.RestoreName();
                 WriteToDisk(buffer);
                 return;
@@ -706,6 +707,13 @@ internal sealed class Flusher
             catch (MapFullException)
             {
                 _published.Layers.Disk.GrowMap();
+            }
+            catch (IOException e) when (StoreDamage.Explains(e))
+            {
+                if (!IndexRenewal.TryRun(_published.Layers.Disk, ThrowIfStopIsLate))
+                {
+                    throw;
+                }
             }
         }
     }

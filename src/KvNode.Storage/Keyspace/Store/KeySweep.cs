@@ -245,14 +245,15 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     /// <returns>False when the record is no key of the sweep, is damaged, or a buffer decides about it.</returns>
     private bool TryRead(StoreReadView view, int stage, DiskCursor records, out int database, out ReadOnlySpan<byte> key, out KeyInfo info)
     {
-        var table = _usesIndex ? ExpiryKey.Table(records.Key) : records.Table;
-        key = _usesIndex ? ExpiryKey.UserKey(records.Key) : records.Key;
+        var isIndexed = _usesIndex && ExpiryKey.IsWellFormed(records.Key);
+        var table = isIndexed ? ExpiryKey.Table(records.Key) : records.Table;
+        key = isIndexed ? ExpiryKey.UserKey(records.Key) : records.Key;
         database = _usesIndex ? view.DatabaseOf(table) ?? -1 : stage;
         info = default;
         scoped var stored = ReadOnlySpan<byte>.Empty;
         try
         {
-            if (database < 0 || view.Layers.NewestBuffer(table, key) is not null
+            if (database < 0 || isIndexed != _usesIndex || view.Layers.NewestBuffer(table, key) is not null
                 || ((_usesIndex || view.Layers.HasRanges) && !view.Layers.TryGetKey(table, key, out stored)))
             {
                 return false;

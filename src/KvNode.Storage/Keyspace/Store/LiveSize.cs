@@ -194,7 +194,7 @@ public sealed class LiveSize
             }
 
             var due = new ByTable<ByteCounts>();
-            var untilMs = _store.HoldsExpiring && _isCounted ? CountDue(fromMs, timeMs, due) : timeMs;
+            var untilMs = _store.HoldsExpiring && _isCounted ? CountDueIfSound(fromMs, timeMs, due) : timeMs;
             lock (_gate)
             {
                 if (changes != _diskChanges)
@@ -275,6 +275,20 @@ public sealed class LiveSize
         _isExact = _isCounted && !_active.IsMissing && !_sealed.IsMissing;
     }
 
+    /// <summary>The keys after damage in the index stay in the size until the flush removes them.</summary>
+    /// <inheritdoc cref="CountDue"/>
+    private long CountDueIfSound(long fromMs, long timeMs, ByTable<ByteCounts> due)
+    {
+        try
+        {
+            return CountDue(fromMs, timeMs, due);
+        }
+        catch (IOException e) when (StoreDamage.Explains(e))
+        {
+            return timeMs;
+        }
+    }
+
     /// <returns>The time up to which it has counted.</returns>
     private long CountDue(long fromMs, long timeMs, ByTable<ByteCounts> due)
     {
@@ -285,6 +299,11 @@ public sealed class LiveSize
         var (keys, lastMs) = (0, 0L);
         for (var more = index.SeekAtOrAfter(ExpiryKey.StartOf(fromMs)); more; more = index.MoveNext(), keys++)
         {
+            if (!ExpiryKey.IsWellFormed(index.Key))
+            {
+                continue;
+            }
+
             var expireAtMs = ExpiryKey.ExpireAt(index.Key);
             if (expireAtMs > timeMs || (keys >= ExpiredKeysMax && expireAtMs > lastMs))
             {

@@ -78,6 +78,11 @@ public sealed class Store : IDisposable
             check.VerifyPages();
             disk = DiskKeyspace.Open(StoreFolder.Find(FolderIn(directory)), options.OfDisk());
             check.VerifyOpened(disk);
+            if (check.IndexDamage is { } damage && !IndexRenewal.TryRun(disk, onStep: static () => { }))
+            {
+                throw damage;
+            }
+
             return new Store(directory, options, directoryLock, disk);
         }
         catch

@@ -464,25 +464,25 @@ public abstract class KeyspaceView
     /// past, this is the next millisecond.</summary>
     private protected long FindNextExpiryMs()
     {
-        var inBuffers = Math.Min(Layers.Top.Expiries.EarliestMs, Layers.Flushing?.Expiries.EarliestMs ?? long.MaxValue);
-        if (Notes.HoldsItemTimes)
-        {
-            // The index too knows only the earliest time of each key.
-            using var timed = TimedIndex.Scan(Layers);
-            inBuffers = timed.MoveNext() ? Math.Min(inBuffers, ExpiryKey.ExpireAt(timed.Key[Collection.PrefixBytes..])) : inBuffers;
-        }
-
-        if (inBuffers <= ClockMs + 1)
-        {
-            return ClockMs + 1;
-        }
-
         try
         {
+            var inBuffers = Math.Min(Layers.Top.Expiries.EarliestMs, Layers.Flushing?.Expiries.EarliestMs ?? long.MaxValue);
+            if (Notes.HoldsItemTimes)
+            {
+                // The index too knows only the earliest time of each key.
+                using var timed = TimedIndex.Scan(Layers);
+                inBuffers = timed.MoveNext() ? Math.Min(inBuffers, ExpiryKey.ExpireAt(timed.Key[Collection.PrefixBytes..])) : inBuffers;
+            }
+
+            if (inBuffers <= ClockMs + 1)
+            {
+                return ClockMs + 1;
+            }
+
             using var expiring = Layers.Disk.OpenCursor(Tables.Expiry);
             return expiring.SeekAtOrAfter(ExpiryKey.StartOf(ClockMs + 1)) ? Math.Min(inBuffers, ExpiryKey.ExpireAt(expiring.Key)) : inBuffers;
         }
-        catch (DiskFormatException)
+        catch (IOException e) when (StoreDamage.Explains(e))
         {
             // Any key may be about to expire. Reads then move the clock first, and the heads decide.
             return ClockMs + 1;
