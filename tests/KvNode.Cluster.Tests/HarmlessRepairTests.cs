@@ -10,6 +10,8 @@ namespace KvNode.Cluster.Tests;
 /// <summary>A repair replaces no right copy, costs no quorum, locks out no user, and ends also when several members need one.</summary>
 public sealed class HarmlessRepairTests
 {
+    private const string Repairing = "serves no client until it has repaired its store";
+
     private static readonly string[] Keys = ["key0", "key1", "key2"];
 
     [Theory]
@@ -75,6 +77,9 @@ public sealed class HarmlessRepairTests
     {
         using var cluster = StartWithRottenKeys(isOneBit);
         SendToStuck(cluster, ["DEL", .. Keys.Select(static key => (RespArgument)key)]);
+        WaitForLines(cluster, Repairing, members: 3);
+        WaitForLines(cluster, "This node tries its old store", members: 1);
+        WaitForLines(cluster, "The old store has taken all writes", members: 1);
         WaitForLines(cluster, "The store is repaired", members: 2);
         Assert.All(cluster.Nodes, node => WaitForCleanPass(cluster, node));
         Assert.All(cluster.Nodes, static node => Assert.Equal((1, "kept"), (Ask(node, "DBSIZE").Integer, Ask(node, "GET", "sound").Text)));
@@ -88,6 +93,7 @@ public sealed class HarmlessRepairTests
     {
         using var cluster = StartWithRottenKeys(isOneBit: true);
         SendToStuck(cluster, ["BITOP", "OR", "all", .. Keys.Select(static key => (RespArgument)key)]);
+        WaitForLines(cluster, Repairing, members: 3);
         WaitForLines(cluster, "This node tries its old store", members: 3);
         WaitForLines(cluster, "All have damage", members: 3);
         var node = cluster.Nodes[0];
@@ -110,6 +116,7 @@ public sealed class HarmlessRepairTests
         var serving = cluster.Nodes[2];
         Assert.StartsWith("-CORRUPT ", ReadLocally(serving, Keys[2]), StringComparison.Ordinal);
         SendToStuck(cluster, ["DEL", Keys[0], Keys[1]]);
+        WaitForLines(cluster, Repairing, members: 2);
         WaitForLines(cluster, $"{serving.Advertised} is damaged too. Overwrite the keys that its log names with SET, and then restart it", members: 2);
         cluster.WaitUntil(() => Ask(serving, "SET", Keys[2], "new").ToString() == "+OK", "no write");
         serving.RestartWith();

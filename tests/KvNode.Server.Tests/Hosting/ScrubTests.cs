@@ -1,3 +1,4 @@
+using KvNode.Commands.Types;
 using KvNode.Raft.Tests.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Health;
@@ -72,7 +73,7 @@ public sealed class ScrubTests
     public void TheLastReleaseGetsNoDigestOfACopyAndGivesNoSource(ulong source, string state)
     {
         using var directory = new TempDirectory("ranges");
-        using var store = Store.Open(directory.Path, new StoreOptions { Fatal = static _ => { } });
+        using var store = Store.Open(directory.Path, new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static _ => { } });
         var ranges = new HashedRanges(store);
         _ = ranges.Hash(store.OpenView(), [], index: 7, source);
         var argument = BitConverter.GetBytes(7UL);

@@ -46,7 +46,7 @@ internal sealed class DamageWatch(IConsensusEngine engine, Store store, RepairCo
     {
         if (!Array.Exists(others, static other => other.Health is { CanSend: true }))
         {
-            return repair.Advice.WithoutSender(others);
+            return repair.Advice.WithoutSender(others, isServing: true);
         }
 
         if (FindMissedVoter(status.NodeId, status.VoterSets, [.. others.Where(static other => other.Health is not null).Select(static other => other.Member.Id)]) is { } down)

@@ -17,9 +17,10 @@ internal sealed class RepairAdvice(NodeOptions options)
         }
     }
 
-    public string WithoutSender((RaftMember Member, MemberHealth? Health)[] others) => $"no other member can send a snapshot. {RemedyFor(others)}";
+    /// <param name="isServing">This member still serves from its damaged store.</param>
+    public string WithoutSender((RaftMember Member, MemberHealth? Health)[] others, bool isServing) => $"no other member can send a snapshot. {RemedyFor(others, isServing)}";
 
-    private string RemedyFor((RaftMember Member, MemberHealth? Health)[] others)
+    private string RemedyFor((RaftMember Member, MemberHealth? Health)[] others, bool isServing)
     {
         if (Find(static other => other is { Fallback: FallbackState.Running }) is { } trying)
         {
@@ -43,7 +44,12 @@ internal sealed class RepairAdvice(NodeOptions options)
 
         if (Find(static other => other is null) is { } down)
         {
-            return $"Start {down}. If the members that are down are lost, {Salvage}";
+            return isServing ? $"Start {down}" : $"Start {down}. Only if the members that are down are lost for good, {Salvage}";
+        }
+
+        if (isServing)
+        {
+            return "Overwrite the keys that this log names with SET, and then restart this member";
         }
 
         return Find(static other => other is { Fallback: FallbackState.Possible }) is { } next ? $"{next} has yet to try its old store" : $"All have damage, so {Salvage}";

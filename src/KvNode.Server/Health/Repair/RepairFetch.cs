@@ -138,7 +138,7 @@ internal sealed class RepairFetch(RepairContext repair, RepairMark mark, RaftEng
         if (!isNext)
         {
             var orOldStore = mark.Cause == RepairCause.Difference ? $". Or delete '{repair.Files.MarkPath}', to serve from the store that differs" : "";
-            repair.Log.MustWait(repair.Advice.WithoutSender(others) + orOldStore);
+            repair.Log.MustWait(repair.Advice.WithoutSender(others, isServing: false) + orOldStore);
         }
         else if (status.LeaderId != 0 && status.CommitIndex == status.LastLog.Index)
         {

@@ -158,7 +158,11 @@ internal sealed class RepairOrder(
         else if (TryWrite(repair.Fallback.End))
         {
             var findings = repair.Health.Findings;
-            _ = repair.Health.State == HealthState.Damaged && repair.Health.TryClear(findings);
+            if (repair.Health.State == HealthState.Damaged)
+            {
+                _ = repair.Health.TryClear(findings);
+            }
+
             Log.FellBack(log, index);
         }
     }

@@ -204,7 +204,6 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
-    /// <inheritdoc cref="DiskDatabases.Drop"/>
     public void DropTree(int table, bool freesPages) => Check(_databases.Drop(Active(), table, freesPages), "drop of a table");
 
     /// <inheritdoc cref="DiskReader.TryGetSealed"/>

@@ -691,7 +691,11 @@ internal sealed class Flusher
                     _published.Layers.Disk.FreeReplacedPages();
                 }
 
-                _ = _published.Layers.Disk.Rotten.TakeSuspicion() && IndexRenewal.TryRun(_published.Layers.Disk, ThrowIfStopIsLate);
+                if (_published.Layers.Disk.Rotten.TakeSuspicion())
+                {
+                    _ = IndexRenewal.TryRun(_published.Layers.Disk, ThrowIfStopIsLate);
+                }
+
                 _published.Layers.Disk.Rotten.RestoreName();
                 WriteToDisk(buffer);
                 return;
