@@ -3,7 +3,6 @@ using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
-using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Health;
 
