@@ -276,7 +276,7 @@ public sealed class RepairTests
         cluster.WaitUntil(() => node.Process.ErrorText.Contains("The store is repaired", StringComparison.Ordinal), $"{node} is not repaired");
         WaitForCleanPass(cluster, node);
         Assert.Equal(value, ReadLocally(node, "victim"));
-        Assert.StartsWith("Verified ", File.ReadAllText(Path.Combine(node.Data, "repair")), StringComparison.Ordinal);
+        cluster.WaitUntil(() => File.ReadAllText(Path.Combine(node.Data, "repair")).StartsWith("Verified ", StringComparison.Ordinal), $"{node} stays on probation");
         Assert.Equal(3, cluster.WaitForLeader().TryInfo()!.Voters);
     }
 }

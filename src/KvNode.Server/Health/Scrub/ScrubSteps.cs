@@ -111,13 +111,12 @@ internal sealed class ScrubSteps(
         _equalInstalled = areAllEqual && (start.Length == 0 || _equalInstalled == installed) ? installed : null;
         if (passes.NoteStep(start, range.End, range.Records, findings, members) is { IsClean: true } pass)
         {
+            Log.ScrubClean(log, pass.Records, (long)pass.Duration.TotalSeconds, pass.Members);
+            outcomes.OnCleanPass();
             if (_equalInstalled is not null)
             {
                 storeSource.Confirm(installed, self);
             }
-
-            Log.ScrubClean(log, pass.Records, (long)pass.Duration.TotalSeconds, pass.Members);
-            outcomes.OnCleanPass();
         }
 
         return cost;
