@@ -54,8 +54,7 @@ internal sealed record CoreOptions
     /// disk: they are taken from the leader again. False: a node that lost some needs a <see cref="VoteFloor"/>.</summary>
     public bool MayLoseTail { get; init; }
 
-    /// <summary>The command that an operator runs at a node whose log is of another history than the leader's.</summary>
-    public string SetAsideCommand { get; init; } = "'kvnode set-aside'";
+    public HistoryErrors Errors { get; init; } = new();
 
     /// <summary>Another one at each start of a node: late answers to an earlier life are told apart by numbers from it.</summary>
     public ulong Seed { get; init; }

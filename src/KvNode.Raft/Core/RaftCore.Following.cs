@@ -18,16 +18,8 @@ internal sealed partial class RaftCore
     /// <summary>The newest read round that it sent.</summary>
     private ulong _heardRound;
 
-    /// <inheritdoc cref="CoreOptions.MayLoseTail"/>
-    public bool MayLoseTail => _options.MayLoseTail;
-
     /// <summary>The node answers for the entries up to this index: its log has them, or its floor lets it vote only for logs that have.</summary>
     public ulong PromisedIndex => Math.Max(Log.Last.Index, _floor.Last.Index);
-
-    /// <summary>The error with which a node ends whose entries the leader cannot replace, because they may be the only copy of acknowledged writes.</summary>
-    public LogCorruptException ForkedLog(string finding) => new(
-        $"{finding}: most members have gone back in time, by a restore of their volumes or by a power cut at a low durability. This node may have the only copy "
-        + $"of some acknowledged writes. To keep its files and join the cluster again, run {_options.SetAsideCommand} and start the node. See docs/recovery.md");
 
     private void StepAppend(in Message message)
     {
@@ -95,7 +87,7 @@ internal sealed partial class RaftCore
     {
         if (Log.TryTerm(leaders.Index, out var term) && term != leaders.Term)
         {
-            throw ForkedLog($"entry {leaders.Index} of term {term} is committed in this log, but the leader has one of term {leaders.Term}");
+            throw _options.Errors.Forked($"entry {leaders.Index} of term {term} is committed in this log, but the leader has one of term {leaders.Term}");
         }
     }
 
@@ -132,9 +124,7 @@ internal sealed partial class RaftCore
     {
         if (acknowledged > PromisedIndex && !_options.MayLoseTail)
         {
-            throw new LogCorruptException(
-                $"the log ends at {Log.Last.Index}, though this node acknowledged entries up to {acknowledged}: its disk or its "
-                + $"directory went back in time, or is an old copy. Start the member on its own directory. If that is gone, run {_options.SetAsideCommand}");
+            throw _options.Errors.RolledBack(Log.Last.Index, acknowledged);
         }
     }
 

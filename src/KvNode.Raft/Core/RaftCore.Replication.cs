@@ -100,13 +100,8 @@ internal sealed partial class RaftCore
         DistanceNanoseconds = 0;
         StartReading();
         BuildPeers(areNew: false);
-        _ = AppendOwn(EntryKind.Empty, DrawTermName());
+        _ = AppendOwn(EntryKind.Empty, TermName.Draw(Membership, _options.Seed, _clock, Log.Last.Term));
     }
-
-    /// <summary>The clock counts too, because a machine that is restored with its memory has the same seed again.</summary>
-    private byte[] DrawTermName() => Membership.Level >= TermName.FirstLevel && Membership.Addresses.Count > 1
-        ? TermName.Payload(_options.Seed ^ (ulong)_clock, Log.Last.Term)
-        : [];
 
     private void StopLeading()
     {

@@ -449,7 +449,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             IsThrifty = true,
             UsesPairs = true,
             MayLoseTail = _options.Durability != Durability.High,
-            SetAsideCommand = SeatAdvice.SetAside(_options.DataDirectory),
+            Errors = new HistoryErrors(_options.Commands.SetAside()),
             Seed = NodeIdentity.RandomId(),
         };
     }

@@ -28,6 +28,8 @@ public sealed record RaftOptions
     /// a new cluster. Without effect on a node that is in a cluster.</summary>
     public string? Join { get; init; }
 
+    internal OperatorCommands Commands => new(DataDirectory, LogDirectory);
+
     /// <summary>The node asks these in turn with <see cref="Join"/>. No single address can then refuse it for good, because it may have a stranger by now.</summary>
     public IReadOnlyList<string> FurtherMembers { get; init; } = [];
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvNode.Native;
-using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
 
@@ -32,18 +31,6 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
         Directory.GetDirectories(dataDirectory, DataFiles.AsidePrefix + "*").Max(StringComparer.Ordinal) is { } path
             ? new AsideFolder(dataDirectory, logDirectory, Path.GetFileName(path))
             : null;
-
-    /// <summary>The command that sets a member's state aside, in quotes, for a message.</summary>
-    /// <param name="members">For <c>--join</c>.</param>
-    public static string CommandFor(string dataDirectory, string logDirectory, params string[] members) =>
-        $"'kvnode set-aside {FlagsOf(dataDirectory, logDirectory)}{(members.Length == 0 ? "" : $" --join {string.Join(',', members)}")}'";
-
-    /// <summary>The flags that name a node's directories.</summary>
-    public static string FlagsOf(string dataDirectory, string logDirectory) =>
-        $"--data {WordOf(dataDirectory)}" + (NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? "" : $" --log-dir {WordOf(logDirectory)}");
-
-    /// <summary>A full path as one word of a shell.</summary>
-    public static string WordOf(string path) => Path.GetFullPath(path) is var full && full.Contains(' ', StringComparison.Ordinal) ? $"\"{full}\"" : full;
 
     /// <summary>Makes the folder for single files of the log, durably and on their own file system.</summary>
     public string MakePlaceForLog()

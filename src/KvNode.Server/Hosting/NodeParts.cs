@@ -9,6 +9,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
@@ -201,7 +202,7 @@ internal sealed class NodeParts
     {
         Features.Configure(Options, Store, Logger);
         var isMember = File.Exists(Path.Combine(Options.DataDirectory, DataFiles.Position));
-        var omissions = new OmissionFile(Options.DataDirectory, isMember ? AsideFolder.CommandFor(Options.DataDirectory, Options.LogDirectory) : null);
+        var omissions = new OmissionFile(Options.DataDirectory, isMember ? new OperatorCommands(Options.DataDirectory, Options.LogDirectory).SetAside() : null);
         var onlyMember = new OnlyMember(() => HasOthers) { FallbackIndex = Repair.Fallback.Index };
         var machine = new KvStateMachine(Store, Executor) { SkippedEntry = Options.SkippedEntry, OnlyMember = onlyMember, Omissions = omissions };
         var refused = new RefusedWrites(omissions, machine, () => Control is null ? null : Engine.OpenLog().BeforeFirst.Index, Logger);

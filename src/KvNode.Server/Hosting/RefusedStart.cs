@@ -114,5 +114,5 @@ internal sealed class RefusedStart(NodeOptions options, bool isRepairing, ILogge
     private string SetAsideAdvice(KnownMembers known) =>
         $"This member cannot go on with its files. Run {_node.SetAsideCommand(known, options)}, which keeps them, and the node joins its cluster as a new member";
 
-    private string RecoverCommand() => $"'kvnode recover --force-new-cluster {AsideFolder.FlagsOf(_data, _log)} --advertise {options.Advertise}'";
+    private string RecoverCommand() => new OperatorCommands(_data, _log).Recover(options.Advertise);
 }

@@ -20,7 +20,7 @@ internal sealed class StoppedNode(string dataDirectory, string logDirectory)
 
     /// <summary>The command for a message. If the files name no member, it hands on the <c>--join</c> of this start.</summary>
     public string SetAsideCommand(KnownMembers known, NodeOptions options) =>
-        AsideFolder.CommandFor(dataDirectory, logDirectory, known.Others.Length > 0 ? [] : Rejoin.OthersOfFlags(options));
+        new OperatorCommands(dataDirectory, logDirectory).SetAside(known.Others.Length > 0 ? [] : Rejoin.OthersOfFlags(options));
 
     public KnownMembers FindMembers() => KnownMembers.Find(dataDirectory, logDirectory, ReadPosition() ?? ReadStore() ?? default);
 

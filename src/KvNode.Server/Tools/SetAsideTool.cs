@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Native;
+using KvNode.Raft;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
 using KvNode.Storage;
@@ -82,10 +83,10 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
     private void Describe(AsideFolder folder)
     {
         var hasOwnLog = folder.Log != folder.Data && Directory.Exists(folder.Log);
-        var logFlag = hasOwnLog ? $" --log-dir {AsideFolder.WordOf(folder.Log)}" : "";
+        var logFlag = hasOwnLog ? $" --log-dir {OperatorCommands.WordOf(folder.Log)}" : "";
         output.WriteLine($"the member's files are in '{folder.Data}'{(hasOwnLog ? $", and its log is in '{folder.Log}'" : "")}");
         output.WriteLine("they may have writes that the cluster lacks, and they stay until you delete them. To read their keys, start a node on NEW after:");
-        output.WriteLine($"  kvnode salvage {AsideFolder.WordOf(folder.Data)} BACKUP{logFlag}");
+        output.WriteLine($"  kvnode salvage {OperatorCommands.WordOf(folder.Data)} BACKUP{logFlag}");
         output.WriteLine("  kvnode restore BACKUP --data NEW");
     }
 }

@@ -40,7 +40,8 @@ internal sealed class RollbackWorld
         _writeRate = _dice.Pick([0.03, 0.5]);
         _stormEnd = _dice.Between(200, 600);
         _restoreAt = _dice.Chance(0.4) ? _dice.Between(50, _stormEnd - 50) : 0;
-        NodeChange[] voters = [.. Enumerable.Range(1, _dice.Pick([3, 3, 5])).Select(static id => new NodeChange(MembershipChangeKind.AddVoter, (ulong)id, $"kv{id}", TermName.FirstLevel))];
+        var size = _dice.Pick([3, 3, 5]);
+        NodeChange[] voters = [.. Enumerable.Range(1, size).Select(static id => new NodeChange(MembershipChangeKind.AddVoter, (ulong)id, $"kv{id}", TermName.FirstLevel))];
         var founders = Membership.Empty.TryApply(new ConfigurationChange(ChangeTransition.Auto, voters), out _)!;
         foreach (var voter in voters)
         {
@@ -80,7 +81,7 @@ internal sealed class RollbackWorld
             Expect.That(world._network.Now < world._stormEnd + CalmTicksMax, "stuck", $"{world.Describe()}");
             if (world._network.Now == world._stormEnd + (CalmTicksMax / 2))
             {
-                world.ClaimLateFifth();
+                world.AdviseLateFifth();
             }
 
             world.Tick();
@@ -205,15 +206,17 @@ internal sealed class RollbackWorld
         _history.Clear();
     }
 
-    /// <summary>Four of five members under new names may go on without the fifth. That one then looks like an old copy, and its log names <c>kvnode claim</c>.</summary>
-    private void ClaimLateFifth()
+    /// <summary>Four of five members under new names may go on without the fifth. That one then looks like an old copy, or has another history. Its operator follows its advice.</summary>
+    private void AdviseLateFifth()
     {
-        if (_nodes.Count == 5 && _nodes.FindAll(static node => !node.IsSeated) is [{ Seats.Own.Epoch: 0 } late] && late.Address != late.Seats.Own.Address
-            && late.Obstacle?.Contains("'kvnode claim", StringComparison.Ordinal) == true)
+        if (_nodes.Count != 5 || _nodes.FindAll(static node => !node.IsSeated) is not [{ Obstacle: { } advice } late] || late.Address == late.Seats.Own.Address)
         {
-            late.Stop();
-            late.Replace(late.Files with { Seats = late.Seats with { IsVouchedFor = true } });
+            return;
         }
+
+        late.Stop();
+        late.IsRefused = advice.Contains("'kvnode set-aside", StringComparison.Ordinal);
+        late.Replace(late.Files with { Seats = late.Seats with { IsVouchedFor = advice.Contains("'kvnode claim", StringComparison.Ordinal) } });
     }
 
     private void Tick()
@@ -277,6 +280,6 @@ internal sealed class RollbackWorld
     }
 
     /// <summary>Each member that has not ended follows a leader, and has committed the whole history and nothing else.</summary>
-    private bool IsWhole() => _nodes.TrueForAll(node =>
-        node.IsRefused || (node is { IsSeated: true, Core.Leader: not 0 } && node.Core.Commit == (ulong)_history.Count + 1 && _checked.GetValueOrDefault(node.Process) == _history.Count));
+    private bool IsWhole() => _nodes.Where(static node => !node.IsRefused).All(node =>
+        node is { IsSeated: true, Core.Leader: not 0 } && node.Core.Commit == (ulong)_history.Count + 1 && _checked.GetValueOrDefault(node.Process) == _history.Count);
 }

@@ -27,8 +27,7 @@ internal sealed record Claimant
 
     public LogHistory History { get; init; } = LogHistory.Empty;
 
-    /// <summary>The path of the data directory, for advice.</summary>
-    public string Location { get; init; } = "DIR";
+    public OperatorCommands Commands { get; init; } = new("data", "data");
 
     /// <summary>The durability is below high, so a power cut may take acknowledged entries from the original.</summary>
     public bool MayLoseTail { get; init; }

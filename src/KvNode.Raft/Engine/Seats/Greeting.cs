@@ -2,7 +2,7 @@ using KvNode.Raft.Core;
 
 namespace KvNode.Raft.Engine;
 
-/// <summary>What a member tells another one before its Raft messages count there: see <see cref="HistoryCheck"/>.</summary>
+/// <summary>A member sends this to another one ahead of its Raft messages: see <see cref="HistoryCheck"/>.</summary>
 /// <remarks>ON THE WIRE as a note: u64 <paramref name="Held"/>, 9 bytes of zero, and the history. Release 1.4.0 gives the note to its host, which drops it
 /// because its 17th byte is not 1.</remarks>
 /// <param name="Held">The receiver's member has had the committed entries up to this index.</param>

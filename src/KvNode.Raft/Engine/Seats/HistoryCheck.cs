@@ -77,7 +77,7 @@ internal sealed class HistoryCheck(RaftCore core, HeldEntries held, HistoryHost 
     private Mismatch? Compare(LogHistory theirs)
     {
         var own = LogHistory.Of(core, host.AppliedNames());
-        if (core.MayLoseTail)
+        if (host.MayLoseTail)
         {
             // A power cut can take committed entries from a majority here. The core deals with that, and no term is used twice for it.
             return own.NamesDifferFrom(theirs) ? Mismatch.Fork : null;
@@ -112,7 +112,7 @@ internal sealed class HistoryCheck(RaftCore core, HeldEntries held, HistoryHost 
             return;
         }
 #endif
-        if (index > core.PromisedIndex && core.IsSeated && !core.MayLoseTail && !core.Membership.IsOnlyVoter(core.NodeId))
+        if (index > core.PromisedIndex && core.IsSeated && !host.MayLoseTail && !core.Membership.IsOnlyVoter(core.NodeId))
         {
             core.LeaveSeat();
             host.RolledBack(peer, index);
@@ -132,7 +132,7 @@ internal sealed class HistoryCheck(RaftCore core, HeldEntries held, HistoryHost 
         _otherLeader = (message.From, goesOn ? _otherLeader.First : now, now);
         if (now - _otherLeader.First >= host.Patience)
         {
-            throw core.ForkedLog($"the leader {message.From:x16} has other entries than this node, whose log ends at entry {core.Log.Last.Index}");
+            throw host.Errors.Forked($"the leader {message.From:x16} has other entries than this node, whose log ends at entry {core.Log.Last.Index}");
         }
     }
 }
@@ -141,6 +141,11 @@ internal sealed class HistoryCheck(RaftCore core, HeldEntries held, HistoryHost 
 internal sealed record HistoryHost
 {
     public Func<IReadOnlyList<TermName>> AppliedNames { get; init; } = static () => [];
+
+    /// <inheritdoc cref="CoreOptions.MayLoseTail"/>
+    public bool MayLoseTail { get; init; }
+
+    public HistoryErrors Errors { get; init; } = new();
 
     /// <summary>Several election timeouts.</summary>
     public required long Patience { get; init; }

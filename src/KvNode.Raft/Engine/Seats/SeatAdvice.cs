@@ -8,10 +8,6 @@ namespace KvNode.Raft.Engine;
 /// </summary>
 internal static class SeatAdvice
 {
-    public static string SetAside(string directory) => $"'kvnode set-aside --data {directory}'";
-
-    public static string Claim(string directory) => $"'kvnode claim --data {directory}'";
-
     /// <param name="witnesses">One report for each other member that answers.</param>
     /// <param name="condition">When the operator may run the command, as the beginning of a sentence.</param>
     public static string LastResort(Claimant me, Membership members, IReadOnlyList<SeatReport> witnesses, string condition)
@@ -19,23 +15,22 @@ internal static class SeatAdvice
         if (witnesses.FirstOrDefault(witness => me.IsForkOf(witness) && witness.Has(WitnessFlags.HasLeader)) is { } led)
         {
             return $"The member at {led.Address} has a leader of another history. To keep this node's files and join that cluster, stop this node and run "
-                + $"{SetAside(me.Location, led.Address)}. See docs/recovery.md";
+                + $"{me.Commands.SetAside(led.Address)}. See docs/recovery.md";
         }
 
         if (HasQuorum(me, members, [.. witnesses.Where(witness => !me.IsForkOf(witness))]))
         {
-            return $"{condition}, stop this node and run {Claim(me.Location)}. That can lose acknowledged writes. See docs/recovery.md";
+            return $"{condition}, stop this node and run {me.Commands.Claim}. That can lose acknowledged writes. See docs/recovery.md";
         }
 
         var survivor = Present(me, witnesses).Where(node => node.Id == me.Node || members.Contains(node.Id)).MaxBy(static node => (node.Last.Term, node.Last.Index, node.Id))!;
         if (survivor.Id != me.Node)
         {
             return $"{condition}, first follow the advice in the log of {survivor.Address}, which has the newest entries. Then stop this node and run "
-                + $"{SetAside(me.Location, survivor.Address)}. See docs/recovery.md";
+                + $"{me.Commands.SetAside(survivor.Address)}. See docs/recovery.md";
         }
 
-        return $"{condition}, stop this node and run 'kvnode recover --force-new-cluster --data {me.Location} --advertise {me.Address}', at this node only. "
-            + "That can lose acknowledged writes. See docs/recovery.md";
+        return $"{condition}, stop this node and run {me.Commands.Recover(me.Address)}, at this node only. That can lose acknowledged writes. See docs/recovery.md";
     }
 
     /// <summary>This node and the witnesses could elect one of them, if each had its seat.</summary>
@@ -53,8 +48,6 @@ internal static class SeatAdvice
         var missing = members.Addresses.Keys.Where(member => member != me.Node && members.IsVoter(member) && !witnesses.Any(witness => witness.Node == member));
         return string.Join(", ", missing.Select(member => members.Addresses[member]).Order(StringComparer.Ordinal));
     }
-
-    private static string SetAside(string directory, string member) => $"'kvnode set-aside --data {directory} --join {member}'";
 
     private static List<PresentNode> Present(Claimant me, IReadOnlyList<SeatReport> witnesses) =>
     [

@@ -292,7 +292,7 @@ internal static class SeatRules
 
         if (!members.Contains(me.Node))
         {
-            return $"it has lost entries, and does not know its members. Give one of them as --join, or run {SeatAdvice.SetAside(me.Location)}";
+            return $"it has lost entries, and does not know its members. Give one of them as --join, or run {me.Commands.SetAside()}";
         }
 
         if (!me.IsAtHome && witnesses.Find(witness => witness.Has(WitnessFlags.AtHome) && me.IsForkOf(witness)) is { } forked)

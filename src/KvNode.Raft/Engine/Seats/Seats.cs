@@ -23,12 +23,12 @@ internal sealed class Seats
             State = files.ReadSeats(),
             Members = core.Membership,
             MayLoseTail = options.Durability != Durability.High,
-            Location = options.DataDirectory,
+            Commands = options.Commands,
         };
         if (start.State is { Loss: not Loss.None, IsVouchedFor: false } && core.Membership.IsOnlyVoter(core.NodeId))
         {
             throw new InvalidDataException($"{Path.Combine(files.Location, DataFiles.Seats)} is damaged, or notes a loss of entries, and no other voter can make up for that. "
-                + $"To start on the files that are there, run {SeatAdvice.Claim(options.DataDirectory)}");
+                + $"To start on the files that are there, run {options.Commands.Claim}");
         }
 
         Book = new SeatBook(start, files.WriteSeats, appliedNames);
@@ -37,6 +37,8 @@ internal sealed class Seats
         History = new HistoryCheck(core, host.Held, new HistoryHost
         {
             AppliedNames = appliedNames,
+            MayLoseTail = start.MayLoseTail,
+            Errors = new HistoryErrors(options.Commands.SetAside()),
             Patience = ForkTimeouts * (long)options.ElectionTimeout.TotalNanoseconds,
             RolledBack = Keeper.OnRolledBack,
             Forked = peer => host.Note(true, $"node {peer:x16} at {Book.AddressOf(peer, host.Members()) ?? "an unknown address"} has another history than this node, "
