@@ -53,10 +53,22 @@ internal sealed class ControlPlane : IDisposable
     public void Delete(string path) => _ = Require(HttpMethod.Delete, path);
 
     /// <summary>Each zone has two numbers.</summary>
-    public void AddMachine(int number) => Create("/api/v1/nodes", $$"""
+    public void AddMachine(int number, bool isCordoned = false) => Create("/api/v1/nodes", $$"""
+        spec: { unschedulable: {{(isCordoned ? "true" : "false")}} }
         metadata: { name: machine-{{number}}, labels: { kubernetes.io/hostname: machine-{{number}}, topology.kubernetes.io/zone: zone-{{number / 2}} } }
         status: { capacity: { cpu: "64", memory: 256Gi, pods: "100" }, conditions: [{ type: Ready, status: "True" }] }
         """);
+
+    /// <summary>The API server takes a pod's zone from its cache of the machines, and gives none if that lacks the machine. A real machine is ready only
+    /// seconds after it has registered. So this one takes no pod before a dry run shows that the cache has it.</summary>
+    /// <param name="pods">The path of a namespace's pods.</param>
+    public void AddMachineForWaitingPod(int number, string pods)
+    {
+        AddMachine(number, isCordoned: true);
+        var probe = $$"""{ metadata: { name: probe }, spec: { nodeName: machine-{{number}}, containers: [{ name: probe, image: probe }] } }""";
+        Patience.Until("the API server knows the machine's zone", () => Require(HttpMethod.Post, $"{pods}?dryRun=All", $"---\n{probe}")["metadata"]!["labels"] is not null);
+        _ = Require(HttpMethod.Patch, $"/api/v1/nodes/machine-{number}", """{"spec":{"unschedulable":false}}""");
+    }
 
     public (HttpStatusCode Status, string Text) Send(HttpMethod method, string path, string? body = null)
     {

@@ -24,7 +24,7 @@ public sealed class RenderedChartTests
         release.Until("the third pod waits for a third zone", () => release.Api.List($"{release.Kubelet.Core}/pods")
             .SelectMany(static pod => pod.List("status.conditions")).Any(static condition => condition.Text("message").Contains("topology spread", StringComparison.Ordinal)));
 
-        release.Api.AddMachine(4);
+        release.Api.AddMachineForWaitingPod(4, $"{release.Kubelet.Core}/pods");
         _ = release.ExpectVoters(3);
         RunHook(release, manifests, "kvnode-members-after");
         var places = Enumerable.Range(0, 3).Select(pod => $"{Setting(pod, "availability-zone")} {Setting(pod, "replica-priority")}");
