@@ -210,11 +210,7 @@ internal sealed class RaftDriver
             // Before anything leaves: a peer that learns of a commit or may take over must not be ahead of this node's own reads,
             // and what is sent may leave at once.
             PublishView();
-            if (ready.SoftStateChanged && _core.IsLeader)
-            {
-                _greeter.GreetAll();
-            }
-
+            GreetIfElected(ready);
             foreach (ref readonly var message in CollectionsMarshal.AsSpan(ready.Messages))
             {
                 Send(message);
@@ -268,6 +264,15 @@ internal sealed class RaftDriver
             {
                 OnApplied(_applier.AppliedIndex);
             }
+        }
+    }
+
+    /// <summary>The peers must know the name of the new term before its first entry.</summary>
+    private void GreetIfElected(Ready ready)
+    {
+        if (ready.SoftStateChanged && _core.IsLeader)
+        {
+            _greeter.GreetAll();
         }
     }
 

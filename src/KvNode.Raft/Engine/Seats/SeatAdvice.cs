@@ -12,10 +12,12 @@ internal static class SeatAdvice
     /// <param name="condition">When the operator may run the command, as the beginning of a sentence.</param>
     public static string LastResort(Claimant me, Membership members, IReadOnlyList<SeatReport> witnesses, string condition)
     {
-        if (witnesses.FirstOrDefault(witness => me.IsForkOf(witness) && witness.Has(WitnessFlags.HasLeader)) is { } led)
+        if (witnesses.Where(witness => me.IsForkOf(witness) && witness.Has(WitnessFlags.HasLeader)).MinBy(static witness => witness.Node) is { } led)
         {
+            // A new node replaces a member only at that member's address.
+            var removal = led.Seat.Address == me.Address ? "" : $" When it has joined, send RAFT SERVER REMOVE {me.Node:x16}.";
             return $"The member at {led.Address} has a leader of another history. To keep this node's files and join that cluster, stop this node and run "
-                + $"{me.Commands.SetAside(led.Address)}. See docs/recovery.md";
+                + $"{me.Commands.SetAside(led.Address)}.{removal} See docs/recovery.md";
         }
 
         if (HasQuorum(me, members, [.. witnesses.Where(witness => !me.IsForkOf(witness))]))

@@ -295,7 +295,7 @@ internal static class SeatRules
             return $"it has lost entries, and does not know its members. Give one of them as --join, or run {me.Commands.SetAside()}";
         }
 
-        if (!me.IsAtHome && witnesses.Find(witness => witness.Has(WitnessFlags.AtHome) && me.IsForkOf(witness)) is { } forked)
+        if (!me.IsAtHome && witnesses.Where(witness => witness.Has(WitnessFlags.AtHome) && me.IsForkOf(witness)).MinBy(static witness => witness.Node) is { } forked)
         {
             return $"this directory and the member at {forked.Address} have committed different entries, so one of them is of a copied or restored cluster. "
                 + SeatAdvice.LastResort(me, members, witnesses, "Only if the other members of its own cluster are gone for good");
