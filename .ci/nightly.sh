@@ -6,6 +6,7 @@
 #   .ci/nightly.sh soaks        five minutes of each open-ended test
 #   .ci/nightly.sh upgrades     rolling upgrades from the programs of earlier releases
 #   .ci/nightly.sh trial        an hour of upgrades and faults on three distant nodes with all features on
+#   .ci/nightly.sh days         400 new seeds of an operator's day: restored, lost and damaged volumes
 #   .ci/nightly.sh portable     the stage portable with its longer list of tests
 #   .ci/nightly.sh vm           the packages in a guest with systemd and Docker, and power cuts
 set -euo pipefail
@@ -21,9 +22,10 @@ case "$*" in
     soaks) command=(tests/soak.sh 5 Soaks) ;;
     upgrades) command=(tests/soak.sh 1 Upgrades) ;;
     trial) command=(KVNODE_SEED="$seed" tests/soak.sh 60 LongTrialTests) ;;
+    days) command=(KVNODE_SEED="$seed" KVNODE_DAYS=400 tests/soak.sh 1 OperatorDay.OperatorDayTests) ;;
     portable) command=(KVNODE_SEED="$seed" KVNODE_PORTABLE_NIGHTLY=1 .ci/run portable) ;;
     vm) command=(KVNODE_SEED="$seed" ./test.sh vm) ;;
-    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|trial|portable|vm" ;;
+    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|trial|days|portable|vm" ;;
 esac
 
 mkdir -p artifacts

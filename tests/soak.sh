@@ -57,6 +57,9 @@
 #                     KVNODE_FAULTS='lose files,step all clocks' draws only these
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   ZoneNemesisTests  three sites at 2 and 50 ms with 1% loss: kills, partitions, new members and certificates; linearizable histories
+#   OperatorDay.OperatorDayTests
+#                     three and five nodes: restored, lost and damaged volumes, and new addresses; the test follows the advice of the logs.
+#                     KVNODE_DAYS=200 runs so many seeds, whatever time they take. Soaks leaves it out
 #   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.4.0, then faults of all kinds; no write is lost,
 #                     and memory, descriptors and files level off. It is meant for 60 minutes, and Soaks leaves it out
 #   EarlierProgramTests
@@ -69,7 +72,7 @@
 #                     each in a process of its own, with its log in artifacts/soak
 #   Upgrades          EarlierProgramTests, SearchModelTests and Containers.KubernetesTests
 #   Soaks             all others
-# All of them without it. Crashes, upgrades, LongLogTests, FailoverTests, ModuleSizeTests and the two of bounds run the program of ./build.sh release,
+# All of them without it. Crashes, upgrades, OperatorDayTests, LongLogTests, FailoverTests, ModuleSizeTests and the two of bounds run the program of ./build.sh release,
 # the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it. The last line names the classes that failed.
 set -euo pipefail
@@ -77,7 +80,7 @@ cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
-trials="LongTrialTests"
+trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
@@ -134,7 +137,7 @@ for class in $classes; do
     case $class in
         Parsers) fuzz_parsers || failed+=("$class"); continue ;;
         SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | *NemesisTests) project=KvNode.Cluster.Tests ;;
-        FailoverTests | CommandBoundsTests | HeavyInputTests) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
+        FailoverTests | CommandBoundsTests | HeavyInputTests | OperatorDay.*) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [seeds, simulation, stalls, soaks, upgrades, trial, portable, vm]
+        job: [seeds, simulation, stalls, soaks, upgrades, trial, days, portable, vm]
     uses: ./.github/workflows/job.yml
     with:
       name: ${{ matrix.job }}
