@@ -4,10 +4,14 @@ namespace KvNode.Cluster.Tests.OperatorDay;
 
 /// <summary>The first command in a line of a node's log.</summary>
 /// <param name="Words">The arguments of <c>kvnode</c>; empty if a path is to be deleted.</param>
-/// <param name="ComesSecond">The line says that another node's advice goes first.</param>
-internal sealed partial record Advice(Machine Machine, string Words, string Path, bool ComesSecond)
+internal sealed partial record Advice(Machine Machine, string Words, string Path, string Line)
 {
     public bool MakesCluster => Words.Contains("--force-new-cluster", StringComparison.Ordinal);
+
+    public bool ComesSecond => Line.Contains("first follow the advice", StringComparison.Ordinal);
+
+    /// <summary>The node's former id, which the operator removes when the node has joined; empty if the line names none.</summary>
+    public string FormerId => Removal().Match(Line).Groups["id"].Value;
 
     /// <summary>Without the arguments, because a node may name another member to join in each round.</summary>
     public string Gist => $"{Machine}: {(Path.Length > 0 ? "delete" : Words.Split(' ')[0])}{(ComesSecond ? ", after another node" : "")}";
@@ -17,7 +21,7 @@ internal sealed partial record Advice(Machine Machine, string Words, string Path
     {
         var line = Array.FindLast(machine.Process!.ErrorText.Split('\n'), line => Command().IsMatch(line) || (!machine.HasExited && EndOfWait().IsMatch(line)));
         return Command().Match(line ?? "") is { Success: true } found
-            ? new Advice(machine, found.Groups["words"].Value, found.Groups["path"].Value, line!.Contains("first follow the advice", StringComparison.Ordinal))
+            ? new Advice(machine, found.Groups["words"].Value, found.Groups["path"].Value, line!)
             : null;
     }
 
@@ -28,4 +32,7 @@ internal sealed partial record Advice(Machine Machine, string Words, string Path
 
     [GeneratedRegex("the other members accept this node|Leader of term [0-9]+: (?!not known)", RegexOptions.ExplicitCapture)]
     private static partial Regex EndOfWait();
+
+    [GeneratedRegex("RAFT SERVER REMOVE (?<id>[0-9a-f]{16})", RegexOptions.ExplicitCapture)]
+    private static partial Regex Removal();
 }
