@@ -5,7 +5,6 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
-using KvNode.Server.Hosting;
 using KvNode.Server.Tools;
 using KvNode.Testing;
 using Xunit;

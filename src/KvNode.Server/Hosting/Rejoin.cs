@@ -67,7 +67,9 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
     /// must not join the original then.</summary>
     /// <param name="given">The addresses of <c>--join</c>, without the node's own.</param>
     public static string[] Combine(string[] given, string[] known) =>
-        given.Length > 1 && !given.Intersect(known).Any() ? given : [.. given.Except([RaftOptions.WaitToBeAdded]).Union(known)];
+        given.Length > 1 && !given.Intersect(known, StringComparer.Ordinal).Any()
+            ? given
+            : [.. given.Where(static one => one != RaftOptions.WaitToBeAdded).Union(known, StringComparer.Ordinal)];
 
     /// <summary>The addresses of <c>--join</c>, without the node's own.</summary>
     public static string[] OthersOfFlags(NodeOptions options) =>

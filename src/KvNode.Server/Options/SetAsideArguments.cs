@@ -10,6 +10,6 @@ internal static class SetAsideArguments
         Inherited = [flags.Config, flags.Data, flags.LogDirectory],
         Details = "It deletes nothing, and says how to get the data out of that folder. It needs `--join` only if no file names the other members any more.",
         Examples = ["set-aside --data /var/lib/kvnode", "set-aside --data /var/lib/kvnode --join 10.0.0.2:4920,10.0.0.3:4920"],
-        Read = (result, node) => new Invocation.SetAside(node.DataDirectory, node.LogDirectory, [.. (flags.Join.ValueIn(result) ?? []).Except([node.Advertise])]),
+        Read = (result, node) => new Invocation.SetAside(node.DataDirectory, node.LogDirectory, [.. (flags.Join.ValueIn(result) ?? []).Where(one => one != node.Advertise)]),
     };
 }

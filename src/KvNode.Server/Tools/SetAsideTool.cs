@@ -59,7 +59,7 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
                 + "If it does not start, its message names the remedy; kvnode salvage saves its sound keys");
         }
 
-        string[] members = [.. known.Others.Union(Rejoin.MembersOfNewNode(_data))];
+        string[] members = [.. known.Others.Union(Rejoin.MembersOfNewNode(_data), StringComparer.Ordinal)];
         if (members.Length == 0 && earlier is not null)
         {
             members = new StoppedNode(earlier.Data, earlier.Log).FindMembers().Others;

@@ -13,7 +13,8 @@ public sealed class TermNameTests
     public void ALeaderOfOthersNamesItsTermFromLevel6On(int level, int members, bool isNamed)
     {
         NodeChange[] changes = [new(MembershipChangeKind.AddVoter, 1, "a", level), new(MembershipChangeKind.AddLearner, 2, "b", level)];
-        var membership = changes.Take(members).Aggregate(Membership.Empty, static (before, change) => before.TryApply(new ConfigurationChange(ChangeTransition.Auto, [change]), out _)!);
+        var membership = changes.Take(members)
+            .Aggregate(Membership.Empty, static (before, change) => before.TryApply(new ConfigurationChange(ChangeTransition.Auto, [change]), out _)!);
         var last = new EntryId(3, 9);
         var core = new RaftCore(
             new CoreOptions { NodeId = 1, Seed = 77 },

@@ -206,7 +206,7 @@ internal sealed class RollbackWorld
         _history.Clear();
     }
 
-    /// <summary>Four of five members under new names may go on without the fifth. That one then looks like an old copy, or has another history. Its operator follows its advice.</summary>
+    /// <summary>Four of five members under new names may go on without the fifth. That one then looks like an old copy, or has another history.</summary>
     private void AdviseLateFifth()
     {
         if (_nodes.Count != 5 || _nodes.FindAll(static node => !node.IsSeated) is not [{ Obstacle: { } advice } late] || late.Address == late.Seats.Own.Address)
