@@ -110,6 +110,7 @@ public sealed class RestoredVolumeTests : IDisposable
         Assert.All([B, C], static node => Assert.DoesNotContain("has gone back in time:", node.Process.ErrorText, StringComparison.Ordinal));
 
         Follow(A, "set-aside");
+        A.Arguments = A.Arguments[..^1];
         A.Start();
         RequireKeys("common", "new");
         Assert.Equal(":0", Ask(A, "EXISTS", "lost"));
