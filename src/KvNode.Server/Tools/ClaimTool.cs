@@ -27,6 +27,7 @@ internal static class ClaimTool
         }
 
         output.WriteLine($"at its next start it claims the seat of node {claim.NodeId:x16} in cluster {claim.ClusterId:x16}, even if it lacks entries or a member is down");
+        output.WriteLine("acknowledged writes are lost if only members that stay down have them: start all that still exist before this node");
         output.WriteLine("it is refused again if it reaches members at which another process serves as that node");
         output.WriteLine("once all its members are claimed, a copied cluster takes over the archive, shards and mirrors that its original no longer uses");
         return ExitCodes.Ok;

@@ -200,7 +200,7 @@ internal sealed class Joiner(
         }
         else if (isMember && options.Join is not null)
         {
-            host.Note(false, $"node {identity.NodeId:x16} is a member of cluster {identity.ClusterId:x16}: --join has no effect");
+            host.Note(false, $"node {identity.NodeId:x16} is a member of cluster {identity.ClusterId:x16}: --join only helps it find members that have moved");
         }
         else if (isMember)
         {

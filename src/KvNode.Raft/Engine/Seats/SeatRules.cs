@@ -349,8 +349,8 @@ internal static class SeatRules
         {
             var need = HasLost(me) ? "it has lost entries or votes, so it needs the word of more members that have lost none" : "it needs the word of more members";
             var condition = me.IsAtHome
-                ? "Start those that are down. Only if they are gone for good, or wait too"
-                : "If they have moved too, give the new address of one as --join. Only if they and the original are gone for good";
+                ? "Start those that are down. Only if they are gone for good, or all of them run and this wait lasts"
+                : "If they have moved too, start them with this node's address as --join. Only if they and the original are gone for good";
             return new SeatVerdict.Wait($"{need}, and has none from {SeatAdvice.Missing(me, members, counted)}. {SeatAdvice.LastResort(me, members, witnesses, condition)}");
         }
 

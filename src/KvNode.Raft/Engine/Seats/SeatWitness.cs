@@ -243,7 +243,7 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
         if (_copies.TryAdd(process, true))
         {
             _ = Interlocked.Increment(ref _copiesSeen);
-            var reason = holder == SeatHolder.Serving ? "serves" : "had more entries";
+            var reason = holder == SeatHolder.Serving ? "serves" : "had more entries. If all members were restored, it gets its part when they have met";
             host.Note(true, $"a copy of node {member:x16} has started at {address}, and gets no part in this cluster: the member at {seat.Address} {reason}");
         }
     }

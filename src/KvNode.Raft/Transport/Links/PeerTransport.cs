@@ -137,7 +137,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     {
         foreach (var link in Volatile.Read(ref _all))
         {
-            link.Disconnect("this node has lost its seat");
+            link.Disconnect("this node must first ask the members whether it may take part");
         }
     }
 
