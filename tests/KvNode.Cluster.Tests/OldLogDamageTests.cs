@@ -77,7 +77,10 @@ public sealed class OldLogDamageTests
         var leader = cluster.WaitForLeader();
         var node = cluster.SomeFollower(leader);
         Write(leader, laterMebibytes: 2);
-        var digest = DigestOf(node);
+
+        // A digest is a local read, and a follower applies a write after its acknowledgment.
+        var digest = DigestOf(leader);
+        _ = cluster.WaitUntilLevel();
         Assert.Equal(ExitCodes.Success, node.Terminate());
         Flip(Segments(node)[0], offset);
         Assert.Contains("the node drops them", Tool.Run(Repository.NodeBinary, ["check", node.Data]).Text, StringComparison.Ordinal);
