@@ -65,8 +65,14 @@ internal sealed class ControlPlane : IDisposable
     public void AddMachineForWaitingPod(int number, string pods)
     {
         AddMachine(number, isCordoned: true);
-        var probe = $$"""{ metadata: { name: probe }, spec: { nodeName: machine-{{number}}, containers: [{ name: probe, image: probe }] } }""";
-        Patience.Until("the API server knows the machine's zone", () => Require(HttpMethod.Post, $"{pods}?dryRun=All", $"---\n{probe}")["metadata"]!["labels"] is not null);
+        var probe = $$"""
+            metadata: { name: probe }
+            spec:
+              nodeName: machine-{{number}}
+              securityContext: { runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
+              containers: [{ name: probe, image: probe, securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } } }]
+            """;
+        Patience.Until("the API server knows the machine's zone", () => Require(HttpMethod.Post, $"{pods}?dryRun=All", probe)["metadata"]!["labels"] is not null);
         _ = Require(HttpMethod.Patch, $"/api/v1/nodes/machine-{number}", """{"spec":{"unschedulable":false}}""");
     }
 
