@@ -35,9 +35,13 @@ internal sealed class QuorumWatch(SeatBook book, SeatHost host)
     private async Task AdviseAsync()
     {
         var me = await host.AskCoreAsync(book.Describe);
-        var answers = await Task.WhenAll(me.Members.Addresses.Keys.Where(member => member != me.Node).Select(member =>
-            host.AskAsync(me.State.SeatOf(member, me.Members)!.Value.Address, member, SeatClaim.Identify(book), AskTimeout)));
-        List<SeatReport> witnesses = [.. answers.Select(static answer => answer.Report).OfType<SeatReport>()];
+        var others = me.Members.Addresses.Keys.Where(member => member != me.Node).ToHashSet();
+
+        // A member that was restored under a new name has called from there. Its own log names the command, and this node must not advise a new cluster beside it.
+        var addresses = others.Select(member => me.State.SeatOf(member, me.Members)!.Value.Address).Union(book.Callers, StringComparer.Ordinal);
+        var answers = await Task.WhenAll(addresses.Select(address => host.AskAsync(address, expected: 0, SeatClaim.Identify(book), AskTimeout)));
+        var reports = answers.Select(static answer => answer.Report).OfType<SeatReport>();
+        List<SeatReport> witnesses = [.. reports.Where(report => others.Contains(report.Node)).DistinctBy(static report => report.Node)];
         if (host.LacksLeader() && !SeatAdvice.HasQuorum(me, me.Members, witnesses) && !witnesses.Exists(static witness => witness.Has(WitnessFlags.HasLeader)))
         {
             var missing = SeatAdvice.Missing(me, me.Members, witnesses.Where(witness => !me.IsForkOf(witness)));
