@@ -20,9 +20,14 @@ internal static class SeatAdvice
                 + $"{me.Commands.SetAside(led.Address)}.{removal} See docs/recovery.md";
         }
 
-        if (HasQuorum(me, members, [.. witnesses.Where(witness => !me.IsForkOf(witness))]))
+        List<SeatReport> ofOwnHistory = [.. witnesses.Where(witness => !me.IsForkOf(witness))];
+        if (HasQuorum(me, members, ofOwnHistory))
         {
-            return $"{condition}, stop this node and run {me.Commands.Claim}. That can lose acknowledged writes. See docs/recovery.md";
+            // The floor of a claim may leave out a member that waits too. If that one has newer entries, the others could elect a leader without them.
+            var waiting = ofOwnHistory.Where(witness => !witness.Has(WitnessFlags.Seated) && !VoteFloor.IsAtLeast(me.Last, witness.Last));
+            var newer = waiting.MaxBy(static witness => (witness.Last.Term, witness.Last.Index, witness.Node));
+            var first = newer is null ? "" : $"first follow the advice in the log of {newer.Address}, which has newer entries. If this node still waits then, ";
+            return $"{condition}, {first}stop this node and run {me.Commands.Claim}. That can lose acknowledged writes. See docs/recovery.md";
         }
 
         var survivor = Present(me, witnesses).Where(node => node.Id == me.Node || members.Contains(node.Id)).MaxBy(static node => (node.Last.Term, node.Last.Index, node.Id))!;
