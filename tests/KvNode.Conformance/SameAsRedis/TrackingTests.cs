@@ -22,7 +22,7 @@ public sealed class TrackingTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         "1> CLIENT TRACKING ON BCAST PREFIX user: PREFIX x; 2> SET user:1 a; 1<; 2> SET other 1; 2> MSET user:2 a user:1 b user:2 c; 1<; 2> SET xy 1; 1<; 1> SET user:3 x; 1<; 2> DEL user:1 xy nothing; 1<; 1<",
         "1> CLIENT TRACKING ON BCAST NOLOOP; 1> SET a 1; 2> SET a 2; 1<; 1> MSET a 1 b 2; 2> RENAME a c; 1<; 1> CLIENT TRACKING OFF; 2> SET a 3; 1> CLIENT TRACKINGINFO",
         "1> CLIENT TRACKING ON; 1> GET a; 1> HGETALL h; 2> FLUSHALL; 1<; 2> SET a 1; 1> GET a; 2> FLUSHDB; 1<; 1> GET a; 1> FLUSHALL; 1<; 3> CLIENT TRACKING ON BCAST; 2> FLUSHALL; 3<; 1<",
-        "1> CLIENT TRACKING ON; 2> HSET h f 1; 1> HGET h f; 2> HSET h f 2; 1<; 1> HLEN h; 2> EXPIRE h 100; 1<; 1> TTL h; 2> PERSIST h; 1<; 2> LPUSH l a; 1> LRANGE l 0 -1; 2> LPOP l; 1<; 1> EXISTS l; 2> RPUSH l b; 1<",
+        "1> CLIENT TRACKING ON; 2> HSET h f 1; 1> HGET h f; 2> HSET h f 2; 1<; 1> HLEN h; 2> EXPIREAT h 4000000000; 1<; 1> EXPIRETIME h; 2> PERSIST h; 1<; 2> LPUSH l a; 1> LRANGE l 0 -1; 2> LPOP l; 1<; 1> EXISTS l; 2> RPUSH l b; 1<",
         "1> CLIENT TRACKING ON; 1> EVAL return(redis.call('GET',KEYS[2])) 2 a b; 2> SET a 1; 1<; 2> SET b 1; 1<; 1> EVAL_RO return(redis.call('GET','c')) 1 a; 2> SET a 2; 1<; 1> GET a; 2> EVAL redis.call('SET','a',9) 0; 1<",
         "1> CLIENT TRACKING ON; 1> MULTI; 1> SET a 1; 1> GET a; 1> GET b; 1> EXEC; 2> SET b 1; 1<; 2> SET a 2; 1<; 1> SELECT 3; 1> GET a; 2> SET a 3; 1<",
         "5> CLIENT TRACKING ON; 5> GET a; 2> SET a 1; 5> GET a; 5> CLIENT TRACKING OFF; 6> SUBSCRIBE __redis__:invalidate; 5> CLIENT TRACKING ON REDIRECT {6}; 5> GET a; 2> SET a 2; 6<; 5> GET a; 5> SET a 3; 6<; 2> FLUSHALL; 6<; 5> CLIENT GETREDIR; 5> CLIENT TRACKINGINFO",
