@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;
@@ -91,6 +92,45 @@ public sealed class SalvageTests : IDisposable
     }
 
     [Fact]
+    public void TheToolsReadADamagedLogUpToTheDamage()
+    {
+        _data.Fill();
+        WriteAndKill("SET before 1", "SET damaged value-in-the-log", "SET after 1");
+        RotInLog("value-in-the-log");
+        var lines = Salvage(ExitCodes.BadData);
+        Assert.Matches("^lost: all writes after entry [0-9]+: the log is damaged", lines[0]);
+        Assert.StartsWith("saved 14 keys", lines[1], StringComparison.Ordinal);
+        Assert.Contains("before", ListDamagedLog(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void DamageInEntriesThatTheStoreHasLosesNothing()
+    {
+        string[] flags = ["--wal-segment-size", "1mb"];
+        Dictionary<string, byte[]> segments;
+        using (var node = _data.Start(flags))
+        {
+            using var client = node.Connect();
+            Assert.Equal("+OK", client.Ask("SET damaged value-in-the-log"));
+            Assert.All(Enumerable.Range(0, 4), i => Assert.Equal("+OK", client.Ask($"SET filler {new string('x', 600_000)}{i}")));
+            segments = FileLoss.UsedSegments(Path.Combine(_data.Data, "wal")).ToDictionary(static path => path, File.ReadAllBytes, StringComparer.Ordinal);
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+        }
+
+        WriteAndKill("SET after 1");
+
+        // A leader keeps such segments for a member that lags.
+        foreach (var (path, bytes) in segments.Where(static segment => !File.Exists(segment.Key)))
+        {
+            File.WriteAllBytes(path, bytes);
+        }
+
+        RotInLog("value-in-the-log");
+        Assert.Matches("^saved 3 keys .*nothing is lost$", Salvage(ExitCodes.Success)[0]);
+        Assert.Contains("after", ListDamagedLog(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void ARunningNodeAndAUsedTargetAreRefused()
     {
         using (_data.Start())
@@ -108,6 +148,24 @@ public sealed class SalvageTests : IDisposable
         using var client = node.Connect();
         Assert.All(commands, command => Assert.DoesNotMatch("^-", client.Ask(command)));
         node.Kill9();
+    }
+
+    private void RotInLog(string text)
+    {
+        var needle = Encoding.ASCII.GetBytes(text);
+        var segment = FileLoss.UsedSegments(Path.Combine(_data.Data, "wal")).Single(file => File.ReadAllBytes(file).AsSpan().IndexOf(needle) >= 0);
+        var bytes = File.ReadAllBytes(segment);
+        bytes[bytes.AsSpan().IndexOf(needle)] ^= 1;
+        File.WriteAllBytes(segment, bytes);
+    }
+
+    private string ListDamagedLog()
+    {
+        var result = Tool.Run(Repository.NodeBinary, ["log", _data.Data]);
+        Assert.Equal(ExitCodes.BadData, result.ExitCode);
+        Assert.Contains("the list is not whole, because the log is damaged", result.Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("damaged", result.Text, StringComparison.Ordinal);
+        return result.Text;
     }
 
     private string[] Salvage(int exitCode)

@@ -19,13 +19,77 @@ public sealed class LogBrowser
 
     /// <summary>Hands out each entry of a node's log. It takes no lock and changes nothing, so the node may be running.</summary>
     /// <param name="take">The payload is valid during the call. Entries that the node gives up before they are read are left out.</param>
+    /// <param name="damaged">Gets each damage at its place among the entries. The rest of that segment is left out.</param>
     /// <returns>The entries up to this index were committed. Later ones may be.</returns>
-    /// <exception cref="LogCorruptException">The log is damaged.</exception>
-    public static ulong ReadLog(string logDirectory, Action<LoggedEntry> take)
+    /// <exception cref="LogCorruptException">The log cannot be read at all, or the node has given up too much of it meanwhile.</exception>
+    public static ulong ReadLog(string logDirectory, Action<LoggedEntry> take, Action<LogCorruptException> damaged)
     {
         OwnLog.CheckPresent(logDirectory);
         var disk = FileDisk.OpenExisting(WalFormat.Folder(logDirectory));
-        var image = WalRecovery.InspectLive(disk);
+        WalImage image;
+        try
+        {
+            image = WalRecovery.InspectLive(disk);
+        }
+        catch (LogCorruptException e) when (e.Segment != 0)
+        {
+            return ReadAroundDamage(disk, take, damaged);
+        }
+
+        return ReadSound(disk, image, take);
+    }
+
+    /// <summary>The payloads of the proposals in the next entry. A copy of a proposal that an earlier call has returned is left out.</summary>
+    public List<ReadOnlyMemory<byte>> ProposalsOf(LoggedEntry entry)
+    {
+        List<ReadOnlyMemory<byte>> proposals = [];
+        if (entry.Kind != EntryKind.Normal)
+        {
+            return proposals;
+        }
+
+        var payload = entry.Payload;
+        _state.MoveClock(EntryStamp.Read(ref payload));
+        while (EntryPart.TryRead(ref payload, out var part))
+        {
+            if (_state.TryExecute(part, entry.Id.Index) && !part.Payload.IsEmpty)
+            {
+                proposals.Add(part.Payload);
+            }
+        }
+
+        return proposals;
+    }
+
+    private static ulong ReadAroundDamage(IDisk disk, Action<LoggedEntry> take, Action<LogCorruptException> damaged)
+    {
+        var parts = SoundPart.FindAll(disk);
+        var logId = parts.Find(static part => part.Image.Used.Count > 0)?.Image.LogId;
+        var readable = parts.FindAll(part => part.Image.Used.Count > 0 && part.Image.LogId == logId);
+        foreach (var part in parts)
+        {
+            if (readable.IndexOf(part) is >= 0 and var at)
+            {
+                WalReplay.Run(part.Disk, part.Image.LogId, part.Image.Map, 0, part.LastBefore(readable.ElementAtOrDefault(at + 1)), entries =>
+                {
+                    foreach (ref readonly var entry in entries)
+                    {
+                        take(new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+                    }
+                });
+            }
+
+            if (part.Damage is { } damage)
+            {
+                damaged(damage);
+            }
+        }
+
+        return readable.LastOrDefault()?.Image.Commit ?? 0;
+    }
+
+    private static ulong ReadSound(IDisk disk, WalImage image, Action<LoggedEntry> take)
+    {
         var (taken, through) = (0UL, image.Last.Index);
         while (true)
         {
@@ -58,27 +122,5 @@ public sealed class LogBrowser
                 }
             }
         }
-    }
-
-    /// <summary>The payloads of the proposals in the next entry. A copy of a proposal that an earlier call has returned is left out.</summary>
-    public List<ReadOnlyMemory<byte>> ProposalsOf(LoggedEntry entry)
-    {
-        List<ReadOnlyMemory<byte>> proposals = [];
-        if (entry.Kind != EntryKind.Normal)
-        {
-            return proposals;
-        }
-
-        var payload = entry.Payload;
-        _state.MoveClock(EntryStamp.Read(ref payload));
-        while (EntryPart.TryRead(ref payload, out var part))
-        {
-            if (_state.TryExecute(part, entry.Id.Index) && !part.Payload.IsEmpty)
-            {
-                proposals.Add(part.Payload);
-            }
-        }
-
-        return proposals;
     }
 }

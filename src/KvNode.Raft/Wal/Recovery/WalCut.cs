@@ -36,7 +36,7 @@ internal sealed class WalCut
     public static WalCut? Plan(IDisk disk, ulong node, EntryId stored, EntryId installed)
     {
         if (!WalScavenger.ListSegments(disk).TrueForAll(id => MayBeOwn(disk, id, node))
-            || InspectBeginning(disk, new StoredEntries(installed.Index, stored.Index)) is not var (prefix, sound))
+            || WalPrefix.InspectBeginning(disk, new StoredEntries(installed.Index, stored.Index)) is not var (prefix, sound))
         {
             return null;
         }
@@ -106,29 +106,6 @@ internal sealed class WalCut
         }
 
         return SegmentHeader.TryDecode(sector, out var header, out _) && header.LogId == node && !header.IsEarlier;
-    }
-
-    /// <summary>Moves the end back to each place that the inspection refuses, until it accepts the rest.</summary>
-    /// <returns>The disk itself if the whole log is sound. Null: the refusal is not about damage.</returns>
-    private static (IDisk Prefix, WalImage Image)? InspectBeginning(IDisk disk, StoredEntries stored)
-    {
-        var end = new WalPlace(ulong.MaxValue, 0);
-        for (var prefix = disk; ; prefix = new WalPrefix(disk, end))
-        {
-            try
-            {
-                return (prefix, WalRecovery.Inspect(prefix, stored: stored));
-            }
-            catch (LogCorruptException e) when (e.Offset is { } offset)
-            {
-                var sector = new WalPlace(e.Segment, offset & ~(long)(WalFormat.SectorBytes - 1));
-                end = sector.IsBefore(end) ? sector : default;
-            }
-            catch (LogCorruptException)
-            {
-                return null;
-            }
-        }
     }
 
     /// <summary>The end of the last sector that is not zero.</summary>

@@ -21,6 +21,29 @@ internal sealed class WalPrefix(IDisk disk, WalPlace end) : IDisk
         return file.Read(0, sector) == sector.Length && SegmentHeader.TryDecode(sector, out var header, out _) ? Math.Max(file.Length, header.FileBytes) : file.Length;
     }
 
+    /// <summary>Moves the end back to each place that the inspection refuses, until it accepts the rest.</summary>
+    /// <returns>The disk itself if the whole log is sound. Null: the refusal is not about damage.</returns>
+    public static (IDisk Prefix, WalImage Image)? InspectBeginning(IDisk disk, StoredEntries stored)
+    {
+        var end = new WalPlace(ulong.MaxValue, 0);
+        for (var prefix = disk; ; prefix = new WalPrefix(disk, end))
+        {
+            try
+            {
+                return (prefix, WalRecovery.Inspect(prefix, stored: stored));
+            }
+            catch (LogCorruptException e) when (e.Offset is { } offset)
+            {
+                var sector = new WalPlace(e.Segment, offset & ~(long)(WalFormat.SectorBytes - 1));
+                end = sector.IsBefore(end) ? sector : default;
+            }
+            catch (LogCorruptException)
+            {
+                return null;
+            }
+        }
+    }
+
     public string[] List() => [.. WalScavenger.ListSegments(disk).Where(id => new WalPlace(id, 0).IsBefore(end)).Select(WalFormat.SegmentName)];
 
     public IDiskFile Open(string name, bool readOnly = false)

@@ -77,15 +77,22 @@ internal sealed class LogTool : IDisposable
     public void Dispose() => _text.Dispose();
 
     /// <returns>Null, or why the list is not whole.</returns>
+    /// <exception cref="LogCorruptException">The log is damaged. All that can be read is listed.</exception>
     private string? ListLog()
     {
-        var commit = LogBrowser.ReadLog(_query.From, Take);
+        LogCorruptException? damage = null;
+        var commit = LogBrowser.ReadLog(_query.From, Take, found => damage ??= found);
         if (commit < _read.Last)
         {
             Note($"this log does not say whether the entries after {commit} are committed");
         }
 
         NoteCount(before: 0);
+        if (damage is not null)
+        {
+            throw new LogCorruptException($"the list is not whole, because {damage.Message}");
+        }
+
         if (_read.First > 1 && _query.SinceMs != long.MinValue && _query.SinceMs < _firstMs)
         {
             return $"the list is not whole: --since is before the start of this log, which lacks the entries before {_read.First}";

@@ -43,16 +43,13 @@ internal sealed class SalvagedState : IDisposable
         var restore = new ClusterRestore(_machine, ClusterLevel.OfThisProgram, _store.ClockMs);
         var stored = _machine.Durable;
         string? obstacle = null;
+
+        // Since the last entry. Damage loses nothing if the store has all entries up to the next one.
+        string? damage = null;
         try
         {
-            var commit = LogBrowser.ReadLog(logDirectory, entry =>
-            {
-                obstacle ??= ObstacleOf(entry.Id, stored, failure);
-                if (obstacle is null && entry.Id.Index > stored.Index)
-                {
-                    restore.Apply(entry);
-                }
-            });
+            var commit = LogBrowser.ReadLog(logDirectory, Take, found => damage ??= found.Message);
+            obstacle ??= damage;
             obstacle ??= commit > _store.AppliedIndex ? "the log no longer has them" : null;
         }
         catch (Exception e) when (e is LogCorruptException or DirectoryNotFoundException)
@@ -71,6 +68,16 @@ internal sealed class SalvagedState : IDisposable
         }
 
         return null;
+
+        void Take(LoggedEntry entry)
+        {
+            obstacle ??= ObstacleOf(entry.Id, stored, failure, damage);
+            damage = null;
+            if (obstacle is null && entry.Id.Index > stored.Index)
+            {
+                restore.Apply(entry);
+            }
+        }
     }
 
     /// <summary>One line for each.</summary>
@@ -103,7 +110,7 @@ internal sealed class SalvagedState : IDisposable
         return $"{noun}s between {after} and {before}{place}";
     }
 
-    private string? ObstacleOf(EntryId entry, EntryId stored, ReplayFailure? failure)
+    private string? ObstacleOf(EntryId entry, EntryId stored, ReplayFailure? failure, string? damage)
     {
         if (entry.Index == stored.Index && entry.Term != stored.Term)
         {
@@ -112,7 +119,7 @@ internal sealed class SalvagedState : IDisposable
 
         if (entry.Index > _store.AppliedIndex + 1)
         {
-            return $"the log begins with entry {entry.Index}";
+            return damage ?? $"the log begins with entry {entry.Index}";
         }
 
         return entry.Index == failure?.Index ? $"the next entry cannot be applied, because {failure.Reason}" : null;
