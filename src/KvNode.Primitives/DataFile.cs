@@ -35,6 +35,11 @@ public sealed record DataFile(string Name, string Owner, FileEffect Forget, File
 
     private bool IsFolder => Name.EndsWith('/');
 
+    /// <summary>The paths in a folder of the node's state. A folder on a disk of its own may also have that disk's <c>lost+found</c>, and files that were set aside.</summary>
+    public static string[] EntriesOfNode(string folder) => Array.FindAll(
+        Directory.GetFileSystemEntries(folder),
+        static entry => Path.GetFileName(entry) is var name && name != "lost+found" && !name.StartsWith(DataFiles.AsidePrefix, StringComparison.Ordinal));
+
     /// <summary>The paths that exist. A draft comes before its file.</summary>
     public string[] Find(string directory)
     {
@@ -64,7 +69,7 @@ public sealed record DataFile(string Name, string Owner, FileEffect Forget, File
         {
             if (IsFolder)
             {
-                Directory.Delete(path, recursive: true);
+                DeleteFolder(path);
             }
             else
             {
@@ -75,6 +80,41 @@ public sealed record DataFile(string Name, string Owner, FileEffect Forget, File
         if (paths.Length > 0)
         {
             Libc.SyncDirectory(Path.GetDirectoryName(paths[0])!);
+        }
+    }
+
+    /// <summary>The folder itself stays if the operator has put it on a disk of its own, as a link or a mount point.</summary>
+    private static void DeleteFolder(string path)
+    {
+        foreach (var entry in EntriesOfNode(path))
+        {
+            if (Directory.Exists(entry))
+            {
+                Directory.Delete(entry, recursive: true);
+            }
+            else
+            {
+                File.Delete(entry);
+            }
+        }
+
+        if (new DirectoryInfo(path).LinkTarget is not null || Directory.EnumerateFileSystemEntries(path).Any() || !TryRemove(path))
+        {
+            Libc.SyncDirectory(path);
+        }
+    }
+
+    /// <returns>False: the folder is a mount point.</returns>
+    private static bool TryRemove(string emptyFolder)
+    {
+        try
+        {
+            Directory.Delete(emptyFolder);
+            return true;
+        }
+        catch (IOException e) when (SystemError.Of(e) == Linux.EBUSY)
+        {
+            return false;
         }
     }
 }

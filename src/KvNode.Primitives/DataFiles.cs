@@ -1,3 +1,4 @@
+using System.Globalization;
 using static KvNode.FileEffect;
 
 namespace KvNode;
@@ -117,6 +118,9 @@ public static class DataFiles
         new(LoadingPrefix + DataFile.Id, "RedisVolume", Keeps, Refuses, Deletes, Keeps, "marker: a load of Redis's files has not finished"),
         new(RestoringPrefix + DataFile.Id, "RestoreTarget", Keeps, Refuses, Deletes, Keeps, "marker: a restore has not finished"),
     ];
+
+    /// <summary>The time in the name of a folder that is kept for the operator. Such names sort by age.</summary>
+    public static string TimeInName(DateTimeOffset utc) => utc.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
 
     /// <summary>Deletes the files of the chosen rows, durably and in their order.</summary>
     public static void Delete(string dataDirectory, Func<DataFile, bool> isChosen)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using KvNode.Native;
 
 namespace KvNode.Server.Hosting;
@@ -18,7 +17,7 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
     {
         for (var time = DateTimeOffset.UtcNow; ; time = time.AddSeconds(1))
         {
-            var folder = new AsideFolder(dataDirectory, logDirectory, DataFiles.AsidePrefix + time.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture));
+            var folder = new AsideFolder(dataDirectory, logDirectory, DataFiles.AsidePrefix + DataFiles.TimeInName(time));
             if (!Path.Exists(folder.Data) && !Path.Exists(folder.Log))
             {
                 return folder;
@@ -57,11 +56,8 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
             // It is a mount point.
         }
 
-        var entries = Directory.GetFileSystemEntries(path).Where(static entry => !IsNotOfNode(Path.GetFileName(entry)));
-        Move([.. entries], path, MakePlaceWithin(path));
+        Move(DataFile.EntriesOfNode(path), path, MakePlaceWithin(path));
     }
-
-    private static bool IsNotOfNode(string name) => name == "lost+found" || name.StartsWith(DataFiles.AsidePrefix, StringComparison.Ordinal);
 
     private static bool IsOwnDisk(string folder) =>
         new DirectoryInfo(folder).LinkTarget is not null || FileStatus.Of(folder)?.Device != FileStatus.Of(Path.GetDirectoryName(folder)!)?.Device;

@@ -21,12 +21,10 @@ internal static class StateFiles
             if (file.Name == DataFiles.Store + "/")
             {
                 // Only the store knows the order in which its files can go.
-                Store.Delete(data);
+                Store.DeleteFiles(data);
             }
-            else
-            {
-                file.Delete(file.IsBesideLog ? log : data);
-            }
+
+            file.Delete(file.IsBesideLog ? log : data);
         }
     }
 

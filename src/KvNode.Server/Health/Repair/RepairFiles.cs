@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvNode.Native;
 using KvNode.Raft.Identity;
@@ -62,7 +61,7 @@ internal sealed class RepairFiles(string dataDirectory)
 
     /// <summary>The folder that keeps a store which only differs.</summary>
     public string KeptFolderOf(RepairMark mark) => Path.Combine(
-        Store.FolderIn(dataDirectory), "differing-" + DateTimeOffset.FromUnixTimeMilliseconds(mark.UnixMs).ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture));
+        Store.FolderIn(dataDirectory), "differing-" + DataFiles.TimeInName(DateTimeOffset.FromUnixTimeMilliseconds(mark.UnixMs)));
 
     public void WriteDifferences(RepairMark mark, List<string> keys)
     {
