@@ -5,7 +5,11 @@ public sealed class OperatorCommands(string dataDirectory, string logDirectory)
 {
     public string Claim => $"'kvnode claim --data {WordOf(dataDirectory)}'";
 
-    private string Flags => $"--data {WordOf(dataDirectory)}" + (FullPathOf(dataDirectory) == FullPathOf(logDirectory) ? "" : $" --log-dir {WordOf(logDirectory)}");
+    public string Salvage => $"'kvnode salvage {WordOf(dataDirectory)} {WordOf(Path.Combine(dataDirectory, DataFiles.Rescue, "salvaged"))}{LogFlag}'";
+
+    private string Flags => $"--data {WordOf(dataDirectory)}{LogFlag}";
+
+    private string LogFlag => FullPathOf(dataDirectory) == FullPathOf(logDirectory) ? "" : $" --log-dir {WordOf(logDirectory)}";
 
     /// <summary>A full path as one word of a shell.</summary>
     public static string WordOf(string path) => FullPathOf(path) is var full && full.Contains(' ', StringComparison.Ordinal) ? $"\"{full}\"" : full;

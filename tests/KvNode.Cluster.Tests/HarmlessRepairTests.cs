@@ -97,7 +97,7 @@ public sealed class HarmlessRepairTests
         WaitForLines(cluster, "This node tries its old store", members: 3);
         WaitForLines(cluster, "All have damage", members: 3);
         var node = cluster.Nodes[0];
-        var paths = Regex.Match(node.AllLog(), "All have damage.*kvnode salvage '([^']*)' '([^']*)'").Groups;
+        var paths = Regex.Match(node.AllLog(), "All have damage.*'kvnode salvage ([^ ]*) ([^ ]*)'").Groups;
         Assert.All(cluster.Nodes, static member => Assert.Equal(ExitCodes.Success, member.Terminate()));
 
         var salvage = Tool.Run(Repository.NodeBinary, ["salvage", paths[1].Value, paths[2].Value]);

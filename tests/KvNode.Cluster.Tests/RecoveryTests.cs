@@ -20,6 +20,7 @@ public sealed class RecoveryTests
             var kept = cluster.SomeFollower(cluster.WaitForLeader());
             var lost = cluster.Nodes.Where(node => node != kept).ToArray();
             var (before, digest) = (kept.TryInfo()!, Harness.Cluster.DigestOf(kept));
+            cluster.WaitUntil(() => File.Exists(Path.Combine(lost[0].Data, "seats")), "the member does not store its seat");
             Array.ForEach(lost, static node => node.Kill9());
 
             // Not on a node that runs, and not by a slip.
@@ -46,6 +47,38 @@ public sealed class RecoveryTests
             Assert.Equal("\"again\"", Harness.Cluster.Ask(fresh, "GET", "alone").ToString());
             cluster.RequireEqualStates();
         });
+    }
+
+    /// <summary>A copy of the directory stands for a reboot, after which a member must claim its seat.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AForgottenMemberAdvisesToJoinTheSurvivorAndNoSecondCluster(bool hasRebooted)
+    {
+        using var cluster = Harness.Cluster.Start(3);
+        var (kept, forgotten, lost) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        Assert.Equal("+OK", Harness.Cluster.Ask(kept, "SET", "paid", "1").ToString());
+        _ = cluster.WaitUntilLevel();
+        Assert.All([lost, kept, forgotten], static node => Assert.Equal(ExitCodes.Success, node.Terminate()));
+        var formerLog = forgotten.AllLog().Length;
+        cluster.Drop(lost);
+        if (hasRebooted)
+        {
+            Directory.Move(forgotten.Data, forgotten.Data + ".old");
+            _ = Tool.RunOk("cp", ["-a", forgotten.Data + ".old", forgotten.Data]);
+        }
+
+        Assert.Equal(ExitCodes.Success, Recover(kept, "--force-new-cluster").ExitCode);
+        kept.Start();
+        forgotten.Start();
+        cluster.WaitUntil(() => forgotten.AllLog().AsSpan(formerLog).Contains("'kvnode ", StringComparison.Ordinal), "the member names no command");
+        var advice = forgotten.AllLog()[formerLog..].Split('\n').First(static line => line.Contains("'kvnode ", StringComparison.Ordinal));
+        Assert.Contains($"{kept.Advertised} has begun a new cluster", advice, StringComparison.Ordinal);
+
+        Assert.Equal(ExitCodes.Success, forgotten.Terminate());
+        _ = StartAdvice.Follow(advice);
+        forgotten.Start();
+        SetAsideTests.RequireReplaced(cluster, forgotten, formerId: "");
     }
 
     /// <summary>It calls the recovered one, whose address it knows, and is not let in.</summary>

@@ -82,6 +82,67 @@ public sealed class SetAsideTests
         Assert.Equal("1", ReadFromAside(report));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AtANewAddressTheNodeReplacesItsFormerMemberUnlessThatOneRuns(bool doesOriginalRun)
+    {
+        using var cluster = Harness.Cluster.Start(3);
+        var original = cluster.Nodes[1];
+        var id = FillAndKill(cluster, original);
+        var moved = cluster.Add();
+        _ = Tool.RunOk("cp", ["-a", original.Data + "/.", moved.Data]);
+        if (doesOriginalRun)
+        {
+            original.Start();
+            cluster.WaitUntil(() => original.TryInfo() is { Leader.Length: > 0 }, "the original finds no leader");
+        }
+        else
+        {
+            cluster.Drop(original);
+        }
+
+        // The second run finds no identity any more.
+        Assert.Equal(ExitCodes.Success, SetAside(moved).ExitCode);
+        Assert.Equal(ExitCodes.Success, SetAside(moved).ExitCode);
+        moved.Start();
+        RequireReplaced(cluster, moved, id);
+    }
+
+    [Theory]
+    [InlineData("wal")]
+    [InlineData("lmdb")]
+    public void ARejoinKeepsTheFilesThatWereSetAsideWithinAMountPoint(string folder)
+    {
+        using var cluster = Harness.Cluster.Start(3);
+        var node = cluster.Nodes[1];
+        var id = FillAndKill(cluster, node);
+        var path = Path.Combine(node.Data, folder);
+        Directory.Move(path, path + ".old");
+        Tmpfs.Mount(Directory.CreateDirectory(path).FullName, "256m");
+        try
+        {
+            _ = Tool.RunOk("cp", ["-a", path + ".old/.", path]);
+            var report = SetAside(node).Text;
+            node.Start();
+            RequireReplaced(cluster, node, id);
+
+            id = node.TryInfo()!.NodeId;
+            cluster.Remove(node);
+            cluster.WaitUntil(() => node.TryInfo()?.Fields["raft_removed"] == "1", "the node does not learn of its removal");
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+            node.Arguments = [.. node.Arguments, "--rejoin"];
+            node.Start(cluster.Nodes[0].Advertised);
+            cluster.WaitUntil(() => node.TryInfo() is { } info && info.NodeId != id, "the node keeps its state");
+            RequireReplaced(cluster, node, id);
+            Assert.Equal("1", ReadFromAside(report));
+        }
+        finally
+        {
+            _ = Tool.RunOk("umount", ["--lazy", path]);
+        }
+    }
+
     [Fact]
     public void ASingleNodeAndAnEmptyDirectoryAreRefused()
     {

@@ -306,8 +306,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             identity.SetCluster(NodeIdentity.RandomId());
         }
 
-        if (state.Membership is { IsJoint: false, Voters: [var only] } && only == start.NodeId
-            && !EngineStart.HasConfiguration(log, apply.AppliedIndex))
+        if (state.Membership.IsOnlyVoter(start.NodeId) && !EngineStart.HasConfiguration(log, apply.AppliedIndex))
         {
             // The only voter there is or is to be: what is on its disk is on the disks of a majority.
             EngineStart.Replay(log, EngineStart.At(log, apply.AppliedIndex), ulong.MaxValue, apply, cancellationToken);
@@ -382,7 +381,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Warn = text => Noted?.Invoke(true, text),
                 Inform = text => Note(isWarning: false, text),
                 LeaderChanged = OnLeader,
-                MembersChanged = () => NodeWork.Queue(static engine => engine.MembersChanged?.Invoke(), this),
+                MembersChanged = OnMembers,
             },
             Now());
         _transfers.Attach(driver.View, driver.Drain);
@@ -449,7 +448,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             IsThrifty = true,
             UsesPairs = true,
             MayLoseTail = _options.Durability != Durability.High,
-            Errors = new HistoryErrors(_options.Commands.SetAside()),
+            Errors = _options.HistoryErrors,
             Seed = NodeIdentity.RandomId(),
         };
     }
@@ -465,6 +464,13 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             var change = new LeaderChange(term, address, IsSelf: leader == _identity!.NodeId);
             NodeWork.Queue(changed, change);
         }
+    }
+
+    /// <summary>A node that has got its first peer stores its seat now. After a crash without that file, it would have to claim the seat like a copy.</summary>
+    private void OnMembers()
+    {
+        _seats!.Keeper.Wake();
+        NodeWork.Queue(static engine => engine.MembersChanged?.Invoke(), this);
     }
 
     private string? AddressOf(ulong node) => _driver is { } driver ? _seats!.Book.AddressOf(node, driver.Membership) : null;

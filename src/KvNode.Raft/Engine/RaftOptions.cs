@@ -30,6 +30,11 @@ public sealed record RaftOptions
 
     internal OperatorCommands Commands => new(DataDirectory, LogDirectory);
 
+    internal Core.HistoryErrors HistoryErrors => new(Commands.SetAside());
+
+    /// <summary>The member whose files this empty node has set aside; 0: none. The leader removes it for this node, unless it still answers.</summary>
+    public ulong FormerNodeId { get; init; }
+
     /// <summary>The node asks these in turn with <see cref="Join"/>. No single address can then refuse it for good, because it may have a stranger by now.</summary>
     public IReadOnlyList<string> FurtherMembers { get; init; } = [];
 

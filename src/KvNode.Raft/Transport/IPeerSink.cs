@@ -26,6 +26,14 @@ internal interface IPeerSink
     {
     }
 
+    /// <summary>The note that a peer must have before this node's messages. The transport calls this only from the methods that send them.</summary>
+    /// <param name="level">The cluster level of the peer's program.</param>
+    /// <returns>Null: that peer gets none.</returns>
+    byte[]? GreetingFor(ulong peer, int level) => null;
+
+    /// <summary>True: an earlier greeting on the same connection is too old for this message.</summary>
+    bool NeedsNewGreeting(in Message message) => false;
+
     /// <summary>A message; <see cref="Message.From"/> is the peer that has proven its id.</summary>
     /// <param name="message">
     /// The array behind <see cref="Message.Entries"/> is the connection's and is valid during the call only; copy the

@@ -43,9 +43,19 @@ internal interface IPeerTransport : IDisposable
     /// <summary>
     /// Encodes a message into the peer's buffer; it leaves with the next <see cref="Flush"/>. All of it is copied. Dropped
     /// when there is no connection. An Append beyond the buffer's limit is dropped and reported by
-    /// <see cref="IPeerSink.OnUnreachable"/>.
+    /// <see cref="IPeerSink.OnUnreachable"/>. The sink's greeting goes before a connection's first message, and before each one that needs a new one.
     /// </summary>
     void Send(in Message message);
+
+    /// <summary>Sends <see cref="IPeerSink.GreetingFor"/> to a peer that is connected. No later message overtakes it. Only within a turn.</summary>
+    void Greet(ulong peer)
+    {
+    }
+
+    /// <summary>As <see cref="Greet"/>, for all peers.</summary>
+    void GreetAll()
+    {
+    }
 
     /// <summary>A proposal of writes on its way to the leader, for it to merge into an entry.</summary>
     /// <param name="term">The term of the leader it is meant for: another one must not take it.</param>

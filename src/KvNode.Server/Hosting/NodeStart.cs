@@ -39,5 +39,5 @@ internal sealed record NodeStart(NodeOptions Options, TransportSecurity Security
     }
 
     /// <summary>The same start for a node whose state was deleted before it listened. The checks and their log lines are not repeated.</summary>
-    public NodeStart AsNewMember() => this with { Options = Options with { NewNodeId = null }, Security = Options.Security.Load() };
+    public NodeStart AsNewMember() => this with { Options = Options with { NewNodeId = null, FormerNodeId = 0 }, Security = Options.Security.Load() };
 }

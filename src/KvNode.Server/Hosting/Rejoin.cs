@@ -11,7 +11,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>The order that a node deletes its state and joins another cluster. It is a file until the node votes there, so it outlasts a crash.</summary>
 /// <remarks>PERSISTED: the file <c>rejoin</c> in the data directory has the line <c>cluster-to-leave node-id address</c>. The ids are hexadecimal; 0 is a new node id.
-/// An order of <c>kvnode set-aside</c> leaves no cluster, so it deletes nothing, and it has several addresses with commas between them.</remarks>
+/// An order of <c>kvnode set-aside</c> leaves no cluster, so it deletes nothing. It has the former node id, and several addresses with commas between them.</remarks>
 internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action stop) : IRejoin
 {
     private const string FileName = DataFiles.Rejoin;
@@ -42,7 +42,7 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
         {
             var members = Combine(OthersOfFlags(options), member.Split(','));
             Log.JoiningByOrder(log, string.Join(", ", members), path);
-            return options with { Join = members[0], JoinList = [], FurtherMembers = members };
+            return options with { Join = members[0], JoinList = [], FurtherMembers = members, FormerNodeId = node };
         }
 
         Log.JoiningByOrder(log, member, path);
@@ -57,11 +57,12 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
     }
 
     /// <summary>Orders that the next start of an empty directory joins one of these members, and never begins a cluster.</summary>
-    public static void OrderNewNode(string dataDirectory, string[] members) => Write(dataDirectory, NoCluster, node: 0, string.Join(',', members));
+    /// <param name="formerNode">The member that the new node replaces; 0: unknown.</param>
+    public static void OrderNewNode(string dataDirectory, ulong formerNode, string[] members) => Write(dataDirectory, NoCluster, formerNode, string.Join(',', members));
 
-    /// <summary>The members of an earlier <see cref="OrderNewNode"/>; empty if there is no such order.</summary>
-    public static string[] MembersOfNewNode(string dataDirectory) =>
-        Path.Combine(dataDirectory, FileName) is var path && File.Exists(path) && Read(path) is (NoCluster, _, var members) ? members.Split(',') : [];
+    /// <summary>The arguments of an earlier <see cref="OrderNewNode"/>; null if there is no such order.</summary>
+    public static (ulong FormerNode, string[] Members)? FindOrderOfNewNode(string dataDirectory) =>
+        Path.Combine(dataDirectory, FileName) is var path && File.Exists(path) && Read(path) is (NoCluster, var node, var members) ? (node, members.Split(',')) : null;
 
     /// <summary>The members to ask, in order. A list with none of the known members belongs to a cluster that has moved or is a copy. The node
     /// must not join the original then.</summary>

@@ -115,6 +115,9 @@ internal sealed record NodeOptions
     /// <summary>No flag sets it: the members that a node asks in turn with <see cref="Join"/>, after <c>kvnode set-aside</c>.</summary>
     public string[] FurtherMembers { get; init; } = [];
 
+    /// <summary>No flag sets it: the member whose files <c>kvnode set-aside</c> has moved; 0: none.</summary>
+    public ulong FormerNodeId { get; init; }
+
     /// <summary><c>--join</c> with a list, in the place of <see cref="Join"/>.</summary>
     public string[] JoinList { get; init; } = [];
 

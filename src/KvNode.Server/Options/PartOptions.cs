@@ -42,6 +42,7 @@ internal static class PartOptions
         Join = options.Join,
         JoinList = options.JoinList,
         FurtherMembers = options.FurtherMembers,
+        FormerNodeId = options.FormerNodeId,
         Durability = options.Durability,
         TakesTurnsOnLoop = options.Threads == 1,
         Compression = options.PeerCompression,

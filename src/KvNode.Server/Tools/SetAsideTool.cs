@@ -36,19 +36,19 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
             throw new DirectoryNotFoundException($"no node was ever started in '{_data}', or its disk is not mounted");
         }
 
-        var members = ChooseMembers(earlier);
-        var folder = StateFiles.SetAside(_data, _log, () => Rejoin.OrderNewNode(_data, members)) ?? earlier;
+        var (formerNode, members) = ChooseOrder(earlier);
+        var folder = StateFiles.SetAside(_data, _log, () => Rejoin.OrderNewNode(_data, formerNode, members)) ?? earlier;
         if (folder is not null)
         {
             Describe(folder);
         }
 
         output.WriteLine($"start the node with its usual flags: it joins the cluster of {string.Join(", ", members)} as a new member");
-        output.WriteLine("it replaces the member that has its --advertise, once the other members have a leader");
+        output.WriteLine("it replaces its former member once the others have a leader, unless that member still runs elsewhere");
         return ExitCodes.Ok;
     }
 
-    private string[] ChooseMembers(AsideFolder? earlier)
+    private (ulong FormerNode, string[] Members) ChooseOrder(AsideFolder? earlier)
     {
         var node = new StoppedNode(_data, _log);
         var known = node.FindMembers();
@@ -59,7 +59,9 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
                 + "If it does not start, its message names the remedy; kvnode salvage saves its sound keys");
         }
 
-        string[] members = [.. known.Others.Union(Rejoin.MembersOfNewNode(_data), StringComparer.Ordinal)];
+        // The node of an earlier order has not joined yet, so the cluster still has the id of that order.
+        var (formerNode, ordered) = Rejoin.FindOrderOfNewNode(_data) ?? (known.Node, []);
+        string[] members = [.. known.Others.Union(ordered, StringComparer.Ordinal)];
         if (members.Length == 0 && earlier is not null)
         {
             members = new StoppedNode(earlier.Data, earlier.Log).FindMembers().Others;
@@ -77,7 +79,7 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
             output.WriteLine("WARNING: the other voter has no quorum without this one. Stop it, run kvnode recover --force-new-cluster for it, and start it again");
         }
 
-        return members;
+        return (formerNode, members);
     }
 
     private void Describe(AsideFolder folder)

@@ -10,9 +10,6 @@ internal sealed partial record Advice(Machine Machine, string Words, string Path
 
     public bool ComesSecond => Line.Contains("first follow the advice", StringComparison.Ordinal);
 
-    /// <summary>The node's former id, which the operator removes when the node has joined; empty if the line names none.</summary>
-    public string FormerId => Removal().Match(Line).Groups["id"].Value;
-
     /// <summary>Without the arguments, because a node may name another member to join in each round.</summary>
     public string Gist => $"{Machine}: {(Path.Length > 0 ? "delete" : Words.Split(' ')[0])}{(ComesSecond ? ", after another node" : "")}";
 
@@ -32,7 +29,4 @@ internal sealed partial record Advice(Machine Machine, string Words, string Path
 
     [GeneratedRegex("the other members accept this node|Leader of term [0-9]+: (?!not known)", RegexOptions.ExplicitCapture)]
     private static partial Regex EndOfWait();
-
-    [GeneratedRegex("RAFT SERVER REMOVE (?<id>[0-9a-f]{16})", RegexOptions.ExplicitCapture)]
-    private static partial Regex Removal();
 }

@@ -15,7 +15,6 @@ internal sealed class Operator(Day day)
 
     private readonly Losses _losses = new(day.Machines);
     private readonly int _choice = day.Random.Next(60);
-    private readonly List<string> _formerIds = [];
     private int _commands;
     private bool _hasNewCluster;
     private string _standing = "";
@@ -104,7 +103,6 @@ internal sealed class Operator(Day day)
         var idle = Array.FindAll(day.Machines, static machine => !machine.Serves());
         if (idle.Length == 0)
         {
-            _ = _formerIds.RemoveAll(id => day.Machines[0].TryAsk("RAFT", "SERVER", "REMOVE", id) is { IsError: false });
             _standing = "all nodes serve, but they are not exactly the voters";
             return Array.TrueForAll(day.Machines, machine => machine.TryInfo() is { } info && info.Members == day.Machines.Length && info.Voters == info.Members);
         }
@@ -174,11 +172,6 @@ internal sealed class Operator(Day day)
         else
         {
             Run(machine, advice.Words);
-        }
-
-        if (advice.FormerId.Length > 0)
-        {
-            _formerIds.Add(advice.FormerId);
         }
 
         day.Start(machine);

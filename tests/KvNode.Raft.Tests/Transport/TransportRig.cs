@@ -37,6 +37,8 @@ internal sealed class RecordingSink : IPeerSink
 
     public Func<ulong, SnapshotOffer, ISnapshotReceiver?> Offer { get; set; } = static (_, _) => null;
 
+    public byte[]? Greeting { get; set; }
+
     /// <summary>Set: messages are counted and not kept.</summary>
     public bool CountsOnly { get; init; }
 
@@ -77,6 +79,10 @@ internal sealed class RecordingSink : IPeerSink
         Add(new Told.Refused(from, incarnation, sequence, reason, text));
 
     public void OnNote(ulong from, NoteTag tag, ReadOnlySpan<byte> note) => Add(new Told.Note(from, tag, note.ToArray()));
+
+    public byte[]? GreetingFor(ulong peer, int level) => Greeting;
+
+    public bool NeedsNewGreeting(in Message message) => message.Type == MessageType.Vote;
 
     public void OnPayloadHeld(ulong peer) => Add(new Told.Holds(peer));
 

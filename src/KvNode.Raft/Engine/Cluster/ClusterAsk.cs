@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Globalization;
 using System.Text;
 using KvNode.Raft.Transport;
 
@@ -7,7 +8,7 @@ namespace KvNode.Raft.Engine;
 /// <summary>The kinds of requests between nodes, beside the messages of the core. ON THE WIRE.</summary>
 internal enum AskKind : byte
 {
-    /// <summary>Option: the <see cref="AskOptions"/>; Node and First: who asks, and where it is. Have me as a member.</summary>
+    /// <summary>Option: the <see cref="AskOptions"/>; Node and First: who asks, and where it is; Second: see <see cref="ClusterAsk.FormerNode"/>. Have me as a member.</summary>
     Join = 1,
 
     /// <summary>Option: a <see cref="MembershipChangeKind"/>; Node, or First: an address.</summary>
@@ -89,6 +90,13 @@ internal readonly record struct ClusterAsk(AskKind Kind, byte Option, ulong Node
     public int Level { get; init; } = 1;
 
     private const int FixedBytes = 9;
+
+    /// <summary>In a join: the <see cref="RaftOptions.FormerNodeId"/>, as the second text. Releases up to 1.4.0 ignore it.</summary>
+    public ulong FormerNode
+    {
+        get => ulong.TryParse(Second, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : 0;
+        init => Second = value == 0 ? "" : $"{value:x16}";
+    }
 
     public ControlRequest ToRequest(ulong from, bool isMember)
     {

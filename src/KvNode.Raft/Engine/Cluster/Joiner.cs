@@ -289,7 +289,7 @@ internal sealed class Joiner(
 
         var wishes = (identity.IsMember ? AskOptions.WasMember : AskOptions.None)
             | (identity.IsJoining ? AskOptions.ToVote : AskOptions.None);
-        var ask = new ClusterAsk(AskKind.Join, (byte)wishes, identity.NodeId, options.Address) { Level = options.Level };
+        var ask = new ClusterAsk(AskKind.Join, (byte)wishes, identity.NodeId, options.Address) { Level = options.Level, FormerNode = options.FormerNodeId };
         if (driver.View.Role == RaftRole.Leader)
         {
             _ = await host.AnswerAsync(ask);

@@ -13,9 +13,6 @@ public sealed class KnownMembers
     private readonly Dictionary<ulong, string> _addresses = [];
     private readonly HashSet<ulong> _voters = [];
 
-    // 0: neither the identity nor the log names this node.
-    private ulong _node;
-
     // False: the store and the first entries are both lost, so members may be missing.
     private bool _hasBeginning;
 
@@ -23,21 +20,24 @@ public sealed class KnownMembers
     {
     }
 
+    /// <summary>This node's id; 0: neither the identity nor the log names it.</summary>
+    public ulong Node { get; private set; }
+
     /// <summary>The addresses of the other members. They include this node's own if its id is lost.</summary>
-    public string[] Others => [.. _addresses.Where(member => member.Key != _node).Select(static member => member.Value).Order(StringComparer.Ordinal)];
+    public string[] Others => [.. _addresses.Where(member => member.Key != Node).Select(static member => member.Value).Order(StringComparer.Ordinal)];
 
     /// <summary>The files show that no other node votes.</summary>
-    public bool IsOnlyVoter => _hasBeginning && _voters.Count == 1 && (_node == 0 || _voters.Contains(_node));
+    public bool IsOnlyVoter => _hasBeginning && _voters.Count == 1 && (Node == 0 || _voters.Contains(Node));
 
     /// <summary>The others have no quorum without this node.</summary>
-    public bool IsOneOfTwoVoters => _hasBeginning && _voters.Count == 2 && _voters.Contains(_node);
+    public bool IsOneOfTwoVoters => _hasBeginning && _voters.Count == 2 && _voters.Contains(Node);
 
     public static KnownMembers Find(string dataDirectory, string logDirectory, StoredState stored)
     {
         var known = new KnownMembers();
         var identity = Attempt(() => NodeIdentity.TryRead(dataDirectory));
         var members = Attempt(() => EngineState.Decode(stored.EngineState.Span).Membership) ?? Membership.Empty;
-        known._node = identity?.NodeId ?? 0;
+        known.Node = identity?.NodeId ?? 0;
         known._hasBeginning = members.Addresses.Count > 0;
         foreach (var (id, address) in members.Addresses)
         {
@@ -88,12 +88,12 @@ public sealed class KnownMembers
 
         void Take(ulong logId, WalRecord record)
         {
-            if (_node == 0)
+            if (Node == 0)
             {
-                _node = logId;
+                Node = logId;
             }
 
-            if (logId != _node)
+            if (logId != Node)
             {
                 return;
             }

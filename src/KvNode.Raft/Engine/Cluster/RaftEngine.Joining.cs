@@ -105,6 +105,20 @@ public sealed partial class RaftEngine
                 : await TakePlaceAsync(ask, other);
         }
 
+        if (!members.Contains(ask.Node) && ask.FormerNode is not 0 and var former && members.Contains(former))
+        {
+            switch (await WhyNotRestOnAsync(former, "stay"))
+            {
+                case null:
+                    // The files were a copy. Their member stays, and the node comes as a further one.
+                    break;
+                case { Reply: AskReply.AskLeader } elsewhere:
+                    return elsewhere;
+                default:
+                    return await ReplaceByLearnerAsync(ask, former, "whose files it has set aside");
+            }
+        }
+
         if (!await OnRaftAsync(core => core.MayChange))
         {
             return new AskAnswer(AskReply.Pending, "");
@@ -129,21 +143,18 @@ public sealed partial class RaftEngine
         return (await done.Task.WaitAsync(_end)).Ok ? AskAnswer.Done("") : new AskAnswer(AskReply.Pending, "");
     }
 
-    /// <summary>A new node has a member's address, so that member has lost its disk. One change removes it, and adds the new node as a learner.</summary>
-    /// <remarks>A voter that does not answer only raises the quorum. So the cluster loses nothing by its removal while the learner catches up.</remarks>
-    private async Task<AskAnswer> TakePlaceAsync(ClusterAsk ask, ulong member)
+    /// <summary>A new node has a member's address, so that member has lost its disk.</summary>
+    private async Task<AskAnswer> TakePlaceAsync(ClusterAsk ask, ulong member) => await WhyNotRestOnAsync(member, "stay") switch
     {
-        switch (await WhyNotRestOnAsync(member, "stay"))
-        {
-            case null:
-                return AskAnswer.Refused(
-                    $"{ask.First} is the address of the member {member:x16}, which still answers. Correct --advertise, or stop that one first");
-            case { Reply: AskReply.AskLeader } elsewhere:
-                return elsewhere;
-            default:
-                break;
-        }
+        null => AskAnswer.Refused($"{ask.First} is the address of the member {member:x16}, which still answers. Correct --advertise, or stop that one first"),
+        { Reply: AskReply.AskLeader } elsewhere => elsewhere,
+        _ => await ReplaceByLearnerAsync(ask, member, "which does not answer there"),
+    };
 
+    /// <summary>One change removes a member that does not answer, and adds the new node as a learner.</summary>
+    /// <remarks>A voter that does not answer only raises the quorum. So the cluster loses nothing by its removal while the learner catches up.</remarks>
+    private async Task<AskAnswer> ReplaceByLearnerAsync(ClusterAsk ask, ulong member, string cause)
+    {
         if (await WhyNotReachedAsync(ask) is { } reason)
         {
             return new AskAnswer(AskReply.Pending, reason);
@@ -156,7 +167,7 @@ public sealed partial class RaftEngine
             return new AskAnswer(AskReply.Pending, answer.Text);
         }
 
-        Noted?.Invoke(true, $"the new node {ask.Node:x16} at {ask.First} replaces the member {member:x16}, which does not answer there");
+        Noted?.Invoke(true, $"the new node {ask.Node:x16} at {ask.First} replaces the member {member:x16}, {cause}");
         return AskAnswer.Done("");
     }
 
@@ -216,6 +227,10 @@ public sealed partial class RaftEngine
         public void OnCallFromElsewhere(PeerIdentity caller) => engine._seats!.Witness.OnCallFromElsewhere(caller.NodeId, caller.Address);
 
         public void OnSeatInDoubt(string memberAddress) => engine._seats!.Keeper.OnDoubt(memberAddress);
+
+        public byte[]? GreetingFor(ulong peer, int level) => level >= Greeting.FirstLevel ? engine._seats!.History.GreetingFor(peer).Encode() : null;
+
+        public bool NeedsNewGreeting(in Message message) => HistoryCheck.NeedsGreeting(message);
 
         public void OnDelivered() => engine.OnDelivered();
 

@@ -38,7 +38,6 @@ internal sealed class RaftDriver
     private readonly LargeWrites _largeWrites;
     private readonly ProposalExpiry _expiry;
     private readonly ProposalSteps _steps;
-    private readonly Greeter _greeter;
 
     // Messages that may leave only when the persist with their sequence is done, and the highest sequence that is.
     private readonly Queue<(ulong Sequence, Message Message)> _held = new();
@@ -80,7 +79,6 @@ internal sealed class RaftDriver
         _largeWrites = new LargeWrites(options, parts.Start, _core, _cluster, _time, pending, _links, CatchUp, _intake);
         _expiry = new ProposalExpiry(options, _core, _cluster, _time, pending, _persist, Commits, Lag, _reads, _applier);
         _steps = new ProposalSteps(pending, parts.Start);
-        _greeter = new Greeter(parts.History, _links);
         Configure();
     }
 
@@ -272,7 +270,7 @@ internal sealed class RaftDriver
     {
         if (ready.SoftStateChanged && _core.IsLeader)
         {
-            _greeter.GreetAll();
+            _links.GreetAll();
         }
     }
 
@@ -512,11 +510,6 @@ internal sealed class RaftDriver
 
     private void Send(in Message message)
     {
-        if (HistoryCheck.NeedsGreeting(message))
-        {
-            _greeter.Greet(message.To);
-        }
-
         var clockMs = _clock.ClockMsFor(message);
         _links.Send(HeldEntries.Tell(message, _core) with { ClockMs = clockMs, IsServing = _parts.Machine.HasClients });
     }
@@ -625,7 +618,7 @@ internal sealed class RaftDriver
 
     private void OnConnected(ulong peer, int level)
     {
-        _greeter.OnConnected(peer, level);
+        _links.Greet(peer);
         _changes.OnConnected(peer, level);
         _memories.OnConnected(peer, level);
         // Messages on the earlier connection may be lost, and the peer may have lost entries too.

@@ -34,6 +34,9 @@ internal sealed record Claimant
 
     public bool IsSeated { get; init; }
 
+    /// <summary>The address at which another member's id answers for another cluster. Only <c>kvnode recover</c> keeps an id like that. It serves only for advice.</summary>
+    public string? RecoveredAt { get; init; }
+
     /// <summary>The seat with which this directory last took part.</summary>
     public Seat Home => State.Own.Address.Length > 0 ? State.Own : new Seat(0, Members.Addresses.GetValueOrDefault(Node, Address));
 

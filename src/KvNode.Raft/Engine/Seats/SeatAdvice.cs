@@ -14,10 +14,7 @@ internal static class SeatAdvice
     {
         if (witnesses.Where(witness => me.IsForkOf(witness) && witness.Has(WitnessFlags.HasLeader)).MinBy(static witness => witness.Node) is { } led)
         {
-            // A new node replaces a member only at that member's address.
-            var removal = led.Seat.Address == me.Address ? "" : $" When it has joined, send RAFT SERVER REMOVE {me.Node:x16}.";
-            return $"The member at {led.Address} has a leader of another history. To keep this node's files and join that cluster, stop this node and run "
-                + $"{me.Commands.SetAside(led.Address)}.{removal} See docs/recovery.md";
+            return JoinOther(me, led.Address, "has a leader of another history");
         }
 
         List<SeatReport> ofOwnHistory = [.. witnesses.Where(witness => !me.IsForkOf(witness))];
@@ -28,6 +25,11 @@ internal static class SeatAdvice
             var newer = waiting.MaxBy(static witness => (witness.Last.Term, witness.Last.Index, witness.Node));
             var first = newer is null ? "" : $"first follow the advice in the log of {newer.Address}, which has newer entries. If this node still waits then, ";
             return $"{condition}, {first}stop this node and run {me.Commands.Claim}. That can lose acknowledged writes. See docs/recovery.md";
+        }
+
+        if (me.RecoveredAt is { } recovered)
+        {
+            return JoinOther(me, recovered, "has begun a new cluster");
         }
 
         var survivor = Present(me, witnesses).Where(node => node.Id == me.Node || members.Contains(node.Id)).MaxBy(static node => (node.Last.Term, node.Last.Index, node.Id))!;
@@ -55,6 +57,9 @@ internal static class SeatAdvice
         var missing = members.Addresses.Keys.Where(member => member != me.Node && members.IsVoter(member) && !witnesses.Any(witness => witness.Node == member));
         return string.Join(", ", missing.Select(member => members.Addresses[member]).Order(StringComparer.Ordinal));
     }
+
+    private static string JoinOther(Claimant me, string address, string finding) =>
+        $"The member at {address} {finding}. To keep this node's files and join that cluster, stop this node and run {me.Commands.SetAside(address)}. See docs/recovery.md";
 
     private static List<PresentNode> Present(Claimant me, IReadOnlyList<SeatReport> witnesses) =>
     [

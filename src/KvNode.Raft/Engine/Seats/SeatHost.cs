@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvNode.Raft.Core;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Transport;
@@ -7,6 +8,9 @@ namespace KvNode.Raft.Engine;
 /// <summary>The parts of the engine that <see cref="SeatKeeper"/> and <see cref="SeatWitness"/> need.</summary>
 internal sealed record SeatHost : IWitnessHost
 {
+    // The nodes that have refused the last question to their addresses, because they are of another cluster.
+    private readonly ConcurrentDictionary<string, ulong> _outsiders = new(StringComparer.Ordinal);
+
     public required NodeIdentity Identity { get; init; }
 
     public required IPeerTransport Links { get; init; }
@@ -39,6 +43,10 @@ internal sealed record SeatHost : IWitnessHost
         }
     }
 
+    /// <inheritdoc cref="Claimant.RecoveredAt"/>
+    public string? FindRecovered(Membership members) =>
+        _outsiders.Where(node => node.Value != Identity.NodeId && members.Contains(node.Value)).Select(static node => node.Key).Min(StringComparer.Ordinal);
+
     public Task WaitAsync(TimeSpan time) => Task.Delay(time, RunningTime.Shared, End);
 
     public void PostToCore(Action<RaftCore> use) => Core.Post(use);
@@ -55,6 +63,7 @@ internal sealed record SeatHost : IWitnessHost
         {
             var request = new ControlRequest((byte)AskKind.Claim, claim.Encode(), Identity.NodeId, IsMember: true) { Timeout = patience };
             var reply = await Links.AskAsync(address, request, End, expected);
+            _ = _outsiders.TryRemove(address, out _);
             var report = (AskReply)reply.Status switch
             {
                 _ when reply.ClusterId != Identity.ClusterId => null,
@@ -72,6 +81,11 @@ internal sealed record SeatHost : IWitnessHost
         catch (Exception e) when (e is IOException or OperationCanceledException or FormatException)
         {
             End.ThrowIfCancellationRequested();
+            if (e.InnerException is PeerRefusedException { Refusal: PeerRefusal.Cluster, Node: var outsider })
+            {
+                _outsiders[address] = outsider;
+            }
+
             failed?.Invoke(e is OperationCanceledException ? "it does not answer in time" : e.Message);
             return (null, e is PeerStalledException || e.InnerException is PeerStalledException);
         }

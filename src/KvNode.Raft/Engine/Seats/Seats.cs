@@ -38,7 +38,7 @@ internal sealed class Seats
         {
             AppliedNames = appliedNames,
             MayLoseTail = start.MayLoseTail,
-            Errors = new HistoryErrors(options.Commands.SetAside()),
+            Errors = options.HistoryErrors,
             Patience = ForkTimeouts * (long)options.ElectionTimeout.TotalNanoseconds,
             RolledBack = Keeper.OnRolledBack,
             Forked = peer => host.Note(true, $"node {peer:x16} at {Book.AddressOf(peer, host.Members()) ?? "an unknown address"} has another history than this node, "

@@ -76,6 +76,9 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     /// <summary>The peer called this node, and not this node the peer.</summary>
     public bool IsAccepted { get; } = isAccepted;
 
+    /// <summary>The last greeting was taken, so messages may follow. Only within a turn.</summary>
+    public bool IsGreeted { get; set; }
+
     /// <summary>Why it ended; null while it has not or when the other end just finished.</summary>
     public string? EndReason { get; private set; }
 
@@ -158,7 +161,9 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     {
         Invariant.Check(payload.Length <= options.PayloadBytesMax);
         var bytes = PeerFrameHeader.Bytes + payload.Length;
-        var isOrdered = type is FrameType.Forward or FrameType.Note;
+
+        // A vote is a small frame, and would overtake a greeting that waits for the window.
+        var isOrdered = type == FrameType.Forward || (type == FrameType.Note && flags != (byte)NoteKind.Greeting);
         lock (_lock)
         {
             var result = Admit(bytes, isOrdered);

@@ -64,6 +64,9 @@ internal readonly record struct PeerHello(PeerIdentity Caller, PeerPurpose Purpo
 internal sealed class PeerRefusedException(PeerRefusal refusal, string message) : IOException(message)
 {
     public PeerRefusal Refusal { get; } = refusal;
+
+    /// <summary>The id that a called node has named with its refusal; 0: none. It has proven nothing.</summary>
+    public ulong Node { get; init; }
 }
 
 /// <summary>
@@ -357,13 +360,13 @@ internal static class PeerHandshake
     private static PeerIdentity DecodeChallenge(ReadOnlySpan<byte> bytes, PeerHello hello, TransportSecurity security)
     {
         RequireChallenge(bytes);
-        Check((PeerRefusal)bytes[10]);
         var called = new PeerIdentity(
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]),
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[24..]),
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[32..]),
             "",
             bytes[56]);
+        Check((PeerRefusal)bytes[10], called.NodeId);
         if (hello.Expected != 0 && called.NodeId != hello.Expected)
         {
             throw new PeerRefusedException(PeerRefusal.WrongNode, "another node answers there");
@@ -384,11 +387,11 @@ internal static class PeerHandshake
     private static byte[] Prove(byte[] secret, ReadOnlySpan<byte> label, byte[] hello, byte[] challenge) =>
         secret.Length == 0 ? new byte[ProofBytes] : HMACSHA256.HashData(secret.AsSpan(), [.. label, .. hello, .. challenge]);
 
-    private static void Check(PeerRefusal refusal)
+    private static void Check(PeerRefusal refusal, ulong node = 0)
     {
         if (refusal != PeerRefusal.None)
         {
-            throw new PeerRefusedException(refusal, refusal switch
+            var reason = refusal switch
             {
                 PeerRefusal.Version => "no version of the peer protocol in common",
                 PeerRefusal.Cluster => "a node of another cluster",
@@ -402,7 +405,8 @@ internal static class PeerHandshake
                 PeerRefusal.User => "the other node has ended the connection, or belongs to another user of this machine: that needs a cluster secret"
                     + ", as all nodes on Windows and macOS do",
                 _ => "an unknown reason",
-            });
+            };
+            throw new PeerRefusedException(refusal, reason) { Node = node };
         }
     }
 

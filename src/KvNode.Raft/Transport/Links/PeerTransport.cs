@@ -143,10 +143,36 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     public void Send(in Message message)
     {
-        if (OutgoingConnection(message.To) is { } connection && MessageCodec.IsKnownAt(message.Type, connection.Peer.Level)
-            && connection.Send(_payloads.Shorten(in message)) == SendResult.Full && message.Type == MessageType.Append)
+        if (OutgoingConnection(message.To) is not { } connection || !MessageCodec.IsKnownAt(message.Type, connection.Peer.Level))
+        {
+            return;
+        }
+
+        var result = connection.IsGreeted && !_sink!.NeedsNewGreeting(message) ? SendResult.Taken : Greet(connection);
+        if (result == SendResult.Taken)
+        {
+            result = connection.Send(_payloads.Shorten(in message));
+        }
+
+        if (result == SendResult.Full && message.Type == MessageType.Append)
         {
             _sink!.OnUnreachable(message.To);
+        }
+    }
+
+    public void Greet(ulong peer)
+    {
+        if (OutgoingConnection(peer) is { } connection)
+        {
+            _ = Greet(connection);
+        }
+    }
+
+    public void GreetAll()
+    {
+        foreach (var link in Volatile.Read(ref _all))
+        {
+            Greet(link.Peer);
         }
     }
 
@@ -341,6 +367,15 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     private PeerLink? Link(ulong peer) => Volatile.Read(ref _links).GetValueOrDefault(peer);
 
     private PeerConnection? OutgoingConnection(ulong peer) => Link(peer)?.OutgoingConnection;
+
+    /// <summary>If the connection does not take the greeting, the next message tries again, and leaves only after it.</summary>
+    private SendResult Greet(PeerConnection connection)
+    {
+        var greeting = _sink!.GreetingFor(connection.Peer.NodeId, connection.Peer.Level);
+        var result = greeting is null ? SendResult.Taken : connection.Send(FrameType.Note, (byte)NoteKind.Greeting, FrameSlots.Of(0), greeting);
+        connection.IsGreeted = result == SendResult.Taken;
+        return result;
+    }
 
     private PeerConnection Connection(PeerLink link, PeerChannel channel, PeerIdentity peer, bool isAccepted) =>
         new(link.Sent.Count(channel), peer, isAccepted, _options, _payloads)

@@ -14,9 +14,12 @@ internal readonly record struct MemberHealth(HealthState State, bool CanSend, Tu
     public static MemberQuestion SnapshotQuestion { get; } = new("repair", ArgumentShape.Numbers(1), firstRelease: "1.4.0");
 
     /// <summary>An earlier release gives the empty answer. It serves, and cannot send a snapshot for a repair.</summary>
-    public static MemberHealth Decode(ReadOnlySpan<byte> answer) => answer is [var state, var canSend, var turn, .. var rest]
-        ? new((HealthState)state, canSend == 1, (TurnState)turn, rest.IsEmpty ? FallbackState.None : (FallbackState)rest[0])
-        : default;
+    public static MemberHealth Decode(ReadOnlySpan<byte> answer) => answer switch
+    {
+        [var state, var canSend, var turn, var fallback, ..] => new((HealthState)state, canSend == 1, (TurnState)turn, (FallbackState)fallback),
+        [var state, var canSend, var turn] => new((HealthState)state, canSend == 1, (TurnState)turn, FallbackState.None),
+        _ => default,
+    };
 
     /// <returns>The health is null for a member that has not answered.</returns>
     public static Task<(RaftMember Member, MemberHealth? Health)[]> AskOthersAsync(IConsensusEngine engine, NodeStatus status)

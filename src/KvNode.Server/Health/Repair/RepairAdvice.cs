@@ -7,15 +7,8 @@ namespace KvNode.Server.Health;
 /// <summary>Tells the operator what to do when no member can send a snapshot for a repair.</summary>
 internal sealed class RepairAdvice(NodeOptions options)
 {
-    private string Salvage
-    {
-        get
-        {
-            var data = Path.TrimEndingDirectorySeparator(Path.GetFullPath(options.DataDirectory));
-            var log = NodeOptions.IsSameDirectory(options.LogDirectory, data) ? "" : $" --log-dir '{Path.GetFullPath(options.LogDirectory)}'";
-            return $"stop all members, and begin a new cluster from the sound keys of only one: kvnode salvage '{data}' '{Path.Combine(data, DataFiles.Rescue, "salvaged")}'{log}";
-        }
-    }
+    private string Salvage =>
+        $"stop all members, and begin a new cluster from the sound keys of only one: {new OperatorCommands(options.DataDirectory, options.LogDirectory).Salvage}";
 
     /// <param name="isServing">This member still serves from its damaged store.</param>
     public string WithoutSender((RaftMember Member, MemberHealth? Health)[] others, bool isServing) => $"no other member can send a snapshot. {RemedyFor(others, isServing)}";
