@@ -24,7 +24,7 @@ internal readonly record struct TermName(EntryId First, ulong PreviousTerm, ulon
     public EntryId Previous => new(PreviousTerm, First.Index - 1);
 
     /// <summary>The payload of a new leader's first entry.</summary>
-    /// <param name="clock">It counts too, because a machine that is restored with its memory has the same seed again.</param>
+    /// <param name="clock">The clock counts too, because a machine that is restored with its memory has the same seed again.</param>
     public static byte[] Draw(Membership members, ulong seed, long clock, ulong previousTerm) =>
         members.Level >= FirstLevel && members.Addresses.Count > 1 ? Payload(seed ^ (ulong)clock, previousTerm) : [];
 

@@ -43,7 +43,7 @@ internal sealed class SegmentCheck(WriteAheadLog log, Action afterStep)
         }
         catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
         {
-            // It was retired, or FindLostSegment reports it.
+            // The segment was retired, or FindLostSegment reports it.
             return null;
         }
         catch (IOException e) when (SystemError.IsDeviceError(e))

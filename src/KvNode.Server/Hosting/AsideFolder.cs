@@ -3,7 +3,7 @@ using KvNode.Native;
 namespace KvNode.Server.Hosting;
 
 /// <summary>A folder <c>aside-TIME</c> keeps files that a node no longer uses, and that may be the only copy of some writes. Only the operator deletes it.</summary>
-/// <remarks>It has the layout of a data directory, so the tools read it. With a separate <c>--log-dir</c>, that directory gets a folder of the same name.</remarks>
+/// <remarks>The folder has the layout of a data directory, so the tools read it. With a separate <c>--log-dir</c>, that directory gets a folder of the same name.</remarks>
 internal sealed record AsideFolder(string DataDirectory, string LogDirectory, string Name)
 {
     /// <summary>The folder in the data directory.</summary>
@@ -53,7 +53,7 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
         }
         catch (IOException e) when (isFolder && SystemError.Of(e) == Linux.EBUSY)
         {
-            // It is a mount point.
+            // The folder is a mount point.
         }
 
         Move(DataFile.EntriesOfNode(path), path, MakePlaceWithin(path));

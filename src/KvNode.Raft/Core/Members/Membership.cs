@@ -133,7 +133,7 @@ internal sealed partial class Membership : IEquatable<Membership>
     /// <summary>In either half.</summary>
     public bool IsVoter(ulong node) => Has(_voters, node) || Has(_outgoing, node);
 
-    /// <summary>It is a majority by itself. There may be learners.</summary>
+    /// <summary>The node is a majority by itself. There may be learners.</summary>
     internal bool IsOnlyVoter(ulong node) => !IsJoint && _voters is [var only] && only == node;
 
     /// <summary>Learns and has no vote in either half.</summary>

@@ -109,7 +109,7 @@ public sealed class KnownMembers
         }
     }
 
-    /// <summary>It refuses nothing, unlike <see cref="Membership.TryApply"/>, because earlier changes may be lost.</summary>
+    /// <summary>This method refuses nothing, unlike <see cref="Membership.TryApply"/>, because earlier changes may be lost.</summary>
     private void Apply(ulong index, ConfigurationChange change)
     {
         if (index == 1 || change.Transition == ChangeTransition.Reset)

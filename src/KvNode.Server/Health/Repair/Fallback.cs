@@ -26,7 +26,7 @@ internal sealed class Fallback
     /// <summary>A store that differs is known to be wrong. A later mark than the file's means that the old store has failed again.</summary>
     public bool IsPossibleAfter(RepairMark mark) => mark.Cause == RepairCause.Damage && (Index == 0 || _markMs == (ulong)mark.UnixMs);
 
-    /// <summary>It takes effect at the next start without the mark.</summary>
+    /// <summary>The fallback takes effect at the next start without the mark.</summary>
     public void Begin(RepairMark mark, ulong index) => _file.Write(index, (ulong)mark.UnixMs);
 
     /// <summary>The store has these entries durably, from the log or from a snapshot.</summary>

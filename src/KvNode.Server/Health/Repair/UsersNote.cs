@@ -9,7 +9,7 @@ namespace KvNode.Server.Health;
 
 /// <summary>Keeps a copy of a member's users beside its store. A member that repairs its store answers INFO and <c>/metrics</c>, because the operator
 /// needs them most then. Its new store has no password yet, so without the copy it would answer anybody, and would refuse the login of the monitoring.
-/// Such a member applies no entries, so it gets later changes from the leader's copy.</summary>
+/// That member applies no entries, so it gets later changes from the leader's copy.</summary>
 /// <remarks>PERSISTED: the file <c>users</c> has a line for each user, with the name and the record in hexadecimal. Any thread.</remarks>
 internal sealed class UsersNote(string dataDirectory)
 {
