@@ -31,10 +31,20 @@ public sealed class GreetingTests
         var pair = ConnectionPair.Greeted();
         var connection = pair.One.Connection;
         _ = connection.Send(PeerTransportTests.Append(1, 2, 1, new byte[1 << 20]));
-        _ = connection.Send(FrameType.Note, (byte)NoteKind.Greeting, FrameSlots.Of(0), [1]);
+        _ = connection.SendGreeting([1]);
         _ = connection.Send(new Message { Type = MessageType.Vote, From = 1, To = 2, Term = 2 });
         _ = pair.Carry();
         Assert.Equal(["Greeting", "Vote", "Append"], KindsAt(pair.Two.Sink));
+    }
+
+    /// <summary>The sender ends a connection on which the peer confirms more bytes than its window has counted.</summary>
+    [Fact]
+    public void ThePeerConfirmsGreetingsAsOtherNotes()
+    {
+        var pair = ConnectionPair.Greeted();
+        _ = pair.One.Connection.SendGreeting(new byte[SendWindow.ConfirmBytes]);
+        _ = pair.Carry();
+        Assert.Equal(["Greeting"], KindsAt(pair.Two.Sink));
     }
 
     private static IEnumerable<string> KindsAt(RecordingSink sink) => sink.All

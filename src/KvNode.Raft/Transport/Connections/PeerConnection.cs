@@ -161,9 +161,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     {
         Invariant.Check(payload.Length <= options.PayloadBytesMax);
         var bytes = PeerFrameHeader.Bytes + payload.Length;
-
-        // A vote is a small frame, and would overtake a greeting that waits for the window.
-        var isOrdered = type == FrameType.Forward || (type == FrameType.Note && flags != (byte)NoteKind.Greeting);
+        var isOrdered = type is FrameType.Forward or FrameType.Note;
         lock (_lock)
         {
             var result = Admit(bytes, isOrdered);
@@ -172,6 +170,25 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
                 var frame = isOrdered ? _waiting.AddOrdered(bytes) : _waiting.AddSmall(bytes);
                 payload.CopyTo(frame[PeerFrameHeader.Bytes..]);
                 PeerFrameHeader.Seal(frame, type, flags, in slots);
+                Refill();
+            }
+
+            return result;
+        }
+    }
+
+    /// <summary>A greeting does not wait for the window as other notes do, because a vote would overtake it there.</summary>
+    public SendResult SendGreeting(ReadOnlySpan<byte> greeting)
+    {
+        var bytes = PeerFrameHeader.Bytes + greeting.Length;
+        lock (_lock)
+        {
+            var result = Admit(bytes, isOrdered: false);
+            if (result == SendResult.Taken)
+            {
+                var frame = _waiting.AddCounted(bytes);
+                greeting.CopyTo(frame[PeerFrameHeader.Bytes..]);
+                PeerFrameHeader.Seal(frame, FrameType.Note, (byte)NoteKind.Greeting, default);
                 Refill();
             }
 

@@ -58,6 +58,12 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
         }
 
         _compressor?.Skip(bytes);
+        return AddCounted(bytes);
+    }
+
+    /// <summary>Room for a frame that waits for nothing, and whose bytes the peer confirms.</summary>
+    public Span<byte> AddCounted(int bytes)
+    {
         _window.Sent(bytes);
         return _ready.Add(bytes);
     }

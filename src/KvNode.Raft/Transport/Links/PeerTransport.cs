@@ -372,7 +372,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     private SendResult Greet(PeerConnection connection)
     {
         var greeting = _sink!.GreetingFor(connection.Peer.NodeId, connection.Peer.Level);
-        var result = greeting is null ? SendResult.Taken : connection.Send(FrameType.Note, (byte)NoteKind.Greeting, FrameSlots.Of(0), greeting);
+        var result = greeting is null ? SendResult.Taken : connection.SendGreeting(greeting);
         connection.IsGreeted = result == SendResult.Taken;
         return result;
     }
