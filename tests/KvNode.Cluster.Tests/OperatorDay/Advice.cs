@@ -27,6 +27,6 @@ internal sealed partial record Advice(Machine Machine, string Words, string Path
     [GeneratedRegex("'kvnode (?<words>[^']+)'|[Dd]elete '(?<path>/[^']+)'", RegexOptions.ExplicitCapture)]
     private static partial Regex Command();
 
-    [GeneratedRegex("the other members accept this node|Leader of term [0-9]+: (?!not known)", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex("the other members accept this node|so run no command here|Leader of term [0-9]+: (?!not known)", RegexOptions.ExplicitCapture)]
     private static partial Regex EndOfWait();
 }

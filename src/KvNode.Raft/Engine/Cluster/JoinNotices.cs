@@ -30,4 +30,17 @@ internal sealed class JoinNotices(Action<bool, string> note, TimeProvider time)
         _said[about] = (text, isWarning, time.GetTimestamp());
         note(isWarning, text);
     }
+
+    /// <summary>An operator acts on the last advice in the log, so the log must say when that no longer holds.</summary>
+    /// <param name="text">Logged only if a notice about this stands.</param>
+    public void Withdraw(string about, string text)
+    {
+        if (_said.Remove(about))
+        {
+            note(false, text);
+        }
+    }
+
+    /// <summary>The reason has ended, and the log says so elsewhere. If it comes back, it is news.</summary>
+    public void Forget(string about) => _said.Remove(about);
 }

@@ -42,7 +42,11 @@ internal sealed class QuorumWatch(SeatBook book, SeatHost host)
         var answers = await Task.WhenAll(addresses.Select(address => host.AskAsync(address, expected: 0, SeatClaim.Identify(book), AskTimeout)));
         var reports = answers.Select(static answer => answer.Report).OfType<SeatReport>();
         List<SeatReport> witnesses = [.. reports.Where(report => others.Contains(report.Node)).DistinctBy(static report => report.Node)];
-        if (host.LacksLeader() && !SeatAdvice.HasQuorum(me, me.Members, witnesses) && !witnesses.Exists(static witness => witness.Has(WitnessFlags.HasLeader)))
+        if (!host.LacksLeader() || SeatAdvice.HasQuorum(me, me.Members, witnesses) || witnesses.Exists(static witness => witness.Has(WitnessFlags.HasLeader)))
+        {
+            _notices.Withdraw("", "enough members answer this node again, so run no command here. If no leader comes, follow the advice in their logs");
+        }
+        else
         {
             var missing = SeatAdvice.Missing(me, me.Members, witnesses.Where(witness => !me.IsForkOf(witness)));
             var advice = SeatAdvice.LastResort(me with { RecoveredAt = host.FindRecovered(me.Members) }, me.Members, witnesses, "Only if no quorum can come back");

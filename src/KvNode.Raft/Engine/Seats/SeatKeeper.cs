@@ -40,6 +40,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
 
     private bool IsSettled => book.IsSeated && SeatRules.IsSettled(book.Node, book.Address, book.State, host.Members(), host.Links.IsConnected);
 
+    private string Accepted => $"the other members accept this node at {book.Address}";
+
     private bool IsEager => !book.IsSeated && Stopwatch.GetElapsedTime(_startedAt) < EagerTime;
 
     /// <summary>The message with which a refused copy ends, at each start.</summary>
@@ -234,6 +236,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         {
             case SeatVerdict.Keep:
                 SetSeated(true);
+                _notices.Withdraw("", Accepted);
                 break;
             case SeatVerdict.Take take when TryContest(take.Seat.Epoch):
                 await TakeAsync(me, take);
@@ -275,7 +278,8 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
         {
             host.MovePeers(book.State);
             SetSeated(true);
-            host.Note(false, $"the other members accept this node at {me.Address}");
+            _notices.Forget("");
+            host.Note(false, Accepted);
         }
     }
 
