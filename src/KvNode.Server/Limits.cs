@@ -519,6 +519,9 @@ internal static class Limits
     /// <summary>A damaged store flushes a write buffer of up to so many keys at once. A busier one keeps its usual flushes.</summary>
     public const int HealingFlushKeysMax = 100;
 
+    /// <summary>A log line has so many bytes of the name of a key.</summary>
+    public const int LoggedKeyBytesMax = 100;
+
     /// <summary>The least time between two log lines about the same kind of finding.</summary>
     public static TimeSpan FindingLogInterval { get; } = TimeSpan.FromSeconds(10);
 

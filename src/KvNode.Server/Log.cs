@@ -177,6 +177,9 @@ internal static partial class Log
     [LoggerMessage(5151, LogLevel.Warning, "User {User} at {Client} ran {Command}: log entry {Index}")]
     public static partial void MassDeleted(ILogger logger, string user, string client, string command, ulong index);
 
+    [LoggerMessage(5155, LogLevel.Warning, "A new time series lacks a rule of ts-compaction-policy, because the key {Key} exists. Other such rules since the last line: {Count}")]
+    public static partial void PolicyRuleSkipped(ILogger logger, string key, long count);
+
     [LoggerMessage(EventId = 5154, Message = "A script of user {User} says: {Line}")]
     public static partial void ScriptLine(ILogger logger, LogLevel level, string user, string line);
 

@@ -159,6 +159,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "search-default-language", SearchLanguages, "The [language](search.md#languages) of a new search index whose `FT.CREATE` names none.",
             static settings => settings.SearchLanguage, static (settings, value) => settings with { SearchLanguage = value }) with { Level = ClusterLevel.Fourth },
+        .. ModuleSettings.Rows,
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, protected mode serves only local clients. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
@@ -215,6 +216,7 @@ internal sealed record ClusterSettings
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "aclfile", "io-threads", "meet", "announce", "balancer-addr", "sentinel-addr", "hang-up",
         "backup-to", "backup-every", "backup-keep-days", "backup-key-file", "backup-addressing",
         "flush-bridges", "flush-extents", "store-slack", "auto-compact", "disk-reserve", "scrub-interval", "scrub-share", "compression", "peer-compression",
+        "ts-num-threads",
     ], ClusterSetting.Fixed);
 
     // PERSISTED: the order of the lines. Release 1.0.0 writes two of the rows among the idle settings.
@@ -256,6 +258,8 @@ internal sealed record ClusterSettings
     public bool HasRedisOrder { get; init; }
 
     public string SearchLanguage { get; private init; } = "english";
+
+    public ModuleSettings Modules { get; init; } = ModuleSettings.Default;
 
     public ScriptSlotRule ScriptSlots { get; private init; }
 

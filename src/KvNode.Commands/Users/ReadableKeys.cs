@@ -21,23 +21,9 @@ internal sealed class ReadableKeys
 
     public static ReadableKeys Of(in ReadContext cx) => cx.Level < ClusterLevel.Sixth
         ? All
-        : Of(cx.State, cx.User ?? Find(cx.State, cx.Db, ClientInfo.Behind(cx.Reply)?.User ?? User.DefaultName), cx.Args);
+        : Of(cx.State, cx.User ?? CommandUser.Find(cx.State, cx.Db, ClientInfo.Behind(cx.Reply)?.User ?? User.DefaultName), cx.Args);
 
-    /// <summary>Takes the user from the log, so that all nodes decide alike.</summary>
-    public static ReadableKeys Of(in WriteContext cx)
-    {
-        if (cx.Level < ClusterLevel.Sixth)
-        {
-            return All;
-        }
-
-        if (cx.User is { } ofScript)
-        {
-            return Of(cx.State, ofScript, cx.Args);
-        }
-
-        return cx.State.FindSender?.Invoke() is { } name ? Of(cx.State, Find(cx.State, cx.Db, name), cx.Args) : All;
-    }
+    public static ReadableKeys Of(in WriteContext cx) => CommandUser.Of(cx) is { } user ? Of(cx.State, user, cx.Args) : All;
 
     public static ReadableKeys Of(ClusterState state, Caller user, CommandArgs args)
     {
@@ -87,6 +73,4 @@ internal sealed class ReadableKeys
 
         return false;
     }
-
-    private static User Find(ClusterState state, KeyspaceView view, string name) => state.Users.In(view).GetValueOrDefault(name) ?? User.Nobody;
 }

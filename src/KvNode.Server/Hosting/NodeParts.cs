@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
@@ -209,8 +210,21 @@ internal sealed class NodeParts
         Executor.WriteRefused = refused.OnRefused;
         Executor.WritesPostponed = refused.OnPostponed;
         Executor.State.MassDeleted = (client, what) => Log.MassDeleted(Logger, client.User, client.RemoteAddress, what, machine.PresentIndex);
+        Executor.State.PolicyRuleSkipped = NewPolicyRuleLog();
         machine.LoadState();
         return machine;
+    }
+
+    private Action<byte[]> NewPolicyRuleLog()
+    {
+        var lines = new LogRateLimiter(Limits.FindingLogInterval, TimeProvider.System);
+        return key =>
+        {
+            if (lines.TryLog(out var suppressed))
+            {
+                Log.PolicyRuleSkipped(Logger, PrintableText.Of(Encoding.UTF8.GetString(key.AsSpan(0, Math.Min(key.Length, Limits.LoggedKeyBytesMax)))), suppressed);
+            }
+        };
     }
 
     private RaftEngine NewEngine(FirstUsers users)

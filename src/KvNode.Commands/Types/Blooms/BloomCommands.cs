@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -8,8 +9,8 @@ namespace KvNode.Commands.Types.Blooms;
 /// <summary>The commands that make filters, add items and ask for them.</summary>
 internal static class BloomCommands
 {
-    private const long CapacityMax = 1L << 30;
-    private const long ExpansionMax = 32_768;
+    private const long CapacityMax = ModuleSettings.CapacityMax;
+    private const long ExpansionMax = ModuleSettings.ExpansionMax;
 
     public static CommandSpec[] Table { get; } =
     [
@@ -28,7 +29,8 @@ internal static class BloomCommands
 
     private static void Reserve(ref WriteContext cx)
     {
-        if (!TryReadReservation(cx.Args, cx.Reply, out var sizing))
+        var defaults = ModuleSettings.In(cx.Db, cx.Level);
+        if (!TryReadReservation(cx.Args, defaults, cx.Reply, out var sizing))
         {
             return;
         }
@@ -38,14 +40,14 @@ internal static class BloomCommands
         {
             cx.Reply.Error("ERR item exists"u8);
         }
-        else if (!filter.IsWrongType && sizing.Shape(cx.Reply) is { } shape)
+        else if (!filter.IsWrongType && sizing.Shape(defaults, cx.Reply) is { } shape)
         {
             filter.Create(shape);
             cx.Reply.Ok();
         }
     }
 
-    private static bool TryReadReservation(CommandArgs args, RespWriter reply, out Sizing sizing)
+    private static bool TryReadReservation(CommandArgs args, ModuleSettings defaults, RespWriter reply, out Sizing sizing)
     {
         const int ArgumentsMax = 7;
         sizing = new Sizing();
@@ -69,7 +71,7 @@ internal static class BloomCommands
             return reply.Refuse("ERR bad capacity"u8);
         }
 
-        sizing = sizing with { ErrorRate = errorRate, Capacity = capacity, IsNonScaling = args.HasWord(from: 4, "NONSCALING"u8) };
+        sizing = sizing with { ErrorRate = errorRate, Capacity = capacity, IsNonScaling = defaults.Expansion == 0 || args.HasWord(from: 4, "NONSCALING"u8) };
         return capacity is >= 1 and <= CapacityMax ? TryReadExpansion(args, reply, ref sizing) : reply.Refuse("ERR capacity must be in the range [1, 1073741824]"u8);
     }
 
@@ -182,7 +184,7 @@ internal static class BloomCommands
 
         if (!filter.Exists)
         {
-            if (sizing.Shape(cx.Reply) is not { } shape)
+            if (sizing.Shape(ModuleSettings.In(cx.Db, cx.Level), cx.Reply) is not { } shape)
             {
                 return;
             }
@@ -227,25 +229,28 @@ internal static class BloomCommands
         }
     }
 
-    /// <summary>The options of a new filter. The defaults are Redis's, and a part of the log's meaning.</summary>
+    /// <summary>The options of a new filter. Null: the command does not name it, so the cluster's setting decides.</summary>
     private readonly record struct Sizing()
     {
-        private const double ErrorRateMax = 0.25;
+        public long? Capacity { get; init; }
 
-        public long Capacity { get; init; } = 100;
+        public double? ErrorRate { get; init; }
 
-        public double ErrorRate { get; init; } = 0.01;
-
-        public long Expansion { get; init; } = 2;
+        public long? Expansion { get; init; }
 
         public bool IsNonScaling { get; init; }
 
         public bool MustExist { get; init; }
 
         /// <returns>Null after the error has been written.</returns>
-        public BloomShape? Shape(RespWriter reply)
+        public BloomShape? Shape(ModuleSettings defaults, RespWriter reply)
         {
-            var shape = MustExist ? null : BloomShape.New(Capacity, Math.Min(ErrorRate, ErrorRateMax), (uint)Expansion, scales: !IsNonScaling && Expansion > 0);
+            var errorRate = Math.Min(ErrorRate ?? defaults.ErrorRate, ModuleSettings.ErrorRateMax);
+            var expansion = Expansion ?? defaults.Expansion;
+
+            // As in Redis, bf-expansion-factor 0 also holds against the option EXPANSION.
+            var scales = !IsNonScaling && expansion > 0 && defaults.Expansion > 0;
+            var shape = MustExist ? null : BloomShape.New(Capacity ?? defaults.Capacity, errorRate, (uint)expansion, scales);
             if (shape is null)
             {
                 reply.Error(MustExist ? BloomRows.NotFound : "ERR could not create filter"u8);

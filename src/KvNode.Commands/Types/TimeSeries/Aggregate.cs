@@ -28,8 +28,7 @@ internal enum Aggregator : byte
 [StructLayout(LayoutKind.Sequential, Pack = 1)]
 internal readonly record struct Bucketing(Aggregator Kind, long Duration, long Alignment)
 {
-    private static readonly string[] Names =
-        ["", "min", "max", "sum", "avg", "count", "first", "last", "range", "std.p", "std.s", "var.p", "var.s", "twa", "countnan", "countall"];
+    private static readonly string[] Names = ["", .. Settings.CompactionPolicy.Aggregators];
 
     public bool IsSound => Kind is > Aggregator.None and <= Aggregator.CountAll && Duration > 0 && Alignment >= 0;
 

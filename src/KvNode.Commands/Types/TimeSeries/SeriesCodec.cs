@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Rdb;
@@ -42,7 +43,7 @@ internal sealed class SeriesCodec : IRdbCodec
             return false;
         }
 
-        Create(db, key, front);
+        Create(db, key, front, rules.Level);
         var name = key.ToArray();
         _ = Read(bytes, db.Meter, out _, samples => Append(db, name, samples));
         LabelIndex.Add(db, key);
@@ -112,7 +113,7 @@ internal sealed class SeriesCodec : IRdbCodec
         var reader = new ModuleReader(bytes);
         if (piece == ValuePiece.ModuleFront && !db.Exists(key) && ReadFront(ref reader, scratch, out var front) is null)
         {
-            Create(db, key, front);
+            Create(db, key, front, rules.Level);
             LabelIndex.Add(db, key);
             return true;
         }
@@ -143,11 +144,13 @@ internal sealed class SeriesCodec : IRdbCodec
 
     private static ulong IdOf(int version) => ModuleParts.IdOf("TSDB-TYPE", version);
 
-    private static void Create(WriteView db, ReadOnlySpan<byte> key, in Front front)
+    /// <summary>Redis saves no policy for duplicates if a series follows the server's setting. That series gets the setting of the cluster.</summary>
+    private static void Create(WriteView db, ReadOnlySpan<byte> key, in Front front, int level)
     {
+        var policy = front.Head.Policy == DuplicatePolicy.None ? SeriesSettings.PolicyOf(ModuleSettings.In(db, level)) : front.Head.Policy;
         var series = db.Series(key);
         series.Edit().Retention = front.Head.Retention;
-        series.Edit().Policy = front.Head.Policy;
+        series.Edit().Policy = policy;
         series.SetOptions(front.Options);
         series.SetLabels(front.Labels);
         series.SetLinks(front.Links.Encode());
@@ -224,12 +227,12 @@ internal sealed class SeriesCodec : IRdbCodec
         var isPlain = (reader.Number() & 1) == 1;
         _ = (reader.Number(), reader.Real());
         front.Head.Count = reader.Number();
-        front.Head.Policy = (DuplicatePolicy)Math.Max((byte)DuplicatePolicy.Block, byte.CreateSaturating(reader.Number()));
+        front.Head.Policy = (DuplicatePolicy)byte.CreateSaturating(reader.Number());
         front.Links.Source = reader.Number() == 0 ? null : reader.Text(scratch, CommandLimits.KeyBytesMax).ToArray();
         var (ignoredTime, ignoredValue) = reader.Version >= Version ? (reader.Number(), reader.Real()) : default;
 
         // Older versions allowed chunk sizes that TS.CREATE refuses now.
-        front.Options = new SeriesOptions(ignoredTime, ignoredValue + 0.0, SeriesOptions.IsChunkSize(chunkBytes) ? (int)chunkBytes : SeriesOptions.Default.ChunkBytes, isPlain);
+        front.Options = new SeriesOptions(ignoredTime, ignoredValue + 0.0, ModuleSettings.IsChunkSize(chunkBytes) ? (int)chunkBytes : SeriesOptions.Default.ChunkBytes, isPlain);
         var labels = new List<byte>();
         for (var words = 2 * Math.Min(reader.Number(), int.MaxValue); words > 0; words--)
         {

@@ -79,6 +79,4 @@ internal readonly record struct SeriesOptions(long IgnoredTime, double IgnoredVa
     public static SeriesOptions Default => new(0, 0, ChunkBytes: 4096, IsUncompressed: false);
 
     public bool Ignores => IgnoredTime > 0 || IgnoredValue > 0;
-
-    public static bool IsChunkSize(long bytes) => bytes is >= 48 and <= 1 << 20 && bytes % 8 == 0;
 }

@@ -191,7 +191,15 @@ internal static class SeriesRows
             foreach (var key in events.Changed)
             {
                 var isDestination = !events.Args[1].SequenceEqual(key.Key) && (isOfRules || SeriesType.HasSource(events.MetadataOf(key)));
-                events.Plain(isDestination ? other : own, key);
+                if (isDestination && !key.Existed)
+                {
+                    // ts-compaction-policy has created it, and it has no sample yet.
+                    events.Publish(KeyEventKinds.New, "new"u8, key);
+                }
+                else
+                {
+                    events.Plain(isDestination ? other : own, key);
+                }
             }
         };
     }

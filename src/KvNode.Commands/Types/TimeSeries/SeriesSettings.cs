@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.TimeSeries;
@@ -13,6 +14,21 @@ internal struct SeriesSettings
     private DuplicatePolicy _policy;
     private (long Time, double Value)? _ignored;
     private byte[]? _labels;
+
+    /// <summary>Empty if the command names none.</summary>
+    public readonly ReadOnlySpan<byte> Labels => _labels;
+
+    /// <summary>For a series that <c>ts-compaction-policy</c> creates.</summary>
+    public static SeriesSettings OfDestination(ModuleSettings defaults, long retention, byte[] labels) => new()
+    {
+        _retention = retention,
+        _chunkBytes = defaults.ChunkBytes,
+        _isUncompressed = defaults.IsUncompressed,
+        _policy = PolicyOf(defaults),
+        _labels = labels,
+    };
+
+    public static DuplicatePolicy PolicyOf(ModuleSettings defaults) => SeriesWords.ParsePolicy(Encoding.ASCII.GetBytes(defaults.DuplicatePolicy));
 
     /// <returns>The position behind an option; 0: it is absent.</returns>
     public static int Behind(CommandArgs args, int from, ReadOnlySpan<byte> option)
@@ -44,7 +60,19 @@ internal struct SeriesSettings
     public bool TryParse(CommandArgs args, int from, RespWriter reply) => TryParseLabels(args, from, reply) && TryParseSizes(args, from, reply)
         && TryParseEncoding(args, from, reply) && TryParsePolicy(args, from, "DUPLICATE_POLICY"u8, reply, out _policy) && TryParseIgnore(args, from, reply);
 
-    /// <summary>Makes the series or changes it, and saves it.</summary>
+    /// <summary>For a new series: the cluster's settings decide the options that the command does not name.</summary>
+    public void Complete(ModuleSettings defaults)
+    {
+        _retention ??= defaults.RetentionMs;
+        _chunkBytes ??= defaults.ChunkBytes;
+        _ignored ??= (defaults.IgnoredTime, defaults.IgnoredValue);
+        if (_policy == DuplicatePolicy.None)
+        {
+            _policy = PolicyOf(defaults);
+        }
+    }
+
+    /// <summary>Makes the series or changes it, and saves it. The options of a new one are complete.</summary>
     public readonly void Apply(ref SeriesValue series)
     {
         var isNew = !series.Exists;
@@ -62,9 +90,9 @@ internal struct SeriesSettings
         var old = series.Options;
         var (ignoredTime, ignoredValue) = _ignored ?? (old.IgnoredTime, old.IgnoredValue);
         series.SetOptions(new SeriesOptions(ignoredTime, ignoredValue, (int)(_chunkBytes ?? old.ChunkBytes), isNew ? _isUncompressed == true : old.IsUncompressed));
-        if (isNew || _policy != DuplicatePolicy.None)
+        if (_policy != DuplicatePolicy.None)
         {
-            series.Edit().Policy = _policy == DuplicatePolicy.None ? DuplicatePolicy.Block : _policy;
+            series.Edit().Policy = _policy;
         }
 
         if (_labels is not null)
@@ -133,7 +161,7 @@ internal struct SeriesSettings
         }
 
         _chunkBytes = bytes;
-        return SeriesOptions.IsChunkSize(bytes) || reply.Refuse("ERR TSDB: CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]"u8);
+        return ModuleSettings.IsChunkSize(bytes) || reply.Refuse("ERR TSDB: CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]"u8);
     }
 
     private bool TryParseEncoding(CommandArgs args, int from, RespWriter reply)

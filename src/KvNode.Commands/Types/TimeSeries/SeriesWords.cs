@@ -32,9 +32,11 @@ internal static class SeriesWords
     }
 
     /// <summary>All options stand before the labels, because Redis takes the first word that looks like an option, also among these.</summary>
+    /// <remarks>The command names each option, so the other server's settings do not matter. Only a payload from Redis can lack a policy for duplicates.</remarks>
     public static void WriteSettings(ICommandSink sink, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, in SeriesHead head, SeriesOptions options, ReadOnlySpan<byte> labels)
     {
-        if (sink.Begin(name, 13 + (2 * SeriesLabels.CountIn(labels)), labels.Length) is not { } command)
+        var hasPolicy = head.Policy != DuplicatePolicy.None;
+        if (sink.Begin(name, (hasPolicy ? 13 : 11) + (2 * SeriesLabels.CountIn(labels)), labels.Length) is not { } command)
         {
             return;
         }
@@ -44,7 +46,11 @@ internal static class SeriesWords
         command.Bulk("CHUNK_SIZE"u8);
         command.Bulk(options.ChunkBytes);
         command.Pair("ENCODING"u8, options.IsUncompressed ? "UNCOMPRESSED"u8 : "COMPRESSED"u8);
-        command.Pair("DUPLICATE_POLICY"u8, NameOf(head.Policy));
+        if (hasPolicy)
+        {
+            command.Pair("DUPLICATE_POLICY"u8, NameOf(head.Policy));
+        }
+
         command.Bulk("IGNORE"u8);
         WriteSample(command, new Sample(options.IgnoredTime, options.IgnoredValue));
         command.Bulk("LABELS"u8);

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -49,6 +50,7 @@ internal static class SeriesWriteCommands
             return;
         }
 
+        settings.Complete(ModuleSettings.In(cx.Db, cx.Level));
         settings.Apply(ref series);
         cx.Reply.Ok();
     }
@@ -119,9 +121,9 @@ internal static class SeriesWriteCommands
         return isValue ? error : SeriesRows.InvalidValue;
     }
 
-    /// <summary>Makes the series by the command's options if it is absent.</summary>
+    /// <summary>Makes the series by the command's options if it is absent. As in Redis, only such a series gets the rules of <c>ts-compaction-policy</c>.</summary>
     /// <returns>False after the error has been written.</returns>
-    private static bool TryProvide(scoped CommandArgs args, int from, RespWriter reply, ref SeriesValue series)
+    private static bool TryProvide(scoped in WriteContext cx, int from, ref SeriesValue series)
     {
         if (series.Exists)
         {
@@ -130,16 +132,25 @@ internal static class SeriesWriteCommands
 
         if (series.IsWrongType)
         {
-            return reply.Refuse(NoSeries);
+            return cx.Reply.Refuse(NoSeries);
         }
 
         var settings = default(SeriesSettings);
-        if (!settings.TryParse(args, from, reply))
+        var defaults = ModuleSettings.In(cx.Db, cx.Level);
+        if (!settings.TryParse(cx.Args, from, cx.Reply) || !PolicyDestinations.Admits(cx, defaults.CompactionPolicy, settings.Labels))
         {
             return false;
         }
 
+        var links = PolicyDestinations.Create(cx, defaults, settings.Labels);
+        if (links.Rules.Count > 0)
+        {
+            series = series.View.Series(series.Key);
+        }
+
+        settings.Complete(defaults);
         settings.Apply(ref series);
+        PolicyDestinations.Attach(cx.Db, series.Key, links);
         series = series.View.Series(series.Key);
         return true;
     }
@@ -166,7 +177,7 @@ internal static class SeriesWriteCommands
         }
 
         var series = cx.Db.Series(cx.Args[1]);
-        if (SeriesSettings.TryParsePolicy(cx.Args, OptionsAt, "ON_DUPLICATE"u8, cx.Reply, out var policy) && TryProvide(cx.Args, OptionsAt, cx.Reply, ref series))
+        if (SeriesSettings.TryParsePolicy(cx.Args, OptionsAt, "ON_DUPLICATE"u8, cx.Reply, out var policy) && TryProvide(cx, OptionsAt, ref series))
         {
             Store(ref series, sample, policy, cx.Reply);
         }
@@ -215,7 +226,7 @@ internal static class SeriesWriteCommands
         {
             cx.Reply.Error("ERR TSDB: cannot increment/decrement NaN value"u8);
         }
-        else if (TryProvide(cx.Args, OptionsAt, cx.Reply, ref series))
+        else if (TryProvide(cx, OptionsAt, ref series))
         {
             Store(ref series, new Sample(time, last.Value + (sign * amount)), DuplicatePolicy.Last, cx.Reply);
         }
