@@ -41,8 +41,8 @@ internal sealed class ConfigRewrite
         _text = new ConfigText(TextFile.Parse(path, bytes));
     }
 
-    /// <summary>The settings of the cluster that a rewrite brings up to date.</summary>
-    public static IEnumerable<ClusterSetting> Rows => ClusterLines.Rows.Where(static row => !row.IsAlias && !row.IsImmutable);
+    /// <summary>The settings of the cluster that a rewrite brings up to date. A line that still waits for its cluster level stays.</summary>
+    public static IEnumerable<ClusterSetting> RowsAt(int level) => ClusterLines.Rows.Where(row => !row.IsAlias && !row.IsImmutable && row.Level <= level);
 
     /// <param name="changed">The settings that CONFIG SET has named.</param>
     public void PutOfNode(NodeOptions options, IEnumerable<LiveSetting> changed)
@@ -64,11 +64,15 @@ internal sealed class ConfigRewrite
         }
     }
 
-    public void PutOfCluster(ClusterSettings settings)
+    public void PutOfCluster(ClusterSettings settings, int level)
     {
         var inFile = new ClusterLines(_lines, warnings: []);
         Find(static line => ClusterLines.Reads(line.Name)).ForEach(inFile.Add);
-        foreach (var row in Rows.Where(row => row.TextOf(settings) != row.TextOf(inFile.Settings)))
+        var modules = Find(static line => line.Name == "loadmodule");
+        modules.ForEach(line => inFile.AddWordsOfModule(line));
+        var changed = RowsAt(level).Where(row => row.TextOf(settings) != row.TextOf(inFile.Settings)).ToList();
+        modules.ForEach(line => PutWordsOfModule(line, changed, settings));
+        foreach (var row in changed)
         {
             var old = Find(line => ClusterLines.RowOf(line.Name)?.Name == row.Name);
             if (old is not [] || OfRedis.Contains(row.Name))
@@ -145,6 +149,22 @@ internal sealed class ConfigRewrite
     };
 
     private List<ConfigLine> Find(Func<ConfigLine, bool> isMeant) => [.. _lines.All.Where(isMeant)];
+
+    /// <summary>The line of an included file stays, because Redis would refuse a second one for its module.</summary>
+    private void PutWordsOfModule(ConfigLine line, List<ClusterSetting> changed, ClusterSettings settings)
+    {
+        if (!_text.Has(line) || line.Values() is not [var path, .. var words] || RedisModule.OfPath(path) is not { } module)
+        {
+            return;
+        }
+
+        var outdated = module.FindSettings(words).FindAll(found => found.ValueAt < words.Length && changed.Contains(found.Row));
+        if (outdated.Count > 0)
+        {
+            outdated.ForEach(found => words[found.ValueAt] = found.Row.TextOf(settings));
+            _text.Replace([line], $"{line.Name} {string.Join(' ', words.Prepend(path).Select(static word => ConfigText.Quote(Encoding.UTF8.GetBytes(word))))}");
+        }
+    }
 
     private void PutIfSet(string name, string value)
     {

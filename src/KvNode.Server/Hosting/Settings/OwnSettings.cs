@@ -140,11 +140,12 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
     {
         var rewrite = new ConfigRewrite(_options.ConfigFile, line, warning => Log.SettingWarning(parts.Logger, warning));
         rewrite.PutOfNode(_options, changes.Changed);
-        rewrite.PutOfCluster(ClusterSettings.Of(Control.Store));
+        var level = parts.Engine.ClusterLevel;
+        rewrite.PutOfCluster(ClusterSettings.Of(Control.Store), level);
         rewrite.PutSource(Control.State.Primary);
         var outdated = rewrite.PutUsers(Control.State.Users);
         var next = rewrite.Write();
-        changes.Rewritten = new RewrittenSettings(watch.NoteRewritten(next.Wanted), next.Security.Password, next.Security.UserLines);
+        changes.Rewritten = new RewrittenSettings(watch.NoteRewritten(next.Wanted, level), next.Security.Password, next.Security.UserLines);
         if (outdated is not [])
         {
             var places = string.Join(", ", outdated.Select(static old => old.Source));

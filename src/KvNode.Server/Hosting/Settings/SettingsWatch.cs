@@ -87,11 +87,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
     /// <param name="next">As that start will find them. Its other differences are the operator's.</param>
     /// <returns>The wanted settings from now on.</returns>
     /// <exception cref="IOException">The notes cannot be written.</exception>
-    public WantedSettings NoteRewritten(WantedSettings next)
+    public WantedSettings NoteRewritten(WantedSettings next, int level)
     {
         lock (_noting)
         {
-            var written = ConfigRewrite.Rows.Select(static row => row.Name).Where(name => next.OfFiles?.Contains(name) == true).ToList();
+            var written = ConfigRewrite.RowsAt(level).Select(static row => row.Name).Where(name => next.OfFiles?.Contains(name) == true).ToList();
             var values = _wanted.Values.ToDictionary(StringComparer.Ordinal);
             written.ForEach(name => values[name] = next.Values[name]);
             var ofFiles = (_wanted.OfFiles ?? Enumerable.Empty<string>()).Where(static name => name != Source).Concat(written).ToHashSet(StringComparer.Ordinal);

@@ -282,7 +282,8 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     private ClusterSettings FirstSettings(int level)
     {
         var settings = (KeptSettings ?? ClusterSettings.Default) with { HasRedisOrder = level >= ClusterLevel.Fourth };
-        foreach (var row in ClusterSettings.Rows.Where(row => row.Level <= level && row.Name is ClusterSettings.DatabasesName or ClusterSettings.CollectionOrderName))
+        var rows = ClusterSettings.Rows.Where(static row => row.Name is ClusterSettings.DatabasesName or ClusterSettings.CollectionOrderName).Concat(ModuleSettings.Rows);
+        foreach (var row in rows.Where(row => row.Level <= level))
         {
             settings = options.Wanted.Values.TryGetValue(row.Name, out var text) ? row.Change(settings, text).Changed! : settings;
         }

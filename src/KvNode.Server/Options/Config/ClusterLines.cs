@@ -14,6 +14,9 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
     private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
     private readonly HashSet<string> _ofFiles = new(StringComparer.Ordinal);
 
+    // The settings of modules that a line of their own has set. As in Redis, that line wins over a word after loadmodule, wherever it stands.
+    private readonly HashSet<string> _withOwnLine = new(StringComparer.Ordinal);
+
     // The new name for each real one.
     private readonly Dictionary<string, string> _renames = new(StringComparer.Ordinal);
 
@@ -28,6 +31,16 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
 
     public void Add(ConfigLine line)
     {
+        if (ModuleSettings.Find(line.Name) is { } ofModule)
+        {
+            if (TryTakeOfModule(line, line.Name, ofModule, line.Origin == ConfigOrigin.File ? string.Join(' ', line.Values()) : line.Value()))
+            {
+                _ = _withOwnLine.Add(line.Name);
+            }
+
+            return;
+        }
+
         var row = RowOf(line.Name);
         var name = row?.Name ?? "replicaof";
         _ = line.Origin == ConfigOrigin.File ? _ofFiles.Add(name) : _ofFiles.Remove(name);
@@ -49,6 +62,37 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         Settings = changed ?? throw line.Error($"{line.Name}: {problem}{Typos.Hint(value, row.Words)}");
         var text = row.TextOf(changed);
         _values[name] = text.Contains('\n') ? throw line.Error($"{line.Name}: argument must be one line") : text;
+    }
+
+    /// <summary>Takes the settings among the words of a <c>loadmodule</c>.</summary>
+    /// <returns>False: it has none.</returns>
+    public bool AddWordsOfModule(ConfigLine line)
+    {
+        if (line.Values() is not [var path, .. var words] || RedisModule.OfPath(path) is not { } module)
+        {
+            return false;
+        }
+
+        // The warning does not quote the word, because a value may be a password.
+        if (words.Where(static (_, at) => at % 2 == 0).ToList().FindIndex(word => !module.Knows(word)) is >= 0 and var pair)
+        {
+            warnings.Add($"{line.Source}: word {(2 * pair) + 1} after {module.FileName} is no setting of that module, and has no effect");
+        }
+
+        var found = module.FindSettings(words);
+        foreach (var (row, at) in found.Where(each => !_withOwnLine.Contains(each.Row.Name)))
+        {
+            if (at < words.Length)
+            {
+                _ = TryTakeOfModule(line, words[at - 1], row, words[at]);
+            }
+            else
+            {
+                warnings.Add($"{line.Source}: {words[at - 1]} has no effect: it needs a value");
+            }
+        }
+
+        return found.Count > 0;
     }
 
     public WantedSettings Finish()
@@ -84,6 +128,23 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             && address is { Host: "", Port: > 0 } => new WantedSource(host, address.Port),
         _ => throw line.Error($"{line.Name} needs a host and a port, with a blank between them"),
     };
+
+    /// <summary>Release 1.4.0 ignores these settings, and a file that has started it must still start. So a wrong value only gets a warning.</summary>
+    /// <param name="word">The name of the setting in this line.</param>
+    private bool TryTakeOfModule(ConfigLine line, string word, ClusterSetting row, string value)
+    {
+        var (changed, problem) = row.Change(Settings, value);
+        if (changed is null)
+        {
+            warnings.Add($"{line.Source}: {word} has no effect: {problem}{Typos.Hint(value, row.Words)}");
+            return false;
+        }
+
+        Settings = changed;
+        _values[row.Name] = row.TextOf(changed);
+        _ = line.Origin == ConfigOrigin.File ? _ofFiles.Add(row.Name) : _ofFiles.Remove(row.Name);
+        return true;
+    }
 
     /// <summary>Redis allows fewer and more.</summary>
     private string DatabasesOf(ConfigLine line)

@@ -193,6 +193,12 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             _ => null,
         };
         var value = refusal is null ? ValueOfIgnored(line) : throw line.Error(refusal);
+        if (line.Name == "loadmodule" && _cluster.AddWordsOfModule(line))
+        {
+            warnings.Add($"{line.Source}: loadmodule only gives its settings to the cluster: {WarningOf(line.Name, value)}");
+            return;
+        }
+
         _ignored.Add(line.Name);
         if (DangerOf(line, value) is { } danger && lines.Last(line.Name) == line)
         {
@@ -223,8 +229,8 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     {
         "loadmodule" when value.Contains("redisbloom.so", StringComparison.Ordinal) => "Bloom filters are built in, and the other sketches do not exist",
         "loadmodule" => "the module's commands are built in",
-        "ts-retention-policy" or "ts-duplicate-policy" or "ts-compaction-policy" or "bf-error-rate" or "bf-initial-size" or "bf-expansion-factor" =>
-            "a new key has Redis's defaults, unless its command names others",
+        ['t', 's', '-', ..] or ['b', 'f', '-', ..] when Typos.Hint(name, ModuleSettings.Rows.Select(static row => row.Name)) is [_, ..] and var hint =>
+            "KvNode has no such setting" + hint,
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
         "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground, unless its command line begins with redis-server",
         "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error, unless its command line begins with redis-server",
