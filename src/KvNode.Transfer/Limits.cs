@@ -89,6 +89,12 @@ internal static class TransferLimits
     /// <summary>A connection to a source that is silent for so long has ended: Redis's <c>repl-timeout</c>.</summary>
     public const int SourceSilenceMilliseconds = 60_000;
 
+    /// <summary>A link compares the modules' settings of its two servers at most so often.</summary>
+    public const int ModuleSettingsPeriodMilliseconds = 10_000;
+
+    /// <summary>A server's settings count as unknown if it is silent for so long.</summary>
+    public const int ModuleSettingsTimeoutMilliseconds = 5000;
+
     /// <summary>A replica that is behind by more is disconnected, unless the backlog is greater: Redis's hard limit.</summary>
     public static long ReplicaLagBytesMax => (256L * MiB) >> ProtocolLimits.Halvings;
 

@@ -18,6 +18,10 @@ internal static partial class TransferLog
         "collection-order is bytes, so small hashes and sets of {Source} lose their order. To keep it, run CONFIG SET collection-order redis and copy again")]
     public static partial void SourceOrderLost(ILogger logger, string source);
 
+    [LoggerMessage(2608, LogLevel.Warning,
+        "New time series and Bloom filters may get other options here than at {Source}: {Problem}. Give both the same settings, and copy again if such keys differ")]
+    public static partial void SourceSettingsDiffer(ILogger logger, string source, string problem);
+
     [LoggerMessage(2602, LogLevel.Information, "Following {Source} again from byte {Offset} of its stream")]
     public static partial void SourceContinues(ILogger logger, string source, long offset);
 

@@ -44,16 +44,16 @@ internal sealed class RespClient : IDisposable
     /// <summary>The server has neither closed the idle connection nor sent anything.</summary>
     public bool IsReady => _start == _end && _socket?.Poll(0, SelectMode.SelectRead) != true;
 
-    /// <summary>Connects and logs in, with the timeout and the limits of a tool.</summary>
+    /// <summary>Connects and logs in, with the limits of a tool.</summary>
     /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
-    public static RespClient Open(ServerAddress address)
+    public static RespClient Open(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds)
     {
         RespClient? client = null;
         try
         {
-            client = Connect(address);
+            client = Connect(address, timeoutMs);
             var refusal = client.LogIn(address);
-            if (refusal is not null && ConnectIfDenied(address, refusal, ToolTimeoutMilliseconds) is { } local)
+            if (refusal is not null && ConnectIfDenied(address, refusal, timeoutMs) is { } local)
             {
                 client.Dispose();
                 client = local;

@@ -132,6 +132,11 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
             to.Add("master_link_leader", leader);
         }
 
+        if (leader is null && progress.SettingsProblem.Length > 0)
+        {
+            to.Add("master_settings_problem", progress.SettingsProblem);
+        }
+
         to.Add("slave_read_repl_offset", source.Offset);
         to.Add("slave_repl_offset", source.Offset);
 

@@ -91,6 +91,9 @@ internal sealed record SourceProgress
 
     /// <summary>Why the last connection ended; empty: it did not.</summary>
     public string Problem { get; init; } = "";
+
+    /// <summary>The last result of the <see cref="ModuleSettingsCheck"/>.</summary>
+    public string SettingsProblem { get; init; } = "";
 }
 
 /// <summary>The source as the log has it up to now. The apply thread changes it; any thread reads.</summary>

@@ -31,6 +31,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     private volatile bool _isReplica;
     private Backoff _backoff = new(minMs: 2_000, maxMs: 30_000);
     private int _copySeconds;
+    private string _settingsProblem = "";
 
     /// <param name="directory">For what does not fit into memory.</param>
     public SourceLink(IFeatureHost host, TimeProvider time, SourceOrder order, string directory)
@@ -162,6 +163,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         using var log = new SourceLog(_host) { Position = source, Skipped = skipped };
         var (isFullSync, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
         _isReplica = true;
+        var modules = CheckModules(AddressOf(source, settings));
         if (isFullSync)
         {
             if (!settings.HasRedisOrder)
@@ -178,12 +180,13 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
 
         _backoff.Reset();
-        _state.Progress = new SourceProgress { IsConnected = true, Skipped = isFullSync ? _state.Progress.Skipped : 0 };
+        _state.Progress = new SourceProgress { IsConnected = true, Skipped = isFullSync ? _state.Progress.Skipped : 0, SettingsProblem = _settingsProblem };
         using var writes = new SourceWrites(log, skipped, new SkippedSearch(text => TransferLog.SourceSkips(_log, source.Address, text)), _host);
         using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.WallMs)
         {
             HasFieldTimes = _host.Level >= ClusterLevel.Second,
             CommandBytesMax = log.WriteBytesMax,
+            Modules = modules,
         };
         try
         {
@@ -196,6 +199,22 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
             log.Commit(log.Position with { Phase = SourcePhase.Connect });
             throw new SourceException($"{e.Message}, so all keys are copied anew");
         }
+    }
+
+    private ModuleSettingsCheck CheckModules(ServerAddress source)
+    {
+        var check = new ModuleSettingsCheck(isInUse => ServerModules.Read(source, isInUse), () => [ServerModules.Of(_host.Stats.Settings)], problem =>
+        {
+            if (problem.Length > 0 && problem != _settingsProblem)
+            {
+                TransferLog.SourceSettingsDiffer(_log, _order.Address, problem);
+            }
+
+            _settingsProblem = problem;
+            _state.Progress = _state.Progress with { SettingsProblem = problem };
+        });
+        check.Run();
+        return check;
     }
 
     /// <summary>As in Redis, the node's own files serve for TLS unless the settings name others.</summary>
@@ -217,7 +236,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
     {
         var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax, _directory);
-        _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
+        _state.Progress = new SourceProgress { IsConnected = true, Copy = copy, SettingsProblem = _settingsProblem };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);
         foreach (var module in copy.ModuleNotes)

@@ -48,6 +48,9 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
     /// <summary>Hears that the source is a shard of KvNode whose slots have changed.</summary>
     public Action<SlotNote>? SlotsChanged { get; init; }
 
+    /// <summary>Null: nobody compares the settings of the two servers.</summary>
+    public ModuleSettingsCheck? Modules { get; init; }
+
     public void Dispose() => _rewritten.Dispose();
 
     /// <summary>Stores what comes until the connection ends, or until it is enough.</summary>
@@ -63,6 +66,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
                 return;
             }
 
+            Modules?.Poll();
             if (isIdle && !connection.WaitForInput(IdlePause))
             {
                 continue;
@@ -134,6 +138,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
                 connection.Acknowledge(_offset);
                 break;
             default:
+                Modules?.Note(spec);
                 _rewritten.Reset();
                 target.Add(spec, RelativeTimes.TryReplace(args, timeMs(), _rewritten) ? CommandReader.Parse(_rewritten.Written) : args, _database, _offset);
                 break;

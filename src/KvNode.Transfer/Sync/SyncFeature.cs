@@ -1,4 +1,5 @@
 using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using KvNode.Storage;
@@ -16,7 +17,13 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
     private readonly FeatureSwitch _inUse = new();
     private LeaderJobs<WantedSync, SyncRun>? _runs;
     private SyncControl? _control;
+    private volatile IFeatureHost? _host;
     private string _directory = "";
+
+    /// <summary>The leader has this section while the settings of a job's two servers differ.</summary>
+    public InfoSection[] InfoSections => _inUse.IsOn && _host is { } host && FindSettingsProblems(host) is [_, ..] and var problems
+        ? [new("Sync", (to, _) => WriteInfo(to, problems))]
+        : [];
 
     public void Load(KeyspaceView view) => TakeSettings(ClusterSettings.In(view));
 
@@ -50,6 +57,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
             host, time, PollPeriod, () => host.State.CopyCheck?.HoldOn(TieName) is null ? Wanted(ClusterSettings.Of(host.Store)) : [],
             sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text), run => IsStillWanted(host, sync.Source, run)), _inUse);
         _control = new SyncControl(host, _runs, new SemaphoreSlim(1));
+        _host = host;
     }
 
     public void Stop() => _runs?.Stop();
@@ -60,6 +68,22 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes, ITies
 
     /// <summary>Answers <see cref="SyncControl.Question"/>.</summary>
     public byte[] AnswerJob(ReadOnlySpan<byte> argument) => SyncControl.Answer(_control, argument);
+
+    private static void WriteInfo(InfoFields to, List<string> problems)
+    {
+        foreach (var (number, problem) in problems.Index())
+        {
+            to.Add($"sync_settings_problem{number}", problem);
+        }
+    }
+
+    private List<string> FindSettingsProblems(IFeatureHost host) =>
+    [
+        .. from source in Wanted(host.Stats.Settings).Keys
+           let problem = _runs?.Find(source)?.Progress.SettingsProblem ?? ""
+           where problem.Length > 0
+           select $"{source}: {problem}",
+    ];
 
     /// <summary>A new leader may not have applied the pause that its predecessor has confirmed.</summary>
     private static bool IsStillWanted(IFeatureHost host, string source, SyncRun run) =>

@@ -1,6 +1,7 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
+using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 
@@ -127,11 +128,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         progress.FullSyncs += isFullSync ? 1 : 0;
         progress.PartialResyncs += isFullSync ? 0 : 1;
         using var timer = new Timer(NodeWork.Guard(_ => Acknowledge(connection)), state: null, 1000, 1000);
+        var modules = CheckModules([.. target.Masters]);
         try
         {
             checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
                 : checkpoint! with { Id = id };
-            Follow(connection, target, checkpoint, isFullSync);
+            Follow(connection, target, checkpoint, isFullSync, modules);
         }
         catch (Exception e) when (_isInterrupted && e is (IOException and not CheckpointLostException) or ObjectDisposedException or OperationCanceledException)
         {
@@ -140,6 +142,16 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             target.Wait();
             throw;
         }
+    }
+
+    private ModuleSettingsCheck CheckModules(ServerAddress[] masters)
+    {
+        var check = new ModuleSettingsCheck(
+            isInUse => ServerModules.Read(options.Source!, isInUse),
+            () => Array.ConvertAll(masters, static master => ServerModules.Read(master, isInUse: true)),
+            problem => progress.SettingsProblem = problem);
+        check.Run();
+        return check;
     }
 
     /// <returns>Null: a full sync is due.</returns>
@@ -226,7 +238,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         return extra.Finish(copy);
     }
 
-    private void Follow(PsyncConnection connection, ISyncTarget target, SyncCheckpoint checkpoint, bool isFullSync)
+    private void Follow(PsyncConnection connection, ISyncTarget target, SyncCheckpoint checkpoint, bool isFullSync, ModuleSettingsCheck modules)
     {
         if (isFullSync)
         {
@@ -266,6 +278,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             connection, checkpoint.Offset, checkpoint.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             HasFieldTimes = target.HasFieldTimes,
+            Modules = modules,
             SlotsChanged = !source.IsKvNode ? null : moved is null ? BeginAnewAsShard : moved.Add,
         };
         stream.Run();

@@ -92,6 +92,21 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
         }
     } = "";
 
+    /// <summary>The last result of the <see cref="ReplicaOf.ModuleSettingsCheck"/>.</summary>
+    public string SettingsProblem
+    {
+        get;
+        set
+        {
+            if (value.Length > 0 && value != field)
+            {
+                say($"WARNING: new time series and Bloom filters may get other options at the target: {value}. Give both the same settings, and copy again if such keys differ");
+            }
+
+            field = value;
+        }
+    } = "";
+
     /// <summary>The reason why nobody may rely on the target now; empty: there is none.</summary>
     public string Error => Trouble.Length > 0 ? Trouble : Doubt;
 

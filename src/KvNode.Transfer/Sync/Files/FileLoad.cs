@@ -187,12 +187,38 @@ internal sealed class FileLoad : IDisposable
             }
 
             Select(commands.Database);
-            if (spec is not ReadCommand && !search.TrySkip(args) && TryRun(WithMoments(args, commands)) is { } problem)
+            if (spec is not ReadCommand && !search.TrySkip(args))
             {
-                Skip(commands.Place, spec is null ? problem + RenameAdvice : problem, kind: problem, SkippedCommands);
+                Judge(spec, TryRun(WithMoments(args, commands)), commands);
             }
 
             EndBatchIfFull(commands.Position);
+        }
+    }
+
+    /// <summary>Decides whether the load goes on after a command.</summary>
+    /// <param name="problem">Null: its reply is no error. That of TS.MADD may still have some among its elements.</param>
+    private void Judge(CommandSpec? spec, string? problem, AofCommands commands)
+    {
+        if (problem is null)
+        {
+            if (spec is { Name: "TS.MADD" } && _reply.Written.IndexOf("\n-"u8) >= 0)
+            {
+                WarnOnce(commands.Place, "KvNode refuses samples of its TS.MADD, and leaves them out" + ModuleRefusals.Advice, kind: spec.Name);
+            }
+        }
+        else if (spec is null || !ModuleRefusals.IsOfModule(spec))
+        {
+            Skip(commands.Place, spec is null ? problem + RenameAdvice : problem, kind: problem, SkippedCommands);
+        }
+        else if (ModuleRefusals.FollowsFrom(_order.Settings.Modules, problem))
+        {
+            _skipped++;
+            WarnOnce(commands.Place, $"{problem}. The node leaves the command out, as a Redis with these settings does", kind: problem);
+        }
+        else
+        {
+            Skip(commands.Place, problem + ModuleRefusals.Advice, kind: problem, SkippedCommands);
         }
     }
 
@@ -256,6 +282,11 @@ internal sealed class FileLoad : IDisposable
         }
 
         _skipped++;
+        WarnOnce(place, problem, kind);
+    }
+
+    private void WarnOnce(string place, string problem, string kind)
+    {
         if (_named.Count < KindsNamedMax && _named.Add(kind))
         {
             _order.Warn($"{place}: {problem}");

@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
@@ -63,6 +64,12 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
 
             // The value of a RESTORE may have times too, and it becomes commands then.
             _holdsFieldTimes = plan.HasCommands && target.HasFieldTimes && (replay.Times.HoldsFields || plan.HasDumpFieldTimes || dry.Names.Contains("HPEXPIREAT"));
+        }
+
+        if (RedisModule.All.Any(module => dry.Names.Any(module.HasCommand)))
+        {
+            progress.Say("WARNING: the file has writes of time series or Bloom filters, and their results depend on the settings ts-* and bf-*. "
+                + "No file has these, so the target needs the values of the Redis that wrote it");
         }
 
         dry.Databases.UnionWith(plan.DumpDatabases.Select(database => options.Rules.DatabaseOf(plan.LastNumberOf(database), dry)));

@@ -194,6 +194,11 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDispos
                 SyncPhase.Follow => $"follow: {progress.Keys} keys copied, {progress.Commands} commands since, {LagText(progress)}",
                 _ => options.File is null ? "connect" : "check the file",
             };
+            if (progress.SettingsProblem is [_, ..] and var problem)
+            {
+                text += $"; settings: {problem}";
+            }
+
             var skipped = _refusals.Text;
             return skipped.Length > 0 ? $"{text}; left out: {skipped}" : text;
         }

@@ -1,0 +1,21 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+
+namespace KvNode.Transfer.Sync.Files;
+
+/// <summary>The errors that the <see cref="ModuleSettings"/> can cause when a node loads an append-only file.</summary>
+/// <remarks>The file has the clients' plain commands, and no CONFIG SET. So its older commands may have run under other settings than the present ones.
+/// Redis ignores the errors that they get at its next start. A node does the same if it has such settings, but it warns.</remarks>
+internal static class ModuleRefusals
+{
+    public const string Advice = ". If that Redis had settings such as ts-duplicate-policy, or words after loadmodule, give the node the same";
+
+    private static readonly string[] Causes =
+        ["TSDB: Timestamp is older than retention", "TSDB: key already exists", "key already has a", "non scaling filter is full", "Nonscaling filters cannot expand"];
+
+    public static bool IsOfModule(CommandSpec command) => RedisModule.All.Any(module => module.HasCommand(command.Name));
+
+    /// <summary>A Redis with these settings would refuse the command too, and go on.</summary>
+    public static bool FollowsFrom(ModuleSettings settings, string problem) =>
+        settings != ModuleSettings.Default && Array.Exists(Causes, cause => problem.Contains(cause, StringComparison.Ordinal));
+}
