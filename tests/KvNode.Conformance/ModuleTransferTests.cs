@@ -104,6 +104,24 @@ public sealed class ModuleTransferTests
         Assert.Contains("3 differ\n", SampleKeys.Program(1, compare), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void CompareAllowsForTheLastDigitsOnlyInTheDestinationOfARule()
+    {
+        using var directory = new TempDirectory("modules");
+        using var first = NodeProcess.Start(directory.Sub("source"), "--durability", "low");
+        using var second = NodeProcess.Start(directory.Sub("target"), "--durability", "low");
+        const string Series = "TS.CREATE raw; TS.CREATE spread; TS.CREATE counts; TS.CREATE means; TS.CREATERULE raw spread AGGREGATION std.p 10; "
+            + "TS.CREATERULE raw counts AGGREGATION sum 10; TS.CREATERULE raw means AGGREGATION avg 10";
+        SampleKeys.Run(first.Port, $"{Series}; TS.ADD spread 0 25.306795310526553");
+        SampleKeys.Run(second.Port, $"{Series}; TS.ADD spread 0 25.306795310526557");
+        string[] compare = ["compare", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}"];
+        _ = SampleKeys.Program(0, compare);
+
+        SampleKeys.Run(first.Port, "TS.MADD raw 0 25.306795310526553 counts 0 1000000000000 means 0 25.3067953");
+        SampleKeys.Run(second.Port, "TS.MADD raw 0 25.306795310526557 counts 0 1000000000001 means 0 25.3067954");
+        Assert.Contains("3 differ\n", SampleKeys.Program(1, compare), StringComparison.Ordinal);
+    }
+
     /// <summary>A Redis takes <c>TS.ALTER key LINKS</c> for a command without options, so the test leaves these out.</summary>
     [Fact]
     public void TheCommandsOfASnapshotGiveARedisTheLiveRules()

@@ -13,14 +13,34 @@ public sealed class PlainSeries
     /// <summary>A NaN replaces no number.</summary>
     public void Add(long time, double value) => Samples[time] = double.IsNaN(value) ? Samples.GetValueOrDefault(time, value) : value;
 
-    /// <summary>Throws unless these are the buckets of a range. A bucket in which no sample counts has no result.</summary>
-    public void RequireBuckets(IReadOnlyList<(long Time, double Value)> actual, string kind, long duration, long alignment = 0, long first = 0, long last = long.MaxValue)
+    /// <summary>A query with filters sees only the samples that pass them, also outside its range.</summary>
+    public PlainSeries Where(Func<long, double, bool> passes)
+    {
+        var kept = new PlainSeries();
+        foreach (var (time, value) in Samples.Where(pair => passes(pair.Key, pair.Value)))
+        {
+            kept.Add(time, value);
+        }
+
+        return kept;
+    }
+
+    /// <summary>Throws unless these are the buckets of a range.</summary>
+    /// <param name="withEmpty">False: a bucket in which no sample counts has no result. True needs a range of few buckets.</param>
+    public void RequireBuckets(
+        IReadOnlyList<(long Time, double Value)> actual, string kind, long duration, long alignment = 0, long first = 0, long last = long.MaxValue, bool withEmpty = false)
     {
         var expected = Buckets(kind, duration, alignment, first, last);
+        if (withEmpty)
+        {
+            expected = [.. expected.Concat(EmptyBuckets(kind, duration, alignment, first, last)).DistinctBy(static bucket => bucket.Time).OrderBy(static bucket => bucket.Time)];
+        }
+
         for (var i = 0; i < Math.Max(expected.Count, actual.Count); i++)
         {
             var (ours, theirs) = (expected.ElementAtOrDefault(i), actual.ElementAtOrDefault(i));
-            var isEqual = i < expected.Count && i < actual.Count && ours.Time == theirs.Time && Math.Abs(ours.Value - theirs.Value) < Tolerance;
+            var isClose = ours.Value.Equals(theirs.Value) || Math.Abs(ours.Value - theirs.Value) < Tolerance;
+            var isEqual = i < expected.Count && i < actual.Count && ours.Time == theirs.Time && isClose;
             if (!isEqual)
             {
                 throw new InvalidOperationException($"{kind}: bucket {i} of {actual.Count} is {theirs}, but that of {expected.Count} in the model is {ours}");
@@ -45,6 +65,59 @@ public sealed class PlainSeries
         return width == 0 ? null : area / width;
     }
 
+    private static long StartOf(long time, long duration, long alignment) => ((long)Math.Floor((time - alignment) / (double)duration) * duration) + alignment;
+
+    /// <summary>The weighted average between two times without a number. Beyond the numbers, the outermost one holds for half of its distance from the next.</summary>
+    /// <param name="earlier">So many of the numbers are before these times.</param>
+    private static double WeightedWithout(KeyValuePair<long, double>[] numbers, int earlier, long from, long to)
+    {
+        if (numbers.Length < 2)
+        {
+            return double.NaN;
+        }
+
+        if (earlier == 0)
+        {
+            return numbers[0].Key - to < (numbers[1].Key - numbers[0].Key) / 2 ? numbers[0].Value : double.NaN;
+        }
+
+        if (earlier == numbers.Length)
+        {
+            return from - numbers[^1].Key < (numbers[^1].Key - numbers[^2].Key) / 2 ? numbers[^1].Value : double.NaN;
+        }
+
+        var (one, other) = (numbers[earlier - 1], numbers[earlier]);
+        return double.Lerp(one.Value, other.Value, (((from + to) / 2.0) - one.Key) / (other.Key - one.Key));
+    }
+
+    /// <summary>Each bucket that EMPTY reports, with the value that it has if no sample counts in it. It lies among the samples of the range, or between two numbers.</summary>
+    private IEnumerable<(long Time, double Value)> EmptyBuckets(string kind, long duration, long alignment, long first, long last)
+    {
+        var numbers = Samples.Where(static pair => !double.IsNaN(pair.Value)).ToArray();
+        var times = Samples.Keys.Where(time => time >= first && time <= last).ToArray();
+        var earlier = 0;
+        for (var start = StartOf(first, duration, alignment); start <= last; start += duration)
+        {
+            var from = Math.Max(start, first);
+            while (earlier < numbers.Length && numbers[earlier].Key < from)
+            {
+                earlier++;
+            }
+
+            var isAmongSamples = times.Length > 0 && times[0] < start + duration && times[^1] >= start;
+            if (isAmongSamples || (earlier > 0 && earlier < numbers.Length))
+            {
+                yield return (Math.Max(0, start), kind switch
+                {
+                    "sum" or "count" or "countnan" or "countall" => 0,
+                    "last" when earlier > 0 => numbers[earlier - 1].Value,
+                    "twa" => WeightedWithout(numbers, earlier, from, Math.Min(start + duration, last)),
+                    _ => double.NaN,
+                });
+            }
+        }
+    }
+
     private List<(long Time, double Value)> Buckets(string kind, long duration, long alignment, long first, long last)
     {
         var counted = Samples.Where(pair => Counts(kind, pair.Value)).ToArray();
@@ -52,7 +125,7 @@ public sealed class PlainSeries
         [
             .. from pair in counted
                where pair.Key >= first && pair.Key <= last
-               group pair.Value by ((long)Math.Floor((pair.Key - alignment) / (double)duration) * duration) + alignment into bucket
+               group pair.Value by StartOf(pair.Key, duration, alignment) into bucket
                let mean = bucket.Average()
                let squares = bucket.Sum(value => Math.Pow(value - mean, 2))
                let variance = squares / Math.Max(1, bucket.Count() - (kind.EndsWith('s') ? 1 : 0))

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -53,6 +54,23 @@ public sealed class SeriesQueryTests
     [InlineData("TS.READ a - max_count 1 block 0 1", "[[10,'1']]")]
     public void CommandsAnswerAsTheManualSays(string commands, string reply) => Assert.Equal(reply.Replace('\'', '"'), Wire.ToJson(Run(commands)).ToJsonString());
 
+    /// <summary>A script of cluster level 5 must keep the results of release 1.4.0, because it can store them.</summary>
+    [Theory]
+    [InlineData("TS.RANGE v 30 50 FILTER_BY_VALUE 0 100 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.065']]")]
+    [InlineData("TS.REVRANGE v 30 50 FILTER_BY_TS 1 41 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.065']]")]
+    [InlineData("TS.RANGE v 25 45 FILTER_BY_VALUE 0 100 AGGREGATION last 10 EMPTY", "[[20,'5'],[30,'5'],[40,'7']]", "[[20,'500'],[30,'500'],[40,'7']]")]
+    [InlineData("TS.NRANGE 1 v 35 59 FILTER_BY_VALUE 0 100 AGGREGATION last 10 EMPTY", "[[30,['5']],[40,['7']]]", "[[30,['500']],[40,['7']],[50,['7']]]")]
+    [InlineData("TS.MRANGE 35 45 FILTER_BY_TS 41 AGGREGATION last 10 EMPTY FILTER is=v", "[['v',[],[[40,'7']]]]", "[['v',[],[[30,'500'],[40,'7']]]]")]
+    [InlineData("TS.RANGE e - + AGGREGATION avg 10 EMPTY", "[[0,'5'],[10,'7'],[20,'NaN'],[30,'NaN'],[40,'NaN']]", "[[0,'5'],[10,'7'],[40,'NaN']]")]
+    [InlineData("TS.REVRANGE e 11 + AGGREGATION last,sum 10 EMPTY", "[[40,'7','0'],[30,'7','0'],[20,'7','0'],[10,'7','7']]", "[[40,'7','0'],[10,'7','7']]")]
+    [InlineData("TS.RANGE e 11 + AGGREGATION twa 15 EMPTY", "[[0,'7'],[15,'7'],[30,'NaN']]", "[[0,'7'],[30,'NaN']]")]
+    public void FiltersDropNeighborsAndNansBoundEmptyBuckets(string query, string reply, string atLevel5)
+    {
+        var commands = $"TS.CREATE v LABELS is v; TS.CREATE e; TS.MADD v 1 5 v 21 500 v 41 7 v 61 500; TS.MADD e 1 5 e 11 7 e 41 nan; {query}";
+        Assert.Equal(reply.Replace('\'', '"'), Wire.ToJson(Run(commands)).ToJsonString());
+        Assert.Equal(atLevel5.Replace('\'', '"'), Wire.ToJson(Run(commands, level: ClusterLevel.Fifth)).ToJsonString());
+    }
+
     [Theory]
     [InlineData("TS.ADD b 13 nan; TS.INCRBY b 1", "ERR TSDB: cannot increment/decrement NaN value")]
     [InlineData("TS.RANGE a - + FILTER_BY_VALUE nan 1", "ERR TSDB: Couldn't parse MIN")]
@@ -97,9 +115,9 @@ public sealed class SeriesQueryTests
     }
 
     /// <returns>The last reply.</returns>
-    private static string Run(string commands, int protocol = 2)
+    private static string Run(string commands, int protocol = 2, int level = ClusterLevel.OfThisProgram)
     {
-        using var runner = new CommandRunner(protocol);
+        using var runner = new CommandRunner(protocol) { Level = level };
         return $"{Data}; {commands}".Split("; ").Select(command => runner.Run(command)).ToList()[^1];
     }
 }

@@ -219,13 +219,17 @@ public sealed class SeriesTests : IDisposable
         for (var round = 0; round < 60; round++)
         {
             Change(model, random);
-            var (from, to) = (random.Next(2000), random.Next(1500, 9000));
-            string Query(string kinds) => $"s {from} {to} ALIGN 3 AGGREGATION {kinds} {round + 1}";
+            var end = (int)model.Samples.Keys.LastOrDefault() + 100;
+            var from = random.Next(3) == 0 ? 0 : random.Next(end);
+            var to = from + random.Next(random.Next(2) == 0 ? 200 : end);
+            var (filters, kept) = DrawFilters(model, random);
+            string Query(string kinds) => $"s {from} {to} {filters} ALIGN 3 AGGREGATION {kinds} {round + 1}";
             foreach (var kind in Aggregators)
             {
                 model.RequireBuckets(Samples($"TS.RANGE {kind} - + LATEST"), kind, duration, alignment);
-                model.RequireBuckets(Samples($"TS.RANGE {Query(kind)}"), kind, round + 1, 3, from, to);
-                model.RequireBuckets([.. Samples($"TS.REVRANGE {Query(kind)}").AsEnumerable().Reverse()], kind, round + 1, 3, from, to);
+                kept.RequireBuckets(Samples($"TS.RANGE {Query(kind)}"), kind, round + 1, 3, from, to);
+                kept.RequireBuckets(Samples($"TS.RANGE {Query(kind)} EMPTY"), kind, round + 1, 3, from, to, withEmpty: true);
+                kept.RequireBuckets([.. Samples($"TS.REVRANGE {Query(kind)}").AsEnumerable().Reverse()], kind, round + 1, 3, from, to);
             }
 
             // With EMPTY all aggregators have the same buckets, in both directions.
@@ -248,6 +252,28 @@ public sealed class SeriesTests : IDisposable
         3 or 4 => Math.Round(random.NextDouble() * 99, random.Next(9)),
         _ => random.NextInt64(),
     };
+
+    /// <returns>The options, and the samples that pass them.</returns>
+    private static (string Options, PlainSeries Kept) DrawFilters(PlainSeries model, Random random)
+    {
+        var options = "";
+        if (random.Next(3) == 0)
+        {
+            var min = random.Next(-100, 100);
+            var max = min + random.Next(random.Next(2) == 0 ? 5 : 100);
+            options += $" FILTER_BY_VALUE {min} {max}";
+            model = model.Where((_, value) => value >= min && value <= max);
+        }
+
+        if (random.Next(4) == 0)
+        {
+            long[] times = [random.Next(2000), .. model.Samples.Keys.OrderBy(_ => random.Next()).Take(random.Next(40))];
+            options += $" FILTER_BY_TS {string.Join(' ', times)}";
+            model = model.Where((time, _) => times.Contains(time));
+        }
+
+        return (options, model);
+    }
 
     private void Change(PlainSeries model, Random random)
     {

@@ -51,7 +51,7 @@ internal static class JoinedRangeCommands
             return null;
         }
 
-        var query = new SeriesQuery { IsReverse = isReverse, Keys = keys };
+        var query = new SeriesQuery { IsReverse = isReverse, Keys = keys, Level = cx.Level };
         if (!query.TryParseRange(cx.Args, KeysAt + keys, cx.Reply))
         {
             return null;

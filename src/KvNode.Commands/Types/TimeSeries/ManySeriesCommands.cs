@@ -194,7 +194,7 @@ internal static class ManySeriesCommands
 
     private static IEnumerator<Pause>? Range(ref ReadContext cx, bool isReverse)
     {
-        var query = new SeriesQuery { IsReverse = isReverse };
+        var query = new SeriesQuery { IsReverse = isReverse, Level = cx.Level };
         var (db, reply) = (cx.Db, cx.Reply);
         if (!query.TryParseRange(cx.Args, 1, reply))
         {

@@ -8,7 +8,7 @@ internal readonly record struct RangeResult(long Time, double[] Values);
 
 /// <summary>Gives the results of a query for one series, in the query's direction: the samples that pass its filters, or one for each bucket.</summary>
 /// <remarks>It holds one block at a time, and gives each run of samples to all aggregators. "Before" and "after" mean the direction of the walk.
-/// A bucket in which no aggregator counts a sample is empty, as one with only NaNs is for avg. The neighbors of a bucket are numbers, never NaNs.</remarks>
+/// A bucket in which no aggregator counts a sample is empty, as one with only NaNs is for avg. The neighbors of a bucket are numbers that pass the filters, never NaNs.</remarks>
 /// <param name="keyNumber">The position of the key among those of the command.</param>
 internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, int keyNumber = 0)
 {
@@ -27,11 +27,18 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
     private Sample? _ahead;
     private bool _hasLookedAhead;
 
+    // The time of the last number that Extend has carried on, and its distance from its own neighbor.
+    private (long Time, long Distance)? _extended;
+
     /// <summary>The number of values in each result.</summary>
     public int Width => Math.Max(1, _kinds.Length);
 
     /// <summary>A result may depend on the numbers around its bucket. Among several aggregators, last may have to answer for a bucket of NaNs.</summary>
     private bool NeedsNeighbors => query.WantsEmpty || Has(Aggregator.Twa) || (Has(Aggregator.Last) && _kinds.Length > 1);
+
+    /// <summary>Scripts below cluster level 6 keep the results of release 1.4.0. There a filter does not drop a neighbor outside the range, and an empty
+    /// bucket needs a number on both sides.</summary>
+    private bool IsOfFifthLevel => query.Level < ClusterLevel.Sixth;
 
     /// <summary>EMPTY would make more buckets than a reply may have.</summary>
     public bool HasTooManyBuckets()
@@ -85,15 +92,9 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
             yield return latest;
         }
 
-        // Each listed time is a range of its own, so the samples between two of them cost nothing.
-        var ranges = query.Times?.Distinct().Where(time => time >= first && time <= last).Select(static time => (time, time)) ?? [(first, last)];
-        foreach (var (from, to) in query.IsReverse ? ranges.Reverse() : ranges)
+        foreach (var run in StoredRuns(first, last, query.IsReverse))
         {
-            using var samples = Scan(from, to);
-            while (samples.Next() is { Count: > 0 } run)
-            {
-                yield return Filter(run);
-            }
+            yield return run;
         }
 
         if (!query.IsReverse)
@@ -102,7 +103,21 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
         }
     }
 
-    private SampleCursor Scan(long from, long to) => db.Series(key).Scan(from, to, query.IsReverse);
+    private IEnumerable<ArraySegment<Sample>> StoredRuns(long first, long last, bool isReverse)
+    {
+        // Each listed time is a range of its own, so the samples between two of them cost nothing.
+        var ranges = query.Times?.Distinct().Where(time => time >= first && time <= last).Select(static time => (time, time)) ?? [(first, last)];
+        foreach (var (from, to) in isReverse ? ranges.Reverse() : ranges)
+        {
+            using var samples = Scan(from, to, isReverse);
+            while (samples.Next() is { Count: > 0 } run)
+            {
+                yield return Filter(run);
+            }
+        }
+    }
+
+    private SampleCursor Scan(long from, long to, bool isReverse) => db.Series(key).Scan(from, to, isReverse);
 
     private Sample? Latest()
     {
@@ -139,7 +154,23 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
             return null;
         }
 
-        return db.Series(key).NearestNumber(isEarlier ? query.From - 1 : query.To + 1, isEarlier);
+        if (IsOfFifthLevel)
+        {
+            return db.Series(key).NearestNumber(isEarlier ? query.From - 1 : query.To + 1, isEarlier);
+        }
+
+        return NeighborOf(isEarlier ? query.From : query.To, isEarlier);
+    }
+
+    /// <summary>The nearest number before or after a time that passes the filters.</summary>
+    private Sample? NeighborOf(long time, bool isEarlier)
+    {
+        if (isEarlier)
+        {
+            return FirstNumberOf(StoredRuns(0, time - 1, isReverse: true));
+        }
+
+        return time == long.MaxValue ? null : FirstNumberOf(StoredRuns(time + 1, long.MaxValue, isReverse: false));
     }
 
     /// <summary>The first number from a sample of the walk on, if the query depends on it.</summary>
@@ -208,7 +239,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
                 if (next != start)
                 {
                     var after = NumberFrom(run[at]);
-                    foreach (var time in Close(start, step, next, before, after))
+                    foreach (var time in Close(start, step, next, before, after, hasNextSamples: true))
                     {
                         yield return time;
                     }
@@ -224,7 +255,7 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
         }
 
         var end = buckets.StartOf(query.IsReverse ? query.From : query.To) + step;
-        foreach (var time in Close(start, step, end, before, Outside(isEarlier: query.IsReverse)))
+        foreach (var time in Close(start, step, end, before, Outside(isEarlier: query.IsReverse), hasNextSamples: false))
         {
             yield return time;
         }
@@ -253,16 +284,18 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
         return count;
     }
 
-    /// <summary>Ends the bucket in hand, and gives those without samples between it and the next. These need a number on both sides.</summary>
-    private IEnumerable<long> Close(Int128 start, Int128 step, Int128 next, Sample? before, Sample? after)
+    /// <summary>Ends the bucket in hand, and gives those without samples between it and the next. At an end of the range these need a number on both sides.</summary>
+    private IEnumerable<long> Close(Int128 start, Int128 step, Int128 next, Sample? before, Sample? after, bool hasNextSamples)
     {
+        var isBetweenSamples = _hasSamples && hasNextSamples && !IsOfFifthLevel;
+        var isBetweenNumbers = before is not null && after is not null;
         if (_hasCounted || (_hasSamples && query.WantsEmpty))
         {
             yield return Finish((long)start, before, after);
         }
 
         ClearBucket();
-        if (!query.WantsEmpty || before is null || after is null)
+        if (!query.WantsEmpty || !(isBetweenSamples || isBetweenNumbers))
         {
             yield break;
         }
@@ -301,10 +334,30 @@ internal sealed class RangeWalk(KeyspaceView db, byte[] key, SeriesQuery query, 
                 _bucket[i].Add(Aggregator.Last, repeated);
             }
 
+            if (_kinds[i] == Aggregator.Twa && _bucket[i].Count == 0 && !IsOfFifthLevel && (before ?? after) is { } only)
+            {
+                Extend(ref _bucket[i], start, only, isEarlier: earlier is not null);
+            }
+
             _values[i] = _bucket[i].Result(_kinds[i], query.IsReverse);
         }
 
         return (long)Int128.Min((Int128)Math.Max(0, start) + query.BucketOffset, long.MaxValue);
+    }
+
+    /// <summary>Gives a value to a weighted average that has numbers on only one side. As in Redis, the nearest one holds for half of its distance from the next.</summary>
+    private void Extend(ref Aggregate average, long start, Sample nearest, bool isEarlier)
+    {
+        if (_extended?.Time != nearest.Time)
+        {
+            _extended = (nearest.Time, NeighborOf(nearest.Time, isEarlier) is { } next ? Math.Abs(next.Time - nearest.Time) : 0);
+        }
+
+        var gap = isEarlier ? Math.Max(start, query.From) - nearest.Time : nearest.Time - Math.Min(query.Buckets.EndOf(start), query.To);
+        if (gap < _extended.GetValueOrDefault().Distance / 2)
+        {
+            average.Add(Aggregator.Twa, nearest);
+        }
     }
 
     private void ClearBucket()

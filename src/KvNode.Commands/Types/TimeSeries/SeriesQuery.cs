@@ -21,6 +21,9 @@ internal sealed class SeriesQuery
 
     public bool IsReverse { get; init; }
 
+    /// <inheritdoc cref="Table.ReadContext.Level"/>
+    public int Level { get; init; } = ClusterLevel.OfThisProgram;
+
     /// <summary>The number of keys that the command names. AGGREGATION has one list of aggregators for each.</summary>
     public int Keys { get; init; } = 1;
 

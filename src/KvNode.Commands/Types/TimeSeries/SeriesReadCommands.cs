@@ -110,7 +110,7 @@ internal static class SeriesReadCommands
 
     private static IEnumerator<Pause>? Range(ref ReadContext cx, bool isReverse)
     {
-        var query = new SeriesQuery { IsReverse = isReverse };
+        var query = new SeriesQuery { IsReverse = isReverse, Level = cx.Level };
         if (!IsThere(ref cx) || !query.TryParseRange(cx.Args, 2, cx.Reply))
         {
             return null;

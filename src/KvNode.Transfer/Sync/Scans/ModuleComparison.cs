@@ -11,6 +11,9 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
 
     private const int SamplesOfPage = 4096;
 
+    // Each server computes the results of its rules with sums of its own, so they may differ by this part of their value.
+    private const double RuleTolerance = 1e-10;
+
     /// <summary>The iterator of a chunk is one more than the position of its first byte. So both servers can go on behind the shorter chunk.</summary>
     public async Task<bool> IsSameFilterAsync()
     {
@@ -42,11 +45,13 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
             return false;
         }
 
+        var isDestination = HasSource(info) || HasSource(otherInfo);
         for (var from = 0L; ;)
         {
             var (one, other) = await servers.AskBothAsync("TS.RANGE", key, TextOf(from), "+", "COUNT", TextOf(SamplesOfPage));
             var samples = Array.ConvertAll(one.Items, SampleOf);
-            var isSame = samples.SequenceEqual(other.Items.Select(SampleOf));
+            var isSame = samples.Length == other.Items.Length
+                && samples.Zip(other.Items.Select(SampleOf)).All(pair => pair.First.Equals(pair.Second) || (isDestination && DifferByRounding(pair.First, pair.Second)));
             if (!isSame || samples.Length < SamplesOfPage || samples[^1].Time == long.MaxValue)
             {
                 return isSame;
@@ -63,6 +68,13 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
     /// <summary>Servers write one value with more or fewer digits. In a tuple, a NaN equals a NaN.</summary>
     private static (long Time, double Value) SampleOf(ServerReply sample) =>
         sample.Items is [var time, var text] && double.TryParse(text.Text, CultureInfo.InvariantCulture, out var value) ? (ScannedServer.NumberOf(time), value) : (-1, 0);
+
+    /// <summary>Two whole numbers, such as counts, differ by more than rounding, however large they are.</summary>
+    private static bool DifferByRounding((long Time, double Value) one, (long Time, double Value) other) =>
+        one.Time == other.Time && !(double.IsInteger(one.Value) && double.IsInteger(other.Value))
+        && Math.Abs(one.Value - other.Value) <= RuleTolerance * Math.Min(Math.Abs(one.Value), Math.Abs(other.Value));
+
+    private static bool HasSource(ServerReply info) => info.Items.Chunk(2).Any(static pair => pair is [var name, { IsNull: false }] && name.ToString() == "sourceKey");
 
     /// <summary>The retention, the policy for duplicates, and the labels. Redis before 8 names no policy for a series with the default one.</summary>
     private static List<string> SettingsOf(ServerReply info)
