@@ -2,7 +2,7 @@
 # The server's CPU time for Bloom filters and time series, beside its own SET, GET and ZRANGE; their false positives and their bytes.
 #
 #   KVNODE=... KVROCKS=...     the programs
-#   SERVERS="kvnode kvrocks"   Kvrocks 2.14 has no time series
+#   SERVERS="kvnode kvrocks"   Kvrocks 2.14 has no time series. Also baseline, the program BASELINE
 #   REQUESTS=1000000           of one pipelined load, and the samples of the long series. Kvrocks gets fewer, because it rewrites a filter for each item
 #   REPS=3                     the table has the medians
 set -euo pipefail
@@ -11,18 +11,19 @@ set -euo pipefail
 KEYS=0
 DATA=$work
 . bench/stores.sh
+baseline_files=baseline
 
 SERVERS=${SERVERS:-kvnode kvrocks}
 REQUESTS=${REQUESTS:-1000000}
-rows=("SET" "GET" "BF.ADD" "BF.EXISTS" "TS.ADD" "ZRANGE" "TS.RANGE")
+rows=("SET" "GET" "BF.ADD" "BF.EXISTS" "BF.ADD/grown" "BF.EXISTS/grown" "TS.ADD" "ZRANGE" "TS.RANGE")
 
-# Notes the microseconds of CPU time for one run of a command.
+# Notes the microseconds of CPU time for one run of a command. The variable form tells rows of the same command apart.
 note_cost() { # server runs pipeline range command...
     local before clients=1
     [ "$3" = 1 ] || clients=16
     before=$(cpu_ticks "$1")
     redis-benchmark -p "${port[$1]}" -q -c $clients -P "$3" -n "$2" -r "$4" "${@:5}" >"$work/load.log" 2>&1 || give_up "$1 refused $5"
-    awk -v row="$1,$5" -v ticks=$(($(cpu_ticks "$1") - before)) -v hz="$(getconf CLK_TCK)" -v runs="$2" 'BEGIN { print row "," ticks * 1e6 / hz / runs }' >>"$results"
+    awk -v row="$1,$5${form:-}" -v ticks=$(($(cpu_ticks "$1") - before)) -v hz="$(getconf CLK_TCK)" -v runs="$2" 'BEGIN { print row "," ticks * 1e6 / hz / runs }' >>"$results"
 }
 
 # Sends commands of 1,000 items each, and prints the replies. An item is an awk expression of its number i.
@@ -47,6 +48,14 @@ measure_pipelined() { # server
     note_cost "$1" "$filter_requests" $pipeline $((filter_requests / 2)) BF.EXISTS filter __rand_int__
 }
 
+# A filter without BF.RESERVE has ten sub-filters from 51,101 to 102,300 items. Half of the asked items are in it.
+measure_grown() { # server
+    local form=/grown
+    send_items "$1" "BF.MADD grown" 52000 'sprintf("%012d", i)' >/dev/null
+    note_cost "$1" 48000 64 1000000000 BF.ADD grown __rand_int__
+    note_cost "$1" "$REQUESTS" 64 104000 BF.EXISTS grown __rand_int__
+}
+
 # The gauge has a sample every 10 s, with two decimals.
 measure_ranges() { # server
     ask "$1" TS.CREATE gauge >/dev/null
@@ -64,7 +73,9 @@ print_costs() {
         { key = $1 SUBSEP $2; us[key, ++n[key]] = $3 }
         END { columns = split(servers, server, " "); count = split(rows, row, " ")
               for (r = 1; r <= count; r++) {
-                  printf "| `%s` |", row[r]
+                  name = row[r]
+                  form = sub("/grown", "", name) ? ", ten sub-filters" : ""
+                  printf "| `%s`%s |", name, form
                   for (c = 1; c <= columns; c++) {
                       time = median(us, server[c] SUBSEP row[r])
                       printf " %s |", time == "" ? "" : sprintf("%." (time < 100 ? 2 : 0) "f", time) }
@@ -83,10 +94,13 @@ print_sizes() {
 require redis-benchmark redis-tools
 # shellcheck disable=SC2119
 set_up
-for server in $SERVERS; do
-    start_server "$server"
-    for _ in $(seq "$REPS"); do measure_pipelined "$server"; done
-    ! is_kvnode "$server" || measure_ranges "$server"
+for server in $SERVERS; do start_server "$server"; done
+for _ in $(seq "$REPS"); do
+    for server in $SERVERS; do
+        measure_pipelined "$server"
+        ! is_kvnode "$server" || measure_grown "$server"
+    done
 done
+for server in $SERVERS; do ! is_kvnode "$server" || measure_ranges "$server"; done
 print_costs
 ! has "$SERVERS" kvnode || print_sizes

@@ -15,6 +15,7 @@ namespace KvNode.Storage;
 internal static class KeyHash
 {
     private const ulong Multiplier = 0xe7037ed1a0b428db;
+    private const ulong TableMultiplier = 0x9E37_79B9_7F4A_7C15;
 
     private static readonly ulong Seed = RandomWord();
     private static readonly ulong FirstMask = RandomWord();
@@ -22,7 +23,11 @@ internal static class KeyHash
 
     /// <summary>The hash by which the write buffer and the index of leaves find a key of a table.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static ulong Of(int table, ReadOnlySpan<byte> key) => Of(key) ^ ((uint)table * 0x9E37_79B9_7F4A_7C15);
+    public static ulong Of(int table, ReadOnlySpan<byte> key) => Of(key) ^ ((uint)table * TableMultiplier);
+
+    /// <summary>The same for a key of 8 to 16 bytes, by its first and its last 8 bytes as the processor loads them.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static ulong Of(int table, ulong first, ulong last, int length) => Finish(first, last ^ Seed, length) ^ ((uint)table * TableMultiplier);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Of(ReadOnlySpan<byte> key)
@@ -51,8 +56,14 @@ internal static class KeyHash
             last = 0;
         }
 
+        return Finish(first, last ^ state, length);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static ulong Finish(ulong first, ulong seededLast, int length)
+    {
         // The native program multiplies into 128 bits in software, so the last step stays within 64.
-        var hash = Mix(first ^ FirstMask, last ^ state) + (ulong)length;
+        var hash = Mix(first ^ FirstMask, seededLast) + (ulong)length;
         hash = (hash ^ (hash >> 32)) * Multiplier;
         return hash ^ (hash >> 32);
     }

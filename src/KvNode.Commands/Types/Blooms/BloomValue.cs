@@ -45,6 +45,12 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     // So many blocks are fetched from memory together. A filter with the default error rate has that many hashes.
     private const int FetchedTogether = 8;
 
+    // Half of the bits of a full layer are set, so these reject 15 of 16 absent items.
+    private const int TestedSingly = 4;
+
+    // The processor's caches keep the blocks of a busy layer up to this size.
+    private const int CachedBytesMax = 256 * 1024;
+
     private Collection _items = new(view, key, BloomType.Tag);
 
     public readonly bool IsWrongType => _items.IsWrongType;
@@ -96,7 +102,7 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     {
         var head = Head;
         var hash = HashOf(item);
-        return Has(head.Chain.Layers - 1, head.Last, hash) || IsInEarlierLayer(head, hash);
+        return Has(head.Chain.Layers - 1, head.Last, hash, isOnly: head.Chain.Layers == 1) || IsInEarlierLayer(head, hash);
     }
 
     public BloomAdd Add(scoped ReadOnlySpan<byte> item)
@@ -104,7 +110,7 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
         var head = Head;
         var hash = HashOf(item);
         var isFull = head.Last.Items >= head.Last.Capacity;
-        if (IsInEarlierLayer(head, hash) || (isFull && Has(head.Chain.Layers - 1, head.Last, hash)))
+        if (IsInEarlierLayer(head, hash) || (isFull && Has(head.Chain.Layers - 1, head.Last, hash, isOnly: head.Chain.Layers == 1)))
         {
             return BloomAdd.Known;
         }
@@ -122,6 +128,39 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
         Head = new BloomHead(head.Chain with { Items = head.Chain.Items + 1 }, head.Last with { Items = head.Last.Items + 1 });
         _items.Changes?.Add("BF.MADD"u8, _items.Key, item);
         return BloomAdd.New;
+    }
+
+    /// <summary>Names the records that <see cref="Contains"/> or <see cref="Add"/> reads for an item.</summary>
+    public void Warm(scoped ReadOnlySpan<byte> item, bool isAdd)
+    {
+        var head = Head;
+        var hash = HashOf(item);
+        WarmBits(head.Chain.Layers - 1, head.Last, hash, needsAll: isAdd);
+        for (var layer = 0; layer < head.Chain.Layers - 1; layer++)
+        {
+            if (WarmLayer(layer))
+            {
+                WarmBits(layer, EarlierLayer(layer), hash, needsAll: false);
+            }
+        }
+    }
+
+    /// <summary>Names the place of the blocks of a further layer, which an add looks up when the last one is full.</summary>
+    public void WarmGrowth(int items)
+    {
+        var head = Head;
+        if (head.Last.Items + items > head.Last.Capacity)
+        {
+            _ = WarmBlock(head.Chain.Layers, 0);
+        }
+    }
+
+    /// <returns>True when the block is in memory.</returns>
+    public readonly bool WarmBlock(int layer, long block)
+    {
+        Span<byte> name = stackalloc byte[NameBytes];
+        Name(name, layer, block);
+        return _items.Warm(BlockKind, name);
     }
 
     /// <summary>Copies bytes of a layer.</summary>
@@ -189,6 +228,18 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
 
     private static bool IsSet(ReadOnlySpan<byte> block, long bit) => (block[(int)(bit % BlockBits / 8)] & (1 << (int)(bit % 8))) != 0;
 
+    /// <summary>The number of the first hash whose block is fetched with others; -1: none is. Among several layers a fetch pays only in a large one.
+    /// At most one of them has the item, so a test fetches nothing for the first bits.</summary>
+    private static int FirstFetched(in BloomLayer layer, bool isOnly, int singly)
+    {
+        if (isOnly)
+        {
+            return 0;
+        }
+
+        return layer.Bytes > CachedBytesMax ? singly : -1;
+    }
+
     private readonly BloomHash HashOf(scoped ReadOnlySpan<byte> item)
     {
         _items.Meter.Read(2L * item.Length);
@@ -197,7 +248,7 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
 
     private readonly BloomLayer EarlierLayer(int layer)
     {
-        var isFound = _items.TryGet(LayerKind, [(byte)(layer >> 8), (byte)layer], out var stored);
+        var isFound = _items.TryGetNumbered(LayerKind, (ulong)layer, sizeof(ushort), out var stored);
         Invariant.Check(isFound, "a filter has all its layers");
         return MemoryMarshal.Read<BloomLayer>(stored);
     }
@@ -209,7 +260,7 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     {
         for (var layer = head.Chain.Layers - 2; layer >= 0; layer--)
         {
-            if (Has(layer, EarlierLayer(layer), hash))
+            if (Has(layer, EarlierLayer(layer), hash, isOnly: false))
             {
                 return true;
             }
@@ -218,35 +269,59 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
         return false;
     }
 
-    /// <summary>Finds the next bits of an item, and fetches their blocks from memory together.</summary>
+    /// <summary>Fetches the blocks of an item's next bits from memory together.</summary>
     /// <param name="first">The number of the first hash.</param>
-    /// <param name="names">Gets the name of each bit's block.</param>
-    private readonly Span<long> Locate(int index, scoped in BloomLayer layer, BloomHash hash, int first, Span<long> room, scoped Span<byte> names)
+    private readonly void Fetch(int index, scoped in BloomLayer layer, BloomHash hash, int first)
     {
-        var bits = room[..Math.Min(room.Length, layer.Hashes - first)];
-        for (var i = 0; i < bits.Length; i++)
+        var count = Math.Min(FetchedTogether, layer.Hashes - first);
+        Span<byte> names = stackalloc byte[FetchedTogether * NameBytes];
+        for (var i = 0; i < count; i++)
         {
-            bits[i] = hash.BitAt(first + i, layer.UsedBits);
-            Name(names[(i * NameBytes)..], index, bits[i] / BlockBits);
+            Name(names[(i * NameBytes)..], index, hash.BitAt(first + i, layer.UsedBits) / BlockBits);
         }
 
-        _items.Fetch(BlockKind, names[..(bits.Length * NameBytes)], NameBytes);
-        return bits;
+        _items.Fetch(BlockKind, names[..(count * NameBytes)], NameBytes);
     }
 
-    private readonly bool Has(int index, in BloomLayer layer, BloomHash hash)
+    private readonly bool WarmLayer(int layer) => _items.Warm(LayerKind, [(byte)(layer >> 8), (byte)layer]);
+
+    /// <summary>A test ends at the first bit that is not set. So while the first bits are unknown, it names no further ones.</summary>
+    private readonly void WarmBits(int index, scoped in BloomLayer layer, BloomHash hash, bool needsAll)
     {
-        Span<long> bitRoom = stackalloc long[FetchedTogether];
-        Span<byte> names = stackalloc byte[FetchedTogether * NameBytes];
-        for (var first = 0; first < layer.Hashes; first += FetchedTogether)
+        const int FirstBits = 2;
+        var areKnown = true;
+        for (var i = 0; i < layer.Hashes && (needsAll || areKnown || i != FirstBits); i++)
         {
-            var bits = Locate(index, layer, hash, first, bitRoom, names);
-            for (var i = 0; i < bits.Length; i++)
+            var bit = hash.BitAt(i, layer.UsedBits);
+            var isCached = WarmBlock(index, bit / BlockBits);
+            areKnown &= isCached;
+            if (isCached && !needsAll && !IsSet(index, bit))
             {
-                if (!_items.TryGet(BlockKind, names.Slice(i * NameBytes, NameBytes), out var block) || !IsSet(block, bits[i]))
-                {
-                    return false;
-                }
+                return;
+            }
+        }
+    }
+
+    private readonly bool TryGetBlock(int layer, long bit, out ReadOnlySpan<byte> block) =>
+        _items.TryGetNumbered(BlockKind, ((ulong)layer << 32) | ((ulong)bit / BlockBits), NameBytes, out block);
+
+    private readonly bool IsSet(int layer, long bit) => TryGetBlock(layer, bit, out var block) && IsSet(block, bit);
+
+    /// <param name="isOnly">The filter has no other layer.</param>
+    private readonly bool Has(int index, in BloomLayer layer, BloomHash hash, bool isOnly)
+    {
+        var fetchAt = FirstFetched(layer, isOnly, TestedSingly);
+        for (var i = 0; i < layer.Hashes; i++)
+        {
+            if (i == fetchAt)
+            {
+                Fetch(index, layer, hash, i);
+                fetchAt += FetchedTogether;
+            }
+
+            if (!IsSet(index, hash.BitAt(i, layer.UsedBits)))
+            {
+                return false;
             }
         }
 
@@ -256,25 +331,27 @@ internal ref struct BloomValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICol
     /// <returns>False when all were set before.</returns>
     private bool SetBits(int index, scoped in BloomLayer layer, BloomHash hash)
     {
-        Span<long> bitRoom = stackalloc long[FetchedTogether];
-        Span<byte> names = stackalloc byte[FetchedTogether * NameBytes];
+        Span<byte> name = stackalloc byte[NameBytes];
         Span<byte> room = stackalloc byte[BlockBytes];
         var isChanged = false;
-        for (var first = 0; first < layer.Hashes; first += FetchedTogether)
+        var fetchAt = FirstFetched(layer, isOnly: index == 0, singly: 0);
+        for (var i = 0; i < layer.Hashes; i++)
         {
-            var bits = Locate(index, layer, hash, first, bitRoom, names);
-            for (var i = 0; i < bits.Length; i++)
+            if (i == fetchAt)
             {
-                var bit = bits[i];
-                var name = names.Slice(i * NameBytes, NameBytes);
-                var exists = _items.TryGet(BlockKind, name, out var stored);
-                if (!exists || !IsSet(stored, bit))
-                {
-                    var block = Fill(room, stored, layer.Bytes - (bit / BlockBits * BlockBytes));
-                    block[(int)(bit % BlockBits / 8)] |= (byte)(1 << (int)(bit % 8));
-                    _items.Put(BlockKind, name, block, isNew: !exists);
-                    isChanged = true;
-                }
+                Fetch(index, layer, hash, i);
+                fetchAt += FetchedTogether;
+            }
+
+            var bit = hash.BitAt(i, layer.UsedBits);
+            var exists = TryGetBlock(index, bit, out var stored);
+            if (!exists || !IsSet(stored, bit))
+            {
+                var block = Fill(room, stored, layer.Bytes - (bit / BlockBits * BlockBytes));
+                block[(int)(bit % BlockBits / 8)] |= (byte)(1 << (int)(bit % 8));
+                Name(name, index, bit / BlockBits);
+                _items.Put(BlockKind, name, block, isNew: !exists);
+                isChanged = true;
             }
         }
 

@@ -144,14 +144,12 @@ internal sealed class LayerStack
     }
 
     /// <summary>Notes the next page that a lookup of an item lacks. It verifies no record, which may be long.</summary>
-    public void WarmItem(ReadOnlySpan<byte> name)
+    /// <returns>True when it lacks none.</returns>
+    public bool WarmItem(ReadOnlySpan<byte> name)
     {
         var hash = KeyHash.Of(Tables.Items, name);
         Disk.Leaves?.PrefetchSlots(hash);
-        if (Top.TryGet(Sequence, Tables.Items, name, hash, out _) == BufferLookup.Missing)
-        {
-            _ = Disk.FindUnverified(Tables.Items, name, hash, out _);
-        }
+        return Top.TryGet(Sequence, Tables.Items, name, hash, out _) != BufferLookup.Missing || Disk.FindUnverified(Tables.Items, name, hash, out _) != Lookup.Cold;
     }
 
     /// <summary>The buffer that decides about a key; null: the disk does.</summary>

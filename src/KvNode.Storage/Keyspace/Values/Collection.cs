@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
 
@@ -234,6 +235,24 @@ public ref struct Collection
         return isFound;
     }
 
+    /// <summary>The same, with the same charge, for a name that is a big-endian number. The collection exists, and its type has no inline items.</summary>
+    /// <remarks>The key and its hash are made in registers. A hash of bytes that were just stored one by one has to wait for these stores.</remarks>
+    /// <param name="nameBytes">From 1 to 6.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public readonly bool TryGetNumbered(byte kind, ulong number, int nameBytes, out ReadOnlySpan<byte> value)
+    {
+        Meter.Lookup(nameBytes);
+        var first = BinaryPrimitives.ReverseEndianness(_id);
+        var last = BinaryPrimitives.ReverseEndianness((((_id << 8) | kind) << (8 * nameBytes)) | number);
+        var room = default(UInt128);
+        var name = MemoryMarshal.AsBytes(new Span<UInt128>(ref room))[..(PrefixBytes + nameBytes)];
+        BinaryPrimitives.WriteUInt64LittleEndian(name[^sizeof(ulong)..], last);
+        BinaryPrimitives.WriteUInt64LittleEndian(name, first);
+        var isFound = _view.Layers.TryGetItem(_id, name, KeyHash.Of(Tables.Items, first, last, name.Length), out value);
+        Meter.Read(isFound ? value.Length : 0);
+        return isFound;
+    }
+
     /// <summary>Makes the lookups of a few items cheaper, if they follow at once. It changes no result, and the meter does not count it.</summary>
     /// <param name="members">Their names, one behind the other, each of <paramref name="memberBytes"/>.</param>
     public readonly void Fetch(byte kind, scoped ReadOnlySpan<byte> members, int memberBytes)
@@ -245,6 +264,14 @@ public ref struct Collection
         }
 
         _view.Layers.FetchItems(hashes);
+    }
+
+    /// <summary>Notes in <see cref="KeyspaceView.Cold"/> the next page that a lookup of an item lacks, and throws nothing for it. The meter counts a lookup.</summary>
+    /// <returns>True when the lookup lacks no page.</returns>
+    public readonly bool Warm(byte kind, scoped ReadOnlySpan<byte> member)
+    {
+        Meter.Lookup(member.Length);
+        return _id == 0 || !_view.Layers.MayBeOnDisk(_id) || _view.WarmItem(_id, kind, member);
     }
 
     /// <summary>A member of this name is stored, due or not.</summary>

@@ -9,7 +9,7 @@ namespace KvNode.Storage;
 public static class DatabaseWrites
 {
     // A database with fewer keys is emptied key by key: that costs less than a table, of which there are 64.
-    private const int KeysRemovedSinglyMax = 1000;
+    public const int KeysRemovedSinglyMax = 1000;
 
     // Further tables are plenty, and FLUSHALL may meet thousands of them.
     private const int FurtherKeysRemovedSinglyMax = 8;

@@ -149,6 +149,29 @@ public sealed class ItemCursor : IDisposable
         return isKnown;
     }
 
+    /// <summary>Walks to the first cold page, and disposes the cursor. <see cref="KeyspaceView.Cold"/> then has that page and those that the walk would read
+    /// ahead. It throws nothing for them, so the caller can add the pages of other walks.</summary>
+    /// <param name="count">So many items at most.</param>
+    public void Warm(long count = long.MaxValue)
+    {
+        try
+        {
+            for (; !IsShort && count > 0 && MoveNext(); count--)
+            {
+                // A long value has pages of its own.
+                _ = ValueLength;
+            }
+        }
+        catch (ColdPageException)
+        {
+            // The next round goes on from here.
+        }
+        finally
+        {
+            Dispose();
+        }
+    }
+
     /// <summary>The item exists.</summary>
     public bool IsLive => _records is null || (_records.IsLive && (_due is null || !_due.Contains(Name)));
 

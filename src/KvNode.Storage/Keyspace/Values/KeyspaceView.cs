@@ -278,7 +278,7 @@ public abstract class KeyspaceView
     /// pops, ranges and all reads of a small one begin. It throws nothing for a cold page.</summary>
     /// <returns>The id of a collection that may have items on disk, for <see cref="WarmMember"/>; else 0.</returns>
     /// <param name="chunked">The key's string if it may have chunks on disk, for <see cref="StringValue.Warm"/>; else empty.</param>
-    /// <param name="withEnds">False: the command reads only members that it names.</param>
+    /// <param name="withEnds">False: the caller names the items that the command reads.</param>
     public ulong Warm(ReadOnlySpan<byte> key, out StringValue chunked, bool withEnds = true)
     {
         chunked = default;
@@ -303,9 +303,21 @@ public abstract class KeyspaceView
         return id;
     }
 
-    /// <summary>The same for a field or a member. Of a long one only the beginning is warmed.</summary>
-    public void WarmMember(ulong id, ReadOnlySpan<byte> member) =>
-        Layers.WarmItem(NameItem(id, Collection.Member, member[..Math.Min(member.Length, StoreLimits.KeyBytesMax)]));
+    /// <summary>The same for the key's own record alone. The meter counts a lookup.</summary>
+    /// <returns>True when a lookup of the key lacks no page.</returns>
+    public bool WarmHead(ReadOnlySpan<byte> key)
+    {
+        Meter.Lookup(key.Length);
+        var lacked = Cold?.Bytes;
+        return key.Length <= StoreLimits.KeyBytesMax && (Layers.TryWarmKey(Table, key, out _) || lacked == Cold?.Bytes);
+    }
+
+    /// <summary>The same for a field or a member. The meter does not count it.</summary>
+    public void WarmMember(ulong id, ReadOnlySpan<byte> member) => _ = WarmItem(id, Collection.Member, member);
+
+    /// <summary>Of a long name only the beginning is warmed.</summary>
+    internal bool WarmItem(ulong id, byte kind, scoped ReadOnlySpan<byte> name) =>
+        Layers.WarmItem(NameItem(id, kind, name[..Math.Min(name.Length, StoreLimits.KeyBytesMax)]));
 
     /// <summary>Finds keys of all databases that still store members which have expired. The next such time counts for <see cref="EarliestExpiryMs"/>.</summary>
     /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>

@@ -9,9 +9,9 @@ public sealed class ColdPages
     /// <summary>So many reads keep a disk busy. More would only stand before the reads of other clients.</summary>
     public const int ReadsMax = 64;
 
-    /// <summary>A lookup finds one cold page after the other on its way down a tree. After so many rounds of reads, more of them are not worth
-    /// it: the pages are evicted as fast as they come, or the walk is long.</summary>
-    public const int RoundsMax = 10;
+    /// <summary>A lookup finds one cold page after the other on its way down a tree, and one record may lead to the next. After so many rounds of reads,
+    /// more of them are not worth it: the pages are evicted as fast as they come, or the walk is long.</summary>
+    public const int RoundsMax = 20;
 
     private const int InFlightMax = 4 * ReadsMax;
 
