@@ -214,6 +214,12 @@ internal static class CommandLimits
     /// <summary>A write that costs more is never applied by the thread that serves the clients.</summary>
     public const long PromptCostMax = 1L * MiB;
 
+    /// <summary>The units of the meter that finding the records of one command may take: about 80,000 items of a walk. The command reads the rest itself.</summary>
+    public const long WarmWorkMax = 4_000_000;
+
+    /// <summary>The same for a command whose turn has not come.</summary>
+    public const long EarlyWarmWorkMax = 50_000;
+
     /// <summary>A write delivers no further entry of a stream once its reply has about this length, so that the reply fits the default
     /// <c>--client-output-buffer</c>. PERSISTED: it decides what entries do.</summary>
     public const int DeliveredBytesMax = 192 * MiB;

@@ -171,6 +171,9 @@ internal static class Limits
     /// <summary>Commands behind a cold one in a pipeline, whose pages are read with its own.</summary>
     public const int ColdCommandsAhead = 128;
 
+    /// <summary>A read that has met a cold page so often leaves its socket loop.</summary>
+    public const int ColdReadFetchesMax = 10;
+
     /// <summary>A session keeps a buffer of this size for the next command that it holds.</summary>
     public const int HeldCommandBytesKept = 4 * KiB;
 

@@ -26,6 +26,7 @@ public sealed partial class DataTypeTests
     private static readonly string[] ItemCarriers =
     [
         "src/KvNode.Storage/",
+        "src/KvNode.Commands/Table/Costs/RecordFinders.cs",
         "src/KvNode.Commands/Table/Values/DataType.cs",
         "src/KvNode.Commands/Table/Values/ICommandSink.cs",
         "src/KvNode.Commands/Table/Values/IItemSource.cs",

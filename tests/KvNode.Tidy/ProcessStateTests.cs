@@ -46,6 +46,7 @@ public sealed class ProcessStateTests
         ["IndexWriter.t_name"] = Scratch,
         ["IndexWriter.t_statistics"] = Scratch,
         ["IndexWriter.t_texts"] = Scratch,
+        ["KeyWarmer.t_meter"] = Scratch,
         ["ListedMembers.s_spare"] = Scratch,
         ["Pass.t_lacked"] = Scratch,
         ["PromptQuota.t_quota"] = Scratch,

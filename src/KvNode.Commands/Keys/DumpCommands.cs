@@ -43,7 +43,7 @@ internal static class DumpCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             Reach = new() { LinkedKeys = ValueDump.LinkedKeys },
-            Cost = new() { CopiesValue = true, Work = static (args, _) => EstimateWork(args[3]) },
+            Cost = new() { CopiesValue = true, Work = static (args, _) => EstimateWork(args[3]), Records = KeyRecords.OfRestore },
             Level1 = new() { Work = static (args, _) => args[3] is [> RdbTypes.StreamWithActiveTimes, ..] ? 0 : EstimateWork(args[3]) },
             Event = KeyEvent.Anew("restore"),
         };

@@ -85,6 +85,7 @@ internal static class KeyCommands
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
             Reach = new() { HasUnnamedKeys = true },
+            Cost = new() { Records = (_, _, view) => KeyRecords.WarmFlush(view, isAll: name == "FLUSHALL") },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
         };

@@ -30,6 +30,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
             Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true },
+            Cost = new() { Records = static (args, _, view) => KeyRecords.WarmPattern(view, args[1]) },
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,

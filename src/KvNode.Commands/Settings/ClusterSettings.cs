@@ -363,6 +363,13 @@ internal sealed record ClusterSettings
         return In(view);
     }
 
+    /// <summary>Notes the page that <see cref="In"/> lacks, on a view that does not wait for the disk.</summary>
+    public static void Warm(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        _ = view.WarmHead(Key);
+    }
+
     /// <summary>The settings that hold in this view. This is one search of the store: code that runs for every write should ask once
     /// an entry.</summary>
     public static ClusterSettings In(KeyspaceView view)

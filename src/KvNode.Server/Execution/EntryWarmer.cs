@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -26,6 +27,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
     {
         using var view = store.OpenView();
         view.Cold = _cold;
+        view.DeletedItemsMax = Limits.PromptItemsMax;
         var mayWait = false;
         var fetched = 0;
         var rest = EntryHeader.CommandsOf(payload);
@@ -37,7 +39,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
                 fetched = ReadAhead.Fetch(args, rest, view);
             }
 
-            mayWait = KeyWarmer.WarmNext(table, args, view) || _cold.Count > 0;
+            mayWait = KeyWarmer.WarmNext(table, args, view, CommandLimits.EarlyWarmWorkMax) || _cold.Count > 0;
         }
 
         _cold.Clear();
@@ -71,7 +73,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
             if (_cachedCommands < CachedCommandsMin || IsInSample(args))
             {
                 Checks++;
-                _ = KeyWarmer.WarmNext(table, args, view);
+                _ = KeyWarmer.WarmNext(table, args, view, CommandLimits.WarmWorkMax);
                 _cachedCommands = _cold.Count > 0 ? 0 : _cachedCommands + 1;
             }
         }

@@ -80,9 +80,9 @@ internal sealed class ColdGate(SessionServices services)
     {
         lacked.MoveTo(_request.Pages);
         view.Cold = _request.Pages;
-        if (KeyWarmer.NamesKeys(command))
+        if (KeyWarmer.NamesRecords(command))
         {
-            _ = KeyWarmer.Warm(command, args, view);
+            _ = KeyWarmer.Warm(command, args, view, CommandLimits.EarlyWarmWorkMax);
         }
 
         WarmPipeline(behind, view);
@@ -98,7 +98,7 @@ internal sealed class ColdGate(SessionServices services)
         var pages = view.Cold = new ColdPages();
         for (var round = 0; pages.BeginRound(round); round++)
         {
-            _ = KeyWarmer.Warm(spec, args, view);
+            _ = KeyWarmer.Warm(spec, args, view, CommandLimits.PipelinedCostMax);
         }
 
         view.Cold = null;
@@ -106,7 +106,7 @@ internal sealed class ColdGate(SessionServices services)
 
     private Warmth Find(CommandSpec spec, CommandArgs args, StoreReadView view)
     {
-        var isCollection = KeyWarmer.NamesKeys(spec) && KeyWarmer.Warm(spec, args, view);
+        var isCollection = KeyWarmer.NamesRecords(spec) && KeyWarmer.Warm(spec, args, view, CommandLimits.WarmWorkMax);
         if (view.Cold!.Count > 0 || (spec.Flags.HasFlag(CommandFlags.Fast) && spec.Cost.Work is null))
         {
             return Warmth.Warm;
@@ -145,7 +145,7 @@ internal sealed class ColdGate(SessionServices services)
             && CommandReader.TryParse(commands, ranges, out var args, out var consumed); i++)
         {
             commands = commands[consumed..];
-            _ = KeyWarmer.WarmNext(services.Table, args, view);
+            _ = KeyWarmer.WarmNext(services.Table, args, view, CommandLimits.EarlyWarmWorkMax);
         }
     }
 

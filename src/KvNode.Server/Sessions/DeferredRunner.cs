@@ -124,7 +124,7 @@ internal sealed class DeferredRunner(
     /// <summary>Reads the cold pages of all the command's keys together. Not on a thread that others wait for.</summary>
     private void WarmIfSlow(PendingCommand command)
     {
-        if (command.IsSlow && services.Store.HasColdPages && KeyWarmer.NamesKeys(command.Spec)
+        if (command.IsSlow && services.Store.HasColdPages && KeyWarmer.NamesRecords(command.Spec)
             && KeyWarmer.LooksUpKeys(command.Spec, command.Args, services.Store.ReadsReplacedKeys))
         {
             using var view = reader.OpenView();

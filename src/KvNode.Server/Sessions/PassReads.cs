@@ -91,7 +91,7 @@ internal static class PassReads
         var gate = pass.Session.ColdGate;
         var lacked = Pass.LackedPages;
         gate.NoteMiss();
-        var isLong = lacked.Count == 0 || pass.Fetches == ColdPages.RoundsMax || command.NeverRidesInBatch;
+        var isLong = lacked.Count == 0 || pass.Fetches == Limits.ColdReadFetchesMax || command.NeverRidesInBatch;
         if (isLong || pass.IsSupervised || !pass.Direct)
         {
             lacked.Clear();

@@ -41,6 +41,7 @@ internal static class SlotPieceCommands
             {
                 CopiesValue = true,
                 Work = static (args, _) => args.Count == FirstAt && IsStep(args[1], "object"u8) ? DumpCommands.EstimateWork(args[HintAt]) : 0,
+                Records = static (args, _, view) => WarmKeys(args, view),
             },
             Reach = new() { NeedsAllKeys = static _ => true },
             Event = KeyEvent.Anew("restore"),
@@ -65,6 +66,23 @@ internal static class SlotPieceCommands
             Syntax = "errno text",
         },
     ];
+
+    private static void WarmKeys(CommandArgs args, KeyspaceView view)
+    {
+        var end = IsStep(args[1], "delete"u8) ? args.Count : Math.Min(args.Count, KeyAt + 1);
+        for (var at = KeyAt; at < end; at++)
+        {
+            if (view.WarmHead(args[at]))
+            {
+                _ = view.Warm(args[at], out _);
+            }
+        }
+
+        if (IsStep(args[1], "object"u8))
+        {
+            KeyRecords.OfRestore(args, KeyAt, view);
+        }
+    }
 
     private static void RefuseAnswer(ref LocalContext cx)
     {

@@ -25,7 +25,7 @@ internal static class SlotRestoreCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             Reach = new() { LinkedKeys = ValueDump.LinkedKeys },
-            Cost = new() { CopiesValue = true, Work = EstimateWork },
+            Cost = new() { CopiesValue = true, Work = EstimateWork, Records = KeyRecords.OfRestore },
             Check = HasWholeGroups,
             Event = KeyEvent.Anew("restore"),
         },

@@ -106,6 +106,9 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         ("OBJECT|FREQ", "It needs a policy of eviction, and then finds its key as OBJECT IDLETIME does."),
     ];
 
+    /// <summary>At least one call of each row that touches keys, for a <see cref="SizedKeyspace"/>.</summary>
+    internal static IEnumerable<string> Cases => Flat.Concat(Linear);
+
     public static TheoryData<bool> States => [false, true];
 
     [Fact]

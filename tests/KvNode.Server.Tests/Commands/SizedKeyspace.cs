@@ -73,6 +73,8 @@ internal sealed class SizedKeyspace : IDisposable
         });
     }
 
+    public Store Store => _store.Store;
+
     public void Dispose()
     {
         _reply.Dispose();
@@ -145,10 +147,10 @@ internal sealed class SizedKeyspace : IDisposable
         Write([.. Enumerable.Range(0, 2 * count).Select(i => i < count ? $"{pop} list" : $"{pop} list3")]);
     }
 
-    private void WriteEach(string command, int count, Func<int, string> words) =>
+    public void WriteEach(string command, int count, Func<int, string> words) =>
         Write([.. Enumerable.Range(0, count).Chunk(CommandItems).Select(some => $"{command} {string.Join(' ', some.Select(words))}")]);
 
-    private void Write(params string[] lines) => _store.Write(db =>
+    public void Write(params string[] lines) => _store.Write(db =>
     {
         db.UsesSecondLevelForms = true;
         foreach (var line in lines)
@@ -158,7 +160,8 @@ internal sealed class SizedKeyspace : IDisposable
         }
     });
 
-    private byte[] Parse(string line, out CommandSpec row)
+    /// <inheritdoc cref="Measure" path="/param"/>
+    public byte[] Parse(string line, out CommandSpec row)
     {
         var mid = _size / 2;
         var words = line.Replace("{mid}", $"{mid}", StringComparison.Ordinal).Replace("{name}", Name('m', mid), StringComparison.Ordinal)
@@ -168,7 +171,8 @@ internal sealed class SizedKeyspace : IDisposable
         return raw;
     }
 
-    private CountedCost Run(byte[] raw, bool isInLog)
+    /// <summary>Runs a command once, and takes its writes back.</summary>
+    public CountedCost Run(byte[] raw, bool isInLog)
     {
         _store.PassedMs++;
         if (!isInLog)

@@ -31,6 +31,7 @@ public sealed class ColdClientTests
         "APPEND k700 x", "SET k800 v NX", "DEL k900", "HSET hash f900 v", "HDEL hash f1500", "SADD set f1000", "LPOP list", "RPOP list", "ZPOPMIN sorted",
         "ZADD sorted GT CH 1700 f300 5 new", "ZINCRBY sorted 500 f1000",
         "XADD stream 5000 f v", "EVAL return(redis.call('STRLEN',KEYS[1])+redis.call('DEL',KEYS[1])) 1 k1000", "MULTI|APPEND k1100 x|HSET small f1 v|EXEC",
+        "LSET list 900 v", "BF.ADD filter new", "PDEL k12*", "XTRIM stream MAXLEN 1500",
     ];
 
     [Fact]
@@ -117,6 +118,22 @@ public sealed class ColdClientTests
         var first = await Task.WhenAny(answer, Task.Delay(Patience, TestContext.Current.CancellationToken));
         disk.Answer(staysHeld: false);
         Assert.Equal((true, true, "+OK\r\n"), (waits, first == answer, await reply));
+    }
+
+    [Theory]
+    [InlineData("BF.ADD filter new", ":1\r\n")]
+    [InlineData("TS.CREATE t LABELS number 7", "+OK\r\n")]
+    public void AWriteEntersTheLogWhenAllItsRecordsAreInMemory(string command, string expected)
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        _ = client.Ask(Encode(string.Join('|', Enumerable.Range(0, 500).Select(static i => $"TS.CREATE t{i} LABELS number {i}"))));
+        node.Store.Checkpoint();
+        var disk = new ColdDisk(node.Store);
+        var lacked = -1;
+        node.AfterEntry = _ => lacked = disk.LackedByThread;
+        Assert.Equal(expected, client.Ask(Encode(command)));
+        Assert.Equal(0, lacked);
     }
 
     [Fact]
@@ -302,6 +319,7 @@ public sealed class ColdClientTests
             $"SET k{i} {value}|HSET hash f{i} {value[..40]}|SADD set f{i}|SADD other f{i * 7}|RPUSH list f{i}|ZADD sorted {i} f{i}|XADD stream {i + 1} f v"))));
         _ = client.Ask(Encode($"HSET small f1 a f2 b|SET long {new string('l', 50_000)}|SET {new string('n', 700)} v|SET zhot hot|SET zcount 0|"
             + string.Join('|', Enumerable.Range(0, 30).Select(i => $"SET y{i} {value}"))));
+        _ = client.Ask(Encode($"BF.MADD filter {string.Join(' ', Enumerable.Range(0, 9000))}"));
         node.Store.Checkpoint();
         return node;
     }

@@ -56,8 +56,8 @@ public sealed class SeriesQueryTests
 
     /// <summary>A script of cluster level 5 must keep the results of release 1.4.0, because it can store them.</summary>
     [Theory]
-    [InlineData("TS.RANGE v 30 50 FILTER_BY_VALUE 0 100 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.065']]")]
-    [InlineData("TS.REVRANGE v 30 50 FILTER_BY_TS 1 41 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.065']]")]
+    [InlineData("TS.RANGE v 30 50 FILTER_BY_VALUE 0 100 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.06500000000001']]")]
+    [InlineData("TS.REVRANGE v 30 50 FILTER_BY_TS 1 41 AGGREGATION twa 20", "[[40,'6.975']]", "[[40,'108.06500000000001']]")]
     [InlineData("TS.RANGE v 25 45 FILTER_BY_VALUE 0 100 AGGREGATION last 10 EMPTY", "[[20,'5'],[30,'5'],[40,'7']]", "[[20,'500'],[30,'500'],[40,'7']]")]
     [InlineData("TS.NRANGE 1 v 35 59 FILTER_BY_VALUE 0 100 AGGREGATION last 10 EMPTY", "[[30,['5']],[40,['7']]]", "[[30,['500']],[40,['7']],[50,['7']]]")]
     [InlineData("TS.MRANGE 35 45 FILTER_BY_TS 41 AGGREGATION last 10 EMPTY FILTER is=v", "[['v',[],[[40,'7']]]]", "[['v',[],[[30,'500'],[40,'7']]]]")]

@@ -13,6 +13,9 @@ internal sealed class ColdDisk : IColdDisk
 
     // Pages that were asked for since the last round trip.
     private readonly HashSet<long> _newest = [];
+
+    // For each thread, the cold pages that it has asked or waited for.
+    private readonly Dictionary<int, int> _lacked = [];
     private readonly MappedFile _map;
     private long _answers;
     private bool _isHeld;
@@ -29,6 +32,18 @@ internal sealed class ColdDisk : IColdDisk
 
     /// <summary>Pages that somebody waited for without having asked for them: one read in flight.</summary>
     public int Faults { get; private set; }
+
+    /// <summary>Grows whenever the calling thread asks or waits for a cold page. The store's own threads do not change it.</summary>
+    public int LackedByThread
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _lacked.GetValueOrDefault(Environment.CurrentManagedThreadId);
+            }
+        }
+    }
 
     /// <summary>Times that somebody waited for the disk, if each wait lets all reads in flight arrive.</summary>
     public int RoundTrips { get; private set; }
@@ -105,6 +120,7 @@ internal sealed class ColdDisk : IColdDisk
     {
         lock (_gate)
         {
+            CountLacked(offset, bytes);
             Reads += PagesOf(offset, bytes).Count(page => !_cached.Contains(page) && _inFlight.Add(page) && _newest.Add(page));
             MostInFlight = Math.Max(MostInFlight, _inFlight.Count);
         }
@@ -114,6 +130,7 @@ internal sealed class ColdDisk : IColdDisk
     {
         lock (_gate)
         {
+            CountLacked(offset, bytes);
             if (_isHeld && !PagesOf(offset, bytes).All(_cached.Contains))
             {
                 Waiters++;
@@ -133,6 +150,9 @@ internal sealed class ColdDisk : IColdDisk
             (Reads, Faults) = (Reads + unasked, Faults + unasked);
         }
     }
+
+    private void CountLacked(long offset, long bytes) =>
+        _lacked[Environment.CurrentManagedThreadId] = LackedByThread + PagesOf(offset, bytes).Count(page => !_cached.Contains(page));
 
     private static IEnumerable<long> PagesOf(long offset, long bytes) =>
         Enumerable.Range(0, (int)((bytes + PageBytes - 1) / PageBytes)).Select(page => (offset / PageBytes) + page);

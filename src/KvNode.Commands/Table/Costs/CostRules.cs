@@ -26,8 +26,8 @@ internal readonly struct CostRules()
     /// <summary>Whether a write stores without looking at what its keys hold, so that it needs no page of the disk. Null for most.</summary>
     public Func<CommandArgs, bool>? IsBlind { get; init; }
 
-    /// <summary>Of a collection it reads only the members that it names: its last argument, and each so many before it. 0: it may read other items.</summary>
-    public int MemberStep { get; init; }
+    /// <summary>Names the records that it reads beside its keys. Null: of a collection it reads at most the first and the last items.</summary>
+    public RecordFinder? Records { get; init; }
 
     /// <summary>It does not go through the items of a collection, or only through a few of them.</summary>
     public bool LeavesItems { get; init; }

@@ -186,6 +186,11 @@ internal abstract class DataType
     {
     }
 
+    /// <summary>Names the records that <see cref="Arrive"/> will read when the value of a key comes to a new one, as a <see cref="Costs.RecordFinder"/> does.</summary>
+    public virtual void WarmArrival(KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey)
+    {
+    }
+
     /// <summary>FLUSHALL has removed all keys. A type removes its records in the system database.</summary>
     public virtual void ForgetAll(WriteView db)
     {

@@ -44,6 +44,11 @@ internal interface IRdbCodec
     /// <summary>The keys that <see cref="TryStore"/> would link, for <see cref="KeyReach.LinkedKeys"/>. More bytes may follow the value.</summary>
     byte[][] LinkedKeys(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes) => [];
 
+    /// <summary>Names the records beside the key that <see cref="TryStore"/> will read, as a <see cref="Costs.RecordFinder"/> does. More bytes may follow the value.</summary>
+    void Warm(KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes)
+    {
+    }
+
     /// <summary>Cuts the value of a module into pieces of a bounded size. A file gives a stream in pieces by itself.</summary>
     /// <returns>False when the bytes are wrong. It has then given none.</returns>
     bool TrySplit(ReadOnlySpan<byte> bytes, PieceAction take) => false;

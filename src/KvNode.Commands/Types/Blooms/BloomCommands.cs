@@ -15,15 +15,17 @@ internal static class BloomCommands
     [
         BloomRows.Write("BF.RESERVE", -4, CommandFlags.Fast, BudgetRule.Never, "key error_rate capacity [EXPANSION expansion] [NONSCALING]",
             "Makes an empty Bloom filter.", Reserve),
-        BloomRows.Write("BF.ADD", 3, CommandFlags.Fast, BudgetRule.Never, "key item", "Adds an item to a Bloom filter; returns whether it is new.", Add),
+        BloomRows.Write("BF.ADD", 3, CommandFlags.Fast, BudgetRule.Never, "key item", "Adds an item to a Bloom filter; returns whether it is new.", Add,
+            records: BloomRecords.OfAdd),
         BloomRows.Write("BF.MADD", -3, CommandFlags.None, BudgetRule.Always, "key item [item ...]",
-            "Adds items to a Bloom filter; returns for each whether it is new.", AddMany, BloomRows.OfItems),
+            "Adds items to a Bloom filter; returns for each whether it is new.", AddMany, BloomRows.OfItems, BloomRecords.OfAdd),
         BloomRows.Write("BF.INSERT", -4, CommandFlags.None, BudgetRule.Always,
             "key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] <ITEMS item [item ...]>",
-            "Adds items to a Bloom filter, and makes it with these options if it is absent.", Insert, BloomRows.OfItems),
-        BloomRows.Read("BF.EXISTS", 3, CommandFlags.Fast, "key item", "Returns whether a Bloom filter may have an item.", static (ref cx) => Ask(ref cx, isMany: false)),
+            "Adds items to a Bloom filter, and makes it with these options if it is absent.", Insert, BloomRows.OfItems, BloomRecords.OfInsert),
+        BloomRows.Read("BF.EXISTS", 3, CommandFlags.Fast, "key item", "Returns whether a Bloom filter may have an item.", static (ref cx) => Ask(ref cx, isMany: false),
+            records: BloomRecords.OfQuestion),
         BloomRows.Read("BF.MEXISTS", -3, CommandFlags.None, "key item [item ...]", "Returns for each item whether a Bloom filter may have it.",
-            static (ref cx) => Ask(ref cx, isMany: true), BloomRows.OfItems),
+            static (ref cx) => Ask(ref cx, isMany: true), BloomRows.OfItems, BloomRecords.OfQuestion),
     ];
 
     private static void Reserve(ref WriteContext cx)

@@ -27,7 +27,8 @@ internal static class BloomInspectCommands
         BloomRows.Read("BF.DEBUG", 2, CommandFlags.None, "key", "Describes each sub-filter of a Bloom filter.", DescribeLayers),
         BloomRows.Read("BF.SCANDUMP", 3, CommandFlags.None, "key iterator", "Returns the next chunk of a Bloom filter, for BF.LOADCHUNK here or at a Redis.", Dump,
             static (args, _) => args[2] is [(byte)'0'] ? 0 : CommandLimits.BloomChunkBytes),
-        BloomRows.Write("BF.LOADCHUNK", 4, CommandFlags.None, BudgetRule.Always, "key iterator data", "Stores a chunk that BF.SCANDUMP has returned.", Load),
+        BloomRows.Write("BF.LOADCHUNK", 4, CommandFlags.None, BudgetRule.Always, "key iterator data", "Stores a chunk that BF.SCANDUMP has returned.", Load,
+            records: BloomRecords.OfChunk),
     ];
 
     private static ReadOnlySpan<byte> BadData => "ERR received bad data"u8;

@@ -15,7 +15,8 @@ internal static class BloomRows
 
     public static ReadOnlySpan<byte> NotFound => "ERR not found"u8;
 
-    public static WriteCommand Write(string name, int arity, CommandFlags flags, BudgetRule budget, string syntax, string summary, WriteHandler run, CommandWork? work = null) =>
+    public static WriteCommand Write(
+        string name, int arity, CommandFlags flags, BudgetRule budget, string syntax, string summary, WriteHandler run, CommandWork? work = null, RecordFinder? records = null) =>
         new(name, arity, KeySpec.At(1), CommandFlags.DenyOutOfSpace | flags, Group, summary, run)
         {
             Syntax = syntax,
@@ -23,17 +24,18 @@ internal static class BloomRows
             Level = ClusterLevel.Fifth,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = budget,
-            Cost = new() { LeavesItems = true, Work = work },
+            Cost = new() { LeavesItems = true, Work = work, Records = records },
             Event = KeyEvent.Plain(name),
         };
 
-    public static ReadCommand Read(string name, int arity, CommandFlags flags, string syntax, string summary, ReadHandler run, CommandWork? work = null) =>
+    public static ReadCommand Read(
+        string name, int arity, CommandFlags flags, string syntax, string summary, ReadHandler run, CommandWork? work = null, RecordFinder? records = null) =>
         new(name, arity, KeySpec.At(1), flags, Group, summary, run)
         {
             Syntax = syntax,
             Complexity = Complexity,
             Level = ClusterLevel.Fifth,
-            Cost = new() { LeavesItems = true, Work = work },
+            Cost = new() { LeavesItems = true, Work = work, Records = records },
         };
 
     /// <summary>Estimates a command with many items.</summary>

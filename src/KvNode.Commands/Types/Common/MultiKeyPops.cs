@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -15,13 +16,16 @@ internal delegate bool PopHandler(ref WriteContext cx, ReadOnlySpan<byte> key, b
 /// <param name="countAt">The argument that says how many keys follow it.</param>
 internal delegate long PopWork(CommandArgs args, KeyspaceView view, int countAt);
 
+/// <summary>Names the records that a pop reads, as a <see cref="RecordFinder"/> does.</summary>
+internal delegate void PopRecords(KeyspaceView view, ReadOnlySpan<byte> key, bool isFront, long count);
+
 /// <summary>An end of a value: the word that names it in a command, and the keyspace event of a pop there.</summary>
 internal readonly record struct PopEnd(string Word, string Event);
 
 /// <summary>The commands of one type that pop from the first of several keys that exists: LMPOP, BLMPOP, BLPOP and their like.</summary>
 /// <remarks>A blocking form runs when there may be an element, and never waits here.</remarks>
 /// <param name="length">The number of elements at a key.</param>
-internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd front, PopEnd back, PopHandler pop, ServedCount length, PopWork work)
+internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd front, PopEnd back, PopHandler pop, ServedCount length, PopWork work, PopRecords records)
 {
     private const KeyAccess Takes = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete;
 
@@ -46,6 +50,7 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
                 LeavesItems = true,
                 PlainArgumentsMax = plainArgumentsMax,
                 Work = (args, view) => work(args, view, countAt),
+                Records = (args, keyAt, view) => WarmCounted(args, keyAt, view, countAt),
             },
             Wait = isBlocking ? new WaitRule(tag, TryReadTimeout, length) : null,
             Event = KeyEvent.Popping(countAt, back.Word, back.Event, otherwise: front.Event),
@@ -62,10 +67,14 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
             KeyAccess = Takes,
             Space = SpaceUse.Takes,
             Budget = budget,
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Records = (args, keyAt, view) => records(view, args[keyAt], isFront, count: 1) },
             Wait = Wait,
             Event = KeyEvent.Emptying((isFront ? front : back).Event),
         };
+
+    /// <summary>For a pop with the arguments <c>key [count]</c>.</summary>
+    public RecordFinder RecordsOfOne(bool isFront) =>
+        (args, keyAt, view) => records(view, args[keyAt], isFront, args.Count > 2 && CommandNumbers.TryParse(args[2], out var count) ? count : 1);
 
     /// <summary>Reads <c>numkeys key [key ...] end [COUNT count]</c>. False after the error.</summary>
     /// <param name="countAt">The argument that says how many keys follow it.</param>
@@ -93,6 +102,15 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
     {
         using var nobody = new RespWriter();
         return WaitRule.SecondsAtStart(args, out milliseconds) && TryRead(args, countAt: 2, nobody, out _, out _, out _);
+    }
+
+    private void WarmCounted(CommandArgs args, int keyAt, KeyspaceView view, int countAt)
+    {
+        using var nobody = new RespWriter();
+        if (TryRead(args, countAt, nobody, out _, out var isFront, out var count))
+        {
+            records(view, args[keyAt], isFront, count);
+        }
     }
 
     private void PopCounted(ref WriteContext cx, int countAt, bool isBlocking)

@@ -19,6 +19,9 @@ internal readonly struct ScoreCursor : IDisposable
     /// <summary>Goes to the next member; false at the end. The first call goes to the first.</summary>
     public bool MoveNext() => _items is not null && _items.MoveNext();
 
+    /// <inheritdoc cref="ItemCursor.Warm"/>
+    public void Warm(long count) => _items?.Warm(count);
+
     public void Dispose() => _items?.Dispose();
 }
 

@@ -27,23 +27,25 @@ internal static class FieldTimeCommands
         Expire("HPEXPIRE", "milliseconds", "Lets fields of a hash expire after so many milliseconds.", ExpiryUnit.Milliseconds),
         Expire("HEXPIREAT", "unix-time-seconds", "Lets fields of a hash expire at a moment, in seconds since 1970.", ExpiryUnit.AtSeconds),
         Expire("HPEXPIREAT", "unix-time-milliseconds", "Lets fields of a hash expire at a moment, in milliseconds since 1970.", ExpiryUnit.AtMilliseconds),
-        Write("HPERSIST", -5, $"key {Fields}", "7.4.0", "Lets fields of a hash never expire.", KeyAccess.Update, Persist, KeyEvent.Plain("hpersist")),
+        Write("HPERSIST", -5, $"key {Fields}", "7.4.0", "Lets fields of a hash never expire.", KeyAccess.Update, Persist, KeyEvent.Plain("hpersist"),
+            HashRecords.Fields(first: 4, step: 1)),
         Read("HTTL", "Returns the seconds until fields expire.", isLeft: true, unitMs: 1000),
         Read("HPTTL", "Returns the milliseconds until fields expire.", isLeft: true, unitMs: 1),
         Read("HEXPIRETIME", "Returns the moments at which fields expire, in seconds since 1970.", isLeft: false, unitMs: 1000),
         Read("HPEXPIRETIME", "Returns the moments at which fields expire, in milliseconds since 1970.", isLeft: false, unitMs: 1),
         Write("HGETDEL", -5, $"key {Fields}", "8.0.0", "Returns the values of fields, and deletes them.",
-            KeyAccess.Access | KeyAccess.Delete, GetAndDelete, KeyEvent.Emptying("hdel")),
+            KeyAccess.Access | KeyAccess.Delete, GetAndDelete, KeyEvent.Emptying("hdel"), HashRecords.Fields(first: 4, step: 1)),
         Write("HGETEX", -5, $"key [{Times} | PERSIST] {Fields}", "8.0.0", "Returns the values of fields, and sets when they expire.",
-            KeyAccess.Access | KeyAccess.Update, GetAndExpire, KeyEvent.None),
+            KeyAccess.Access | KeyAccess.Update, GetAndExpire, KeyEvent.None, HashRecords.OfOptions(isSet: false)),
         Write("HSETEX", -6, $"key [NX | XX] [FNX | FXX] [{Times} | KEEPTTL] <FIELDS numfields field value [field value ...]>", "8.0.0",
-            "Sets fields of a hash, and when they expire: all of them or none.", KeyAccess.Update, SetAndExpire, KeyEvent.None, CommandFlags.DenyOutOfSpace),
+            "Sets fields of a hash, and when they expire: all of them or none.", KeyAccess.Update, SetAndExpire, KeyEvent.None,
+            HashRecords.OfOptions(isSet: true), CommandFlags.DenyOutOfSpace),
     ];
 
     /// <param name="keyEvent"><see cref="KeyEvent.None"/>: the function publishes, because the events depend on the clock.</param>
     private static WriteCommand Write(
         string name, int arity, string syntax, string since, string summary, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        CommandFlags flags = CommandFlags.None) =>
+        RecordFinder records, CommandFlags flags = CommandFlags.None) =>
         new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, "hash", summary, run)
         {
             Syntax = syntax,
@@ -54,7 +56,7 @@ internal static class FieldTimeCommands
 
             // A long value is read each time that its field is named, so the arguments do not bound the work.
             Budget = BudgetRule.WithOption(NamesManyFields),
-            Cost = new() { OptionWork = new(NamesManyFields, static (args, _) => (long)args.Count * CommandCost.StepCost) },
+            Cost = new() { OptionWork = new(NamesManyFields, static (args, _) => (long)args.Count * CommandCost.StepCost), Records = records },
             Level = ClusterLevel.Second,
             Space = access.HasFlag(KeyAccess.Delete) ? SpaceUse.Frees : SpaceUse.Adds,
         };
@@ -63,7 +65,8 @@ internal static class FieldTimeCommands
     private static bool NamesManyFields(CommandArgs args) => args.Count > 16;
 
     private static WriteCommand Expire(string name, string amount, string summary, ExpiryUnit unit) =>
-        Write(name, -6, $"key {amount} [NX | XX | GT | LT] {Fields}", "7.4.0", summary, KeyAccess.Update, (ref cx) => Expire(ref cx, unit), KeyEvent.None);
+        Write(name, -6, $"key {amount} [NX | XX | GT | LT] {Fields}", "7.4.0", summary, KeyAccess.Update, (ref cx) => Expire(ref cx, unit), KeyEvent.None,
+            HashRecords.OfExpire(unit));
 
     private static ReadCommand Read(string name, string summary, bool isLeft, long unitMs) =>
         new(name, -5, KeySpec.At(1), CommandFlags.Fast, "hash", summary, (ref cx) => AnswerTimes(ref cx, isLeft, unitMs))
@@ -71,6 +74,7 @@ internal static class FieldTimeCommands
             Syntax = $"key {Fields}",
             Complexity = Linear,
             Since = "7.4.0",
+            Cost = new() { Records = RecordFinders.Members(first: 4) },
             Tips = isLeft ? ["nondeterministic_output"] : [],
             Level = ClusterLevel.Second,
         };

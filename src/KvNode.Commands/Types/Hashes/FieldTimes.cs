@@ -53,6 +53,22 @@ internal static class FieldTimes
         Count(ref items, name.Time, -1);
     }
 
+    /// <summary>Names the items that <see cref="Of"/> and <see cref="Remove"/> read for a field.</summary>
+    public static void Warm(scoped in Collection items, scoped ReadOnlySpan<byte> field)
+    {
+        if (!items.HasTimes || !items.Warm(ItemTimes.ByMember, field) || Of(items, field) is not (not 0 and var timeMs))
+        {
+            return;
+        }
+
+        using var name = new TimedName(timeMs, field);
+        _ = items.Warm(ItemTimes.CountByTime, name.Time);
+        if (items.View.ReadsReplacedKeys)
+        {
+            _ = items.Warm(ItemTimes.ByTime, name.Bytes);
+        }
+    }
+
     /// <summary>Ends a change. A hash without times is a plain one again, and one that has only due fields left is gone.</summary>
     public static void Settle(ref Collection items)
     {

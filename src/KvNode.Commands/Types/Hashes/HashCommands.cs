@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
@@ -60,6 +61,7 @@ internal static class HashCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = HashRecords.Fields(first: 2, step: access == KeyAccess.Delete ? 1 : 2) },
             Check = check,
             Event = keyEvent,
             Space = access == KeyAccess.Delete ? SpaceUse.Frees : SpaceUse.Adds,
@@ -74,7 +76,7 @@ internal static class HashCommands
             Complexity = isLong ? "O(N) where N is the number of fields." : "O(1)",
             Since = since,
             KeyAccess = access,
-            Cost = new() { MemberStep = 1 },
+            Cost = new() { Records = RecordFinders.Members(first: 2) },
         };
 
     private static ReadCommand ReadAll(string name, string summary, LongReply fields) =>

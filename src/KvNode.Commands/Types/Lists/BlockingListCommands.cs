@@ -36,7 +36,7 @@ internal static class BlockingListCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Records = ListRecords.OfMove },
             Wait = new(ListType.Tag, tryReadTime, Pops.Wait.Count) { LosesNothing = static _ => true },
             Event = ListMoveCommands.NotifyMove,
             Space = SpaceUse.Takes,

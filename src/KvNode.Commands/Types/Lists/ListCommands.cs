@@ -19,8 +19,8 @@ internal static class ListCommands
         PushRow("RPUSH", "Puts elements behind the last one; returns the list's length.", isFront: false, mayCreate: true),
         PushRow("LPUSHX", "Puts elements before the first one, if the list exists.", isFront: true, mayCreate: false),
         PushRow("RPUSHX", "Puts elements behind the last one, if the list exists.", isFront: false, mayCreate: false),
-        PopRow("LPOP", "Takes the first elements out of a list, and returns them.", static (ref cx) => Pop(ref cx, isFront: true)),
-        PopRow("RPOP", "Takes the last elements out of a list, and returns them.", static (ref cx) => Pop(ref cx, isFront: false)),
+        PopRow("LPOP", "Takes the first elements out of a list, and returns them.", isFront: true),
+        PopRow("RPOP", "Takes the last elements out of a list, and returns them.", isFront: false),
         Read("LLEN", 2, "key", "Returns the number of elements.", CommandFlags.Fast, KeyAccess.ReadOnly, Length),
         new ReadCommand("LRANGE", 4, KeySpec.At(1), CommandFlags.None, "list", "Returns the elements between two indexes.", Range)
         {
@@ -33,15 +33,16 @@ internal static class ListCommands
         {
             Syntax = "key index element",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = ListRecords.OfSet },
             Event = KeyEvent.Plain("lset"),
         },
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfInsert, "2.2.0", level1Work: WholeLists.OfMiddle),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfInsert, ListRecords.OfInsert, "2.2.0", level1Work: WholeLists.OfMiddle),
         Long("LREM", 4, "key count element", "Removes elements that are equal to this one; returns how many.",
-            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfRemove, level1Work: WholeLists.OfMiddle, space: SpaceUse.Takes),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfRemove, ListRecords.OfRemove,
+            level1Work: WholeLists.OfMiddle, space: SpaceUse.Takes),
         Long("LTRIM", 4, "key start stop", "Removes the elements outside of two indexes.", CommandFlags.None, KeyAccess.Delete, Trim, NotifyTrim,
-            ListCost.OfTrim, passesRemovedOnly: static _ => true, space: SpaceUse.Frees),
+            ListCost.OfTrim, ListRecords.OfTrim, passesRemovedOnly: static _ => true, space: SpaceUse.Frees),
         new ReadCommand("LPOS", -3, KeySpec.At(1), CommandFlags.None, "list", "Returns the indexes of elements that are equal to this one.", ListSearch.Run)
         {
             Syntax = "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
@@ -97,28 +98,29 @@ internal static class ListCommands
             Routing = new() { Pushes = mayCreate ? new(ListType.Tag, static args => args.Count - 2, IsExact: true) : null },
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             Budget = BudgetRule.Never,
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = ListRecords.OfPush(isFront) },
             Event = KeyEvent.Plain(isFront ? "lpush" : "rpush"),
         };
 
     /// <summary>A write whose work depends on the list's length.</summary>
     private static WriteCommand Long(
         string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null, CommandWork? level1Work = null, SpaceUse space = SpaceUse.Adds) =>
+        CommandWork work, RecordFinder records, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null, CommandWork? level1Work = null,
+        SpaceUse space = SpaceUse.Adds) =>
         new(name, arity, KeySpec.At(1), flags, "list", summary, run)
         {
             Syntax = syntax,
             Complexity = "O(N) where N is the number of elements.",
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
-            Cost = new() { LeavesItems = true, PassesRemovedOnly = passesRemovedOnly, PlainArgumentsMax = 0, Work = work },
+            Cost = new() { LeavesItems = true, PassesRemovedOnly = passesRemovedOnly, PlainArgumentsMax = 0, Work = work, Records = records },
             Level1 = new() { Work = level1Work },
             Event = keyEvent,
             Space = space,
         };
 
-    private static WriteCommand PopRow(string name, string summary, WriteHandler run) =>
-        new(name, -2, KeySpec.At(1), CommandFlags.Fast, "list", summary, run)
+    private static WriteCommand PopRow(string name, string summary, bool isFront) =>
+        new(name, -2, KeySpec.At(1), CommandFlags.Fast, "list", summary, (ref cx) => Pop(ref cx, isFront))
         {
             Syntax = "key [count]",
             Complexity = "O(N) where N is the number of elements returned.",
@@ -130,6 +132,7 @@ internal static class ListCommands
                 PassesRemovedOnly = static _ => true,
                 PlainArgumentsMax = 2,
                 Work = static (args, view) => args.Count == 3 ? ListCost.OfPop(view, args[1], args[2]) : 0,
+                Records = ListMoveCommands.Pops.RecordsOfOne(isFront),
             },
             Event = KeyEvent.Emptying(name),
             Space = SpaceUse.Takes,

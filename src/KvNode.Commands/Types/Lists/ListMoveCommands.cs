@@ -12,7 +12,7 @@ internal static class ListMoveCommands
 {
     public const string PopComplexity = "O(N+M) where N is the number of keys and M is the number of elements returned.";
 
-    public static MultiKeyPops Pops { get; } = new(ListType.Tag, "list", new("LEFT", "lpop"), new("RIGHT", "rpop"), TryPop, Length, EstimatePop);
+    public static MultiKeyPops Pops { get; } = new(ListType.Tag, "list", new("LEFT", "lpop"), new("RIGHT", "rpop"), TryPop, Length, EstimatePop, ListRecords.WarmPop);
 
     public static CommandSpec[] Table { get; } =
     [
@@ -30,7 +30,7 @@ internal static class ListMoveCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = ListRecords.OfMove },
             Event = NotifyMove,
             Space = SpaceUse.Takes,
         };

@@ -69,6 +69,19 @@ internal ref struct ListValue : ICollectionValue
         });
     }
 
+    /// <inheritdoc cref="Collection.Warm" path="/summary"/>
+    /// <param name="index">From -1 to <see cref="Count"/>, because a push looks its new position up.</param>
+    public readonly void Warm(long index) => _ = _items.Warm(Element, NameOf(stackalloc byte[sizeof(long)], index));
+
+    /// <summary>Names the elements that <see cref="Remove"/> reads.</summary>
+    public readonly void WarmRemoval(ReadOnlySpan<byte> element, long most)
+    {
+        if (Find(element, most) is (var first, var last, > 0))
+        {
+            (last + 1 < Count - first ? Scan(0, last + 1, descending: true) : Scan(first, Count - first)).Warm();
+        }
+    }
+
     /// <summary>Adds an element before the first one, or behind the last.</summary>
     public void Push(ReadOnlySpan<byte> element, bool isFront)
     {

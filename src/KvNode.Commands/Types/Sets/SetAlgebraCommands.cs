@@ -63,6 +63,7 @@ internal static class SetAlgebraCommands
             {
                 LeavesItems = true,
                 Work = (args, db) => SetCost.OfStore(operation, args, db, first: 2, args.Count - 2, itemsPerMember: 1),
+                Records = (args, keyAt, db) => SetRecords.WarmSources(operation, args, db, first: 2, keyAt == 1 ? args.Count - 2 : 0),
             },
             Level1 = new() { Work = AllItems.Of(first: 1) },
             Event = KeyEvent.Plain(name),

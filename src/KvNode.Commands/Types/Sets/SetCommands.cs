@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
@@ -24,7 +25,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Budget = BudgetRule.WithMoreThanKey,
             Tips = ["nondeterministic_output"],
-            Cost = new() { Work = EstimateDraw },
+            Cost = new() { Work = EstimateDraw, Records = SetRecords.OfPop },
             Level1 = new() { Work = DrawsByName.EstimateWork },
             Event = KeyEvent.Emptying("spop"),
             Space = SpaceUse.Takes,
@@ -35,6 +36,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Budget = BudgetRule.Never,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
+            Cost = new() { Records = RecordFinders.Members(first: 3) },
             Event = NotifyMove,
             Space = SpaceUse.Takes,
         },
@@ -66,6 +68,7 @@ internal static class SetCommands
             Complexity = "O(N) where N is the number of members.",
             KeyAccess = KeyAccess.ReadWrite | access,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = RecordFinders.Members(first: 2) },
             Event = keyEvent,
             Space = access == KeyAccess.Delete ? SpaceUse.Frees : SpaceUse.Registers,
         };
@@ -78,7 +81,7 @@ internal static class SetCommands
             Complexity = arity < 0 ? "O(N) where N is the number of members." : "O(1)",
             Since = since,
             KeyAccess = access,
-            Cost = new() { MemberStep = 1 },
+            Cost = new() { Records = RecordFinders.Members(first: 2) },
         };
 
     private static void Add(ref WriteContext cx)

@@ -61,6 +61,7 @@ internal static class SortedSetAlgebraCommands
             {
                 LeavesItems = true,
                 Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
+                Records = (args, keyAt, db) => SetRecords.WarmSources(operation, args, db, first: 3, keyAt == 1 ? SetCost.KeysAt(args, countAt: 2) : 0),
             },
             Level1 = new()
             {

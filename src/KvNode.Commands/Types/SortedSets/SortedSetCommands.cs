@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -37,7 +38,7 @@ internal static class SortedSetCommands
             Since = "1.2.0",
             KeyAccess = KeyAccess.ReadWrite | access,
             Budget = BudgetRule.Never,
-            Cost = new() { MemberStep = access.HasFlag(KeyAccess.Update) ? 2 : 0 },
+            Cost = new() { Records = SortedSetRecords.Members(step: access.HasFlag(KeyAccess.Update) ? 2 : 1) },
             Event = keyEvent,
             Space = access == KeyAccess.Delete ? SpaceUse.Takes : SpaceUse.Adds,
         };
@@ -50,7 +51,7 @@ internal static class SortedSetCommands
             Complexity = arity < 0 ? "O(N) where N is the number of members named." : "O(1)",
             Since = since,
             KeyAccess = KeyAccess.ReadOnly | access,
-            Cost = new() { MemberStep = 1 },
+            Cost = new() { Records = RecordFinders.Members(first: 2) },
         };
 
     private static ReadCommand Ranking(string name, string summary, ReadHandler run) =>
@@ -59,7 +60,7 @@ internal static class SortedSetCommands
             Syntax = "key member [WITHSCORE]",
             Complexity = "O(log(N)) where N is the number of members.",
             Since = "2.0.0",
-            Cost = new() { Work = MemberRange.EstimateRank },
+            Cost = new() { Work = MemberRange.EstimateRank, Records = RecordFinders.Members(first: 2, step: 2) },
         };
 
     private static void Add(ref WriteContext cx)

@@ -37,7 +37,7 @@ internal static class SortedSetPopCommands
     private static readonly MultiKeyPops Pops = new(
         SortedSetType.Tag, Group, new("MIN", "zpopmin"), new("MAX", "zpopmax"),
         static (ref cx, key, isFront, count) => TryPop(ref cx, key, !isFront, count ?? 1, count is null ? PopForm.KeyAndFlat : PopForm.KeyAndPairs),
-        static (view, key, _) => view.SortedSet(key).Count, EstimatePopOfMany);
+        static (view, key, _) => view.SortedSet(key).Count, EstimatePopOfMany, SortedSetRecords.WarmPop);
 
     public static CommandSpec[] Table { get; } =
     [
@@ -120,6 +120,7 @@ internal static class SortedSetPopCommands
                 Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
                     ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.CountItems(args[1]) / 2))
                     : PopCost,
+                Records = Pops.RecordsOfOne(isFront: !isLast),
             },
             Event = KeyEvent.Emptying(name),
             Space = SpaceUse.Takes,

@@ -41,7 +41,12 @@ internal static class SortedSetRangeCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
-            Cost = new() { LeavesItems = true, Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore) },
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore),
+                Records = SortedSetRecords.Range(ToStore, removes: false),
+            },
             Event = KeyEvent.Plain("zrangestore"),
         },
     ];
@@ -88,6 +93,7 @@ internal static class SortedSetRangeCommands
                 PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
                 PlainArgumentsMax = 0,
                 Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
+                Records = SortedSetRecords.Range(form, removes: true),
             },
             Level1 = new() { Work = (args, db) => MemberRange.EstimateMembers(args, db, ordered) },
             Event = KeyEvent.Emptying(name),

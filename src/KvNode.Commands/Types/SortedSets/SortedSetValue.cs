@@ -36,6 +36,15 @@ internal ref struct SortedSetValue : IMemberValue
         return isMember;
     }
 
+    /// <summary>Names the items that a change of a member reads. Only the count of live bytes looks up the one that is ordered by score.</summary>
+    public readonly void Warm(scoped ReadOnlySpan<byte> member)
+    {
+        if (_items.Warm(Collection.Member, member) && _items.View.ReadsReplacedKeys && TryGetScore(member, out var score))
+        {
+            _ = _items.Warm(ByScore, NameOf(new byte[ScoreBytes.Length + member.Length], score, member));
+        }
+    }
+
     /// <summary>Adds what is no member yet.</summary>
     public void Add(scoped ReadOnlySpan<byte> member, double score)
     {

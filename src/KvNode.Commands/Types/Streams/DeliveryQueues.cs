@@ -94,6 +94,13 @@ internal struct DeliveryQueues
         IsFirstGone |= position == (delivery.IsReleased ? _releasedBound : _ownedBound);
     }
 
+    /// <summary>Names the item that <see cref="Remove"/> reads.</summary>
+    public static void Warm(scoped in Collection items, ulong group, StreamId id, in StreamDelivery delivery)
+    {
+        var position = new QueuePosition(delivery.TimeMs, delivery.Order, id);
+        _ = items.Warm(Kind, NameOf(stackalloc byte[PrefixBytes + QueuePosition.Bytes], group, delivery.IsReleased, position));
+    }
+
     /// <summary>Walks one queue, as it is now.</summary>
     public readonly StreamCursor Scan(scoped in Collection items, ulong group, bool isReleased)
     {

@@ -28,6 +28,7 @@ internal static class StreamClaimCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
             Tips = ["nondeterministic_output"],
+            Cost = new() { Records = GroupRecords.OfClaim(hasConsumer: true) },
             Event = StreamGroupCommands.NotifyNewConsumer,
             Space = SpaceUse.Takes,
         },
@@ -39,7 +40,7 @@ internal static class StreamClaimCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
-            Cost = new() { PlainArgumentsMax = 0, Work = EstimateClaims },
+            Cost = new() { PlainArgumentsMax = 0, Work = EstimateClaims, Records = FindClaims },
             Level1 = new() { Work = StreamEstimates.OfClaims },
             Event = StreamGroupCommands.NotifyNewConsumer,
             Space = SpaceUse.Takes,
@@ -150,6 +151,15 @@ internal static class StreamClaimCommands
         }
 
         return isFound;
+    }
+
+    private static void FindClaims(CommandArgs args, int keyAt, KeyspaceView db)
+    {
+        using var nobody = new RespWriter();
+        if (TryReadScan(args, nobody, out var request, out var first, out var count))
+        {
+            GroupRecords.WarmClaims(db.Stream(args[keyAt]), args, first, request.IdleMsMin > 0 ? count * AttemptsFactor : count);
+        }
     }
 
     private static bool TryReadScan(CommandArgs args, RespWriter reply, out ClaimRequest request, out StreamId first, out long count)

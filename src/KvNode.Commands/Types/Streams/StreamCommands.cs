@@ -35,7 +35,7 @@ internal static class StreamCommands
             Budget = BudgetRule.WithOption(StreamAddOptions.MayTrimMany),
             KeyRules = new() { Notes = "UPDATE instead of INSERT because of the optional trimming feature" },
             Tips = ["nondeterministic_output"],
-            Cost = new() { OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)) },
+            Cost = new() { OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)), Records = StreamRecords.OfAdd(isAdd: true) },
             Level1 = new() { LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: true) },
             Event = NotifyAdd,
         },
@@ -56,6 +56,7 @@ internal static class StreamCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = StreamRecords.OfDelete(idsFrom: 2) },
             Event = KeyEvent.Plain("xdel"),
             Space = SpaceUse.Frees,
         },
@@ -72,6 +73,7 @@ internal static class StreamCommands
                 PassesRemovedOnly = static _ => true,
                 PlainArgumentsMax = 0,
                 Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
+                Records = StreamRecords.OfAdd(isAdd: false),
             },
             Level1 = new()
             {
@@ -88,6 +90,7 @@ internal static class StreamCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = StreamRecords.OfSetId },
             Event = KeyEvent.Plain("xsetid"),
         },
     ];

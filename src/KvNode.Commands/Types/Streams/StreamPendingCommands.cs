@@ -19,6 +19,7 @@ internal static class StreamPendingCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = GroupRecords.OfAcknowledge },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
         },

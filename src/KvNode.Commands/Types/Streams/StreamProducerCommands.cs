@@ -20,7 +20,7 @@ internal static class StreamProducerCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.WithMoreThanKey,
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = static (args, db) => EstimateMessages(args[1], db) },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = static (args, db) => EstimateMessages(args[1], db), Records = StreamRecords.OfConfigure },
             Event = KeyEvent.None,
         },
         new WriteCommand("XIDMPRECORD", 5, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
@@ -31,6 +31,7 @@ internal static class StreamProducerCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = StreamRecords.OfMessage },
             Event = KeyEvent.None,
         },
     ];

@@ -146,6 +146,28 @@ internal struct StreamProducers
         items.Changes?.AddMessage(items.Key, producer, message, entry);
     }
 
+    /// <summary>Names the items that <see cref="RemoveExpired"/> and <see cref="Add"/> read.</summary>
+    public static void Warm(ref StreamValue stream, ReadOnlySpan<byte> producer, ReadOnlySpan<byte> message, long nowMs)
+    {
+        ref var items = ref stream.Items;
+        var key = new MessageKey(XxHash128.HashToUInt128(producer), XxHash128.HashToUInt128(message), default);
+        Warm(items, key);
+        var producers = Of(ref stream);
+        if (ReadProducer(ref items, key, out _) is var (count, bound) && count >= producers.MessagesMax)
+        {
+            Warm(items, OldestOf(ref items, key with { Entry = bound }));
+        }
+
+        if (producers.Messages > 0 && producers.HasExpired(producers._oldest, nowMs))
+        {
+            using var messages = producers.ScanByAge(ref stream);
+            for (var left = ExpiredAtOnce; left >= 0 && messages.MoveNext(); left--)
+            {
+                Warm(items, MessageKey.OfAge(messages.Name));
+            }
+        }
+    }
+
     /// <summary>Removes the items of a few messages that have expired.</summary>
     public void RemoveExpired(ref StreamValue stream, long nowMs)
     {
@@ -219,6 +241,18 @@ internal struct StreamProducers
 
         _oldest.Write(state[^StreamId.Bytes..]);
         _ = stream.Items.Put(Kind, [StateMark], state);
+    }
+
+    private static void Warm(scoped in Collection items, in MessageKey key)
+    {
+        Span<byte> name = stackalloc byte[MessageNameBytes];
+        _ = items.Warm(Kind, key.InProducer(name)[..ProducerNameBytes]);
+        _ = items.Warm(Kind, key.InLookup(name));
+        if (items.View.ReadsReplacedKeys)
+        {
+            _ = items.Warm(Kind, key.InProducer(name));
+            _ = items.Warm(Kind, key.ByAge(name));
+        }
     }
 
     private static bool TryFind(ref Collection items, in MessageKey key, out StreamId entry)

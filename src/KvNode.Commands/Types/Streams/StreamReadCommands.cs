@@ -33,7 +33,7 @@ internal static class StreamReadCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { StreamsWordFrom = 4 },
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimateDeliveries },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimateDeliveries, Records = GroupRecords.OfDeliveries },
             Level1 = new() { Work = StreamEstimates.OfDeliveries, LacksOption = StreamReadRequest.HasClaim },
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,

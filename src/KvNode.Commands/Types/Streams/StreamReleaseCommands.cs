@@ -19,6 +19,7 @@ internal static class StreamReleaseCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Budget = BudgetRule.Never,
+            Cost = new() { Records = GroupRecords.OfClaim(hasConsumer: false) },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
         },

@@ -332,14 +332,14 @@ internal ref partial struct StreamValue
         BinaryPrimitives.WriteUInt64BigEndian(target[NumberBytes..], consumer);
     }
 
-    private static ReadOnlySpan<byte> NamePending(Span<byte> target, in StreamGroup group, StreamId id)
+    public static ReadOnlySpan<byte> NamePending(Span<byte> target, in StreamGroup group, StreamId id)
     {
         BinaryPrimitives.WriteUInt64BigEndian(target, group.Number);
         id.Write(target[NumberBytes..]);
         return target[..(NumberBytes + StreamId.Bytes)];
     }
 
-    private static ReadOnlySpan<byte> NamePending(Span<byte> target, in StreamGroup group, ulong consumer, StreamId id)
+    public static ReadOnlySpan<byte> NamePending(Span<byte> target, in StreamGroup group, ulong consumer, StreamId id)
     {
         WriteNumbers(target, group.Number, consumer);
         id.Write(target[(2 * NumberBytes)..]);
@@ -381,7 +381,7 @@ internal ref partial struct StreamValue
     private readonly StreamNameCursor ScanNames(ulong group) => new(ScanNumber(NameKind, group));
 
     /// <summary>Walks the items of a kind whose names begin with a group's number.</summary>
-    private readonly ItemCursor ScanNumber(byte kind, ulong group)
+    public readonly ItemCursor ScanNumber(byte kind, ulong group)
     {
         Span<byte> bounds = stackalloc byte[2 * NumberBytes];
         WriteNumbers(bounds, group, group + 1);

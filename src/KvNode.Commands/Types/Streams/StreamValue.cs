@@ -27,11 +27,11 @@ internal ref partial struct StreamValue : ICollectionValue
     // Kinds of items. PERSISTED. In this order a snapshot can be turned into commands while it is read.
     public const byte EntryKind = (byte)'e';
     public const byte GroupKind = (byte)'g';
-    private const byte PendingKind = (byte)'p';
-    private const byte NameKind = (byte)'u';
+    public const byte PendingKind = (byte)'p';
+    public const byte NameKind = (byte)'u';
 
     // So many entries are trimmed one by one, whatever stays.
-    private const int FewEntries = 1024;
+    public const int FewEntries = 1024;
 
     private Collection _items;
 
@@ -398,6 +398,9 @@ internal readonly struct StreamCursor : IDisposable
     public ReadOnlySpan<byte> Value => _items!.Value;
 
     public bool MoveNext() => _items is not null && _items.MoveNext();
+
+    /// <inheritdoc cref="ItemCursor.Warm"/>
+    public void Warm(long count = long.MaxValue) => _items?.Warm(count);
 
     public void Dispose() => _items?.Dispose();
 }

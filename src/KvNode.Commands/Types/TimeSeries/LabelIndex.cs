@@ -17,6 +17,9 @@ internal static class LabelIndex
 {
     private const int SweptPerEntry = 3;
 
+    // Writes in flight move the sweep on before a later one runs. So a write warms so many entries more than it checks.
+    private const int SweptAhead = 128;
+
     private static ReadOnlySpan<byte> Entries => "T"u8;
 
     private static ReadOnlySpan<byte> SweepPosition => "Ts"u8;
@@ -38,6 +41,35 @@ internal static class LabelIndex
         if (added > 0)
         {
             Sweep(db, SweptPerEntry * added);
+        }
+    }
+
+    /// <summary>Names the records that <see cref="Add"/> reads when a key gets these labels: its entries, and the series that the sweep checks.</summary>
+    public static void Warm(KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes)
+    {
+        var selected = db.Database;
+        using var system = new SystemDatabase(db);
+        if (bytes.IsEmpty || key.Length > CommandLimits.KeyBytesMax || !db.WarmHead(Entries))
+        {
+            return;
+        }
+
+        var entries = new Collection(db, Entries, HashType.Tag);
+        var swept = SweptAhead;
+        for (var labels = new SeriesLabels(bytes); labels.MoveNext(); swept += SweptPerEntry)
+        {
+            _ = entries.Warm(Collection.Member, EntryOf(HashOf(labels.Name, labels.Value), key));
+        }
+
+        _ = db.TryGetRecord(SweepPosition, out var position);
+        using var walk = entries.Scan(Collection.Member, new KeyRange { Start = position });
+        for (; swept > 0 && walk.MoveNext(); swept--)
+        {
+            var entry = walk.Name.ToArray();
+            if (WarmSeries(db, selected, entry) && !IsTrue(db, selected, entry))
+            {
+                db.ListDatabases().ForEach(database => WarmSeries(db, database, entry));
+            }
         }
     }
 
@@ -118,6 +150,14 @@ internal static class LabelIndex
             using var entries = db.Hash(Entries);
             _ = entries.Remove(entry);
         }
+    }
+
+    /// <returns>True when <see cref="IsTrue"/> lacks no page.</returns>
+    private static bool WarmSeries(KeyspaceView db, int database, byte[] entry)
+    {
+        using var selected = new SelectedDatabase(db, database);
+        var key = entry.AsSpan(sizeof(ulong));
+        return db.WarmHead(key) && new Collection(db, key, SeriesType.Tag).Warm(SeriesValue.SettingKind, [SeriesValue.LabelsName]);
     }
 
     private static bool IsTrue(KeyspaceView db, int database, byte[] entry)

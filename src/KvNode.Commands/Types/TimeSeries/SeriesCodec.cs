@@ -63,6 +63,14 @@ internal sealed class SeriesCodec : IRdbCodec
         return front.Links.KeysWith(key);
     }
 
+    public void Warm(KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes)
+    {
+        using var scratch = new RdbScratch();
+        var reader = new ModuleReader(bytes);
+        _ = ReadFront(ref reader, scratch, out var front);
+        LabelIndex.Warm(db, key, front.Labels);
+    }
+
     public bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink)
     {
         if (Read(bytes, new WorkMeter(), out var front, static _ => { }) is not null)

@@ -22,7 +22,7 @@ internal static class SeriesRows
             Complexity = "O(M) for each sample, where M is the number of compaction rules.",
             Level = ClusterLevel.Fifth,
             KeyAccess = KeyAccess.ReadWrite | (removes ? KeyAccess.Delete : KeyAccess.Update),
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = SeriesRecords.Of(name) },
             Event = EventOf(name == "TS.MADD" ? "TS.ADD" : name),
             Reach = reach,
             Space = removes ? SpaceUse.Frees : SpaceUse.Adds,

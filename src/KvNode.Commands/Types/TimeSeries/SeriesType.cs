@@ -42,6 +42,12 @@ internal sealed class SeriesType : DataType
         }
     }
 
+    public override void WarmArrival(KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey)
+    {
+        SeriesRecords.WarmLinks(db, key);
+        LabelIndex.Warm(db, newKey, db.Series(key).Labels);
+    }
+
     public override void ForgetAll(WriteView db) => LabelIndex.Clear(db);
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)

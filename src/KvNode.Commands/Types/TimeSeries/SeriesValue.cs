@@ -137,6 +137,37 @@ internal ref struct SeriesValue(KeyspaceView view, ReadOnlySpan<byte> key) : ICo
         return null;
     }
 
+    /// <summary>Names the items of the labels, the options and the links.</summary>
+    /// <returns>True when they are in memory.</returns>
+    public readonly bool WarmSettings()
+    {
+        var areCached = true;
+        foreach (var name in (ReadOnlySpan<byte>)[LabelsName, OptionsName, LinksName])
+        {
+            areCached &= _items.Warm(SettingKind, [name]);
+        }
+
+        return areCached;
+    }
+
+    /// <summary>Names the blocks that a change from one time to another reads: the open one, those of the range, and two on each side.</summary>
+    public void WarmBlocks(long from, long to)
+    {
+        const int Neighbors = 2;
+        if (Head.Count > 0)
+        {
+            _ = _items.Warm(BlockKind, Name(Head.OpenTime, stackalloc byte[sizeof(long)]));
+        }
+
+        if (Head.Count > 0 && from <= Math.Min(to, Head.Last.Time))
+        {
+            to = Math.Min(to, Head.OpenTime);
+            ScanBlocks(0, Math.Min(from, to), isReverse: true).Warm(Neighbors);
+            ScanBlocks(from, to, isReverse: false).Warm();
+            ScanBlocks(to, Head.OpenTime, isReverse: false).Warm(Neighbors);
+        }
+    }
+
     /// <summary>Adds a sample that is newer than all others.</summary>
     public void Append(Sample sample)
     {

@@ -88,16 +88,22 @@ internal static class SeriesWrites
         _ = series.Remove(0, Compaction.OldestNeeded(ref series) - 1, CommandLimits.SeriesTrimBlocksMax);
     }
 
+    /// <summary>An append at this time gives back the space of old samples.</summary>
+    public static bool TrimsAt(in SeriesHead head, long time)
+    {
+        var period = (head.Retention / TrimsPerRetention) + 1;
+        return head.Retention > 0 && (time / period != head.Last.Time / period || head.Has(SeriesFlags.IsTrimming));
+    }
+
     /// <summary>A NaN is close to no value, so IGNORE drops neither a NaN nor the sample behind one.</summary>
     private static bool IsClose(in SeriesHead head, SeriesOptions options, Sample sample) => head.Count > 0 && sample.Time >= head.Last.Time
         && sample.Time - head.Last.Time <= options.IgnoredTime && Math.Abs(sample.Value - head.Last.Value) <= options.IgnoredValue;
 
     private static void Append(ref SeriesValue series, Sample sample)
     {
-        var before = series.Head.Last.Time;
+        var trims = TrimsAt(series.Head, sample.Time);
         series.Append(sample);
-        var period = (series.Head.Retention / TrimsPerRetention) + 1;
-        if (series.Head.Retention > 0 && (sample.Time / period != before / period || series.Head.Has(SeriesFlags.IsTrimming)))
+        if (trims)
         {
             Trim(ref series);
         }

@@ -57,7 +57,7 @@ internal sealed class ColdCheck : RareCheck, IWait
     private static bool MayNeedPages(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
         var store = pass.Services.Store;
-        return (spec.HasKeys || spec is ReadCommand) && !CallSize.AreLong(args)
+        return (KeyWarmer.NamesRecords(spec) || spec is ReadCommand) && !CallSize.AreLong(args)
             && (KeyWarmer.LooksUpKeys(spec, args, store.ReadsReplacedKeys) || (store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
     }
 }

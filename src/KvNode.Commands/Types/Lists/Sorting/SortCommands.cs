@@ -1,5 +1,6 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
@@ -26,7 +27,7 @@ internal static class SortCommands
             Complexity = "O(N+M*log(M)) where N is the number of elements and M that of elements returned.",
             Acl = Categories,
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate, Records = FindRecords },
             KeyRules = new() { TargetWordFrom = 2 },
             Reach = new() { NeedsAllKeys = ReadsOtherKeys, Right = UnnamedRight.ReadAll },
             ShardRefusal = RefuseOtherSlots,
@@ -89,6 +90,27 @@ internal static class SortCommands
         return SortOptions.TryRead(args, nobody, mayStore: true, out var options)
             ? db.CountItems(args[1]) * (ElementCost + (LookupCost * (options.Gets.Count + (options.ByAt > 0 && !options.KeepsOrder ? 1L : 0))))
             : 0;
+    }
+
+    private static void FindRecords(CommandArgs args, int keyAt, KeyspaceView db)
+    {
+        using var nobody = new RespWriter();
+        if (!SortOptions.TryRead(args, nobody, mayStore: true, out var options))
+        {
+            return;
+        }
+
+        RecordFinders.WarmItems(db, args[keyAt]);
+        List<int> patterns = options.ByAt > 0 ? [options.ByAt, .. options.Gets] : options.Gets;
+        using var list = db.List(args[keyAt]);
+        using var elements = list.Exists ? list.Scan(0, list.Count) : db.ItemsOf(args[keyAt]).Members();
+        while (patterns.Count > 0 && elements.MoveNext())
+        {
+            foreach (var at in patterns)
+            {
+                SortPattern.Warm(db, args[at], list.Exists ? elements.Value : elements.Name);
+            }
+        }
     }
 
     private static IEnumerator<Pause>? Sort(ref ReadContext cx)

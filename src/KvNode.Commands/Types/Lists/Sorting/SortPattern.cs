@@ -40,24 +40,12 @@ internal static class SortPattern
         }
 
         value = default;
-        var star = pattern.IndexOf((byte)'*');
-        if (star < 0)
+        if (KeyOf(pattern, element, level, out var field) is not { } key)
         {
             return false;
         }
 
-        var after = pattern[(star + 1)..];
-        var arrow = after.IndexOf("->"u8);
-        var hasField = arrow >= 0 && arrow + 2 < after.Length;
-        var field = hasField ? after[(arrow + 2)..] : default;
-        after = hasField ? after[..arrow] : after;
-        if (star + element.Length + after.Length > CommandLimits.KeyBytesMax || !ShortNames.MayFind(pattern, element, level))
-        {
-            return false;
-        }
-
-        byte[] key = [.. pattern[..star], .. element, .. after];
-        if (!hasField)
+        if (field.IsEmpty)
         {
             var isString = db.TryGet(key, out text, out var kind) && kind == ValueKind.String;
             db.Meter.Read(text.Length);
@@ -66,5 +54,37 @@ internal static class SortPattern
 
         using var hash = db.Hash(key);
         return !hash.IsWrongType && hash.TryGet(field, out value);
+    }
+
+    /// <summary>Names the records that a pattern reads for an element.</summary>
+    public static void Warm(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element)
+    {
+        db.Meter.Visit((long)pattern.Length + element.Length);
+        if (KeyOf(pattern, element, ClusterLevel.OfThisProgram, out var field) is { } key && db.WarmHead(key) && !field.IsEmpty)
+        {
+            _ = new Collection(db, key, HashType.Tag).Warm(Collection.Member, field);
+        }
+    }
+
+    /// <param name="field">Empty: the pattern names a string.</param>
+    /// <returns>Null: the pattern names no key.</returns>
+    private static byte[]? KeyOf(ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> field)
+    {
+        field = default;
+        var star = pattern.IndexOf((byte)'*');
+        if (star < 0)
+        {
+            return null;
+        }
+
+        var after = pattern[(star + 1)..];
+        if (after.IndexOf("->"u8) is >= 0 and var arrow && arrow + 2 < after.Length)
+        {
+            field = after[(arrow + 2)..];
+            after = after[..arrow];
+        }
+
+        var fits = star + element.Length + after.Length <= CommandLimits.KeyBytesMax && ShortNames.MayFind(pattern, element, level);
+        return fits ? [.. pattern[..star], .. element, .. after] : null;
     }
 }

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 
@@ -15,7 +16,7 @@ internal static class GeoCommands
             Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = SortedSetRecords.Members(step: 3) },
             Event = KeyEvent.Plain("zadd"),
         },
         Read("GEODIST", -4, "key member1 member2 [M | KM | FT | MI]", "Returns the distance between two members.", Distance),
@@ -31,7 +32,7 @@ internal static class GeoCommands
             Syntax = syntax,
             Complexity = "O(N) where N is the number of members named.",
             Since = "3.2.0",
-            Cost = new() { LeavesItems = true },
+            Cost = new() { LeavesItems = true, Records = RecordFinders.Members(first: 2) },
         };
 
     private static void Add(ref WriteContext cx)

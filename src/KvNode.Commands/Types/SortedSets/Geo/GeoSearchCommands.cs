@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Replies;
 using KvNode.Protocol;
@@ -40,7 +41,7 @@ internal static class GeoSearchCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
-            Cost = new() { LeavesItems = true, Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore) },
+            Cost = new() { LeavesItems = true, Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore), Records = RecordsOf(GeoForm.SearchAndStore) },
             Level1 = new()
             {
                 Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First),
@@ -71,9 +72,23 @@ internal static class GeoSearchCommands
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { TargetWordFrom = 5 },
-            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = (args, db) => Estimate(args, db, form) },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = (args, db) => Estimate(args, db, form), Records = RecordsOf(form) },
             Event = KeyEvent.Plain("georadiusstore"),
         };
+
+    private static RecordFinder RecordsOf(GeoForm form) => (args, keyAt, db) =>
+    {
+        var request = new GeoRequest(form, mayStore: true, ClusterLevel.OfThisProgram);
+        using var error = new RespWriter();
+        using var set = db.SortedSet(args[keyAt]);
+        if (keyAt == request.KeyAt && set.Exists && request.TryRead(args, set, error))
+        {
+            foreach (var cell in request.Area.FindCells())
+            {
+                set.Scan(cell.Scores).Warm(request.IsAny ? request.Count : long.MaxValue);
+            }
+        }
+    };
 
     private static long Estimate(CommandArgs args, KeyspaceView db, GeoForm form, int level = ClusterLevel.OfThisProgram)
     {
