@@ -166,6 +166,7 @@ public sealed class ColdWriteTests
         keyspace.WriteEach("TS.MADD", 20_000, static i => $"long {2 * i} {i * 7919 % 10007}.{i} kept {2 * i} {i * 7919 % 10007}.{i}");
         keyspace.Write([.. Enumerable.Range(0, 1000).Select(static i => $"TS.CREATE t{i:d4} LABELS number {i} text {new string('t', 200)}")]);
         keyspace.Write([.. Enumerable.Range(0, 200).Select(static i => $"DEL t{5 * i:d4}")]);
+        keyspace.Write("CONFIG SET ts-compaction-policy avg:10m:0m;max:1h:0m");
     }
 
     private static void AddStreams(SizedKeyspace keyspace)

@@ -1,5 +1,4 @@
 using KvNode.Commands.Table.Costs;
-using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;

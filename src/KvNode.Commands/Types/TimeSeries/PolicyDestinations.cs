@@ -74,6 +74,17 @@ internal static class PolicyDestinations
         return links;
     }
 
+    /// <summary>Names the records that <see cref="Create"/> reads.</summary>
+    public static void Warm(KeyspaceView view, ReadOnlySpan<byte> source, ReadOnlySpan<byte> labels)
+    {
+        foreach (var rule in ClusterSettings.In(view).Modules.CompactionPolicy.Rules)
+        {
+            var key = KeyOf(source, rule);
+            _ = view.WarmHead(key);
+            LabelIndex.Warm(view, key, LabelsOf(labels, rule));
+        }
+    }
+
     /// <summary>Gives the series its rules. The caller creates it after its destinations, because a key gets its event again if another key is written in between.</summary>
     public static void Attach(WriteView db, ReadOnlySpan<byte> key, SeriesLinks links)
     {

@@ -40,7 +40,7 @@ internal static class SeriesRecords
             series.WarmBlocks(0, Math.Max(series.Head.Cutoff, retention == 0 ? 0 : series.Head.Last.Time - retention));
         }
 
-        WarmLabels(args, keyAt, view, optionsAt: 2);
+        LabelIndex.Warm(view, args[keyAt], LabelsIn(args, optionsAt: 2));
     }
 
     private static void OfDelete(CommandArgs args, int keyAt, KeyspaceView view)
@@ -58,7 +58,9 @@ internal static class SeriesRecords
     {
         if (!view.Exists(args[keyAt]))
         {
-            WarmLabels(args, keyAt, view, optionsAt);
+            var labels = LabelsIn(args, optionsAt);
+            LabelIndex.Warm(view, args[keyAt], labels);
+            PolicyDestinations.Warm(view, args[keyAt], labels);
             return;
         }
 
@@ -70,18 +72,19 @@ internal static class SeriesRecords
         WarmChange(view, args[keyAt], time, time, runsRules: true);
     }
 
-    private static void WarmLabels(CommandArgs args, int keyAt, KeyspaceView view, int optionsAt)
+    /// <returns>Empty if the command refuses them.</returns>
+    private static byte[] LabelsIn(CommandArgs args, int optionsAt)
     {
         var labels = new List<byte>();
         for (var at = SeriesSettings.Behind(args, optionsAt, "LABELS"u8); at > 0 && at + 1 < args.Count; at += 2)
         {
             if (!SeriesLabels.TryAdd(labels, args[at]) || !SeriesLabels.TryAdd(labels, args[at + 1]))
             {
-                return;
+                return [];
             }
         }
 
-        LabelIndex.Warm(view, args[keyAt], [.. labels]);
+        return [.. labels];
     }
 
     /// <summary>Names the records that a change of the samples from one time to another reads.</summary>

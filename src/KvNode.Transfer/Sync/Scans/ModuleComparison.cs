@@ -40,12 +40,15 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
     public async Task<bool> IsSameSeriesAsync()
     {
         var (info, otherInfo) = await servers.AskBothAsync("TS.INFO", key);
-        if (!SettingsOf(info).SequenceEqual(SettingsOf(otherInfo), StringComparer.Ordinal))
+
+        // Redis before 8 names no policy for a series that follows the server's setting.
+        var withPolicy = Has(info, "duplicatePolicy") && Has(otherInfo, "duplicatePolicy");
+        if (!SettingsOf(info, withPolicy).SequenceEqual(SettingsOf(otherInfo, withPolicy), StringComparer.Ordinal))
         {
             return false;
         }
 
-        var isDestination = HasSource(info) || HasSource(otherInfo);
+        var isDestination = Has(info, "sourceKey") || Has(otherInfo, "sourceKey");
         for (var from = 0L; ;)
         {
             var (one, other) = await servers.AskBothAsync("TS.RANGE", key, TextOf(from), "+", "COUNT", TextOf(SamplesOfPage));
@@ -74,10 +77,10 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
         one.Time == other.Time && !(double.IsInteger(one.Value) && double.IsInteger(other.Value))
         && Math.Abs(one.Value - other.Value) <= RuleTolerance * Math.Min(Math.Abs(one.Value), Math.Abs(other.Value));
 
-    private static bool HasSource(ServerReply info) => info.Items.Chunk(2).Any(static pair => pair is [var name, { IsNull: false }] && name.ToString() == "sourceKey");
+    private static bool Has(ServerReply info, string field) => info.Items.Chunk(2).Any(pair => pair is [var name, { IsNull: false }] && name.ToString() == field);
 
-    /// <summary>The retention, the policy for duplicates, and the labels. Redis before 8 names no policy for a series with the default one.</summary>
-    private static List<string> SettingsOf(ServerReply info)
+    /// <summary>The retention, the policy for duplicates, and the labels.</summary>
+    private static List<string> SettingsOf(ServerReply info, bool withPolicy)
     {
         var settings = new List<string>();
         for (var at = 0; at + 1 < info.Items.Length; at += 2)
@@ -86,7 +89,7 @@ internal sealed class ModuleComparison(KeyComparison servers, string key)
             settings.AddRange(info.Items[at].ToString() switch
             {
                 "retentionTime" => [value.ToString()],
-                "duplicatePolicy" => [value.IsNull ? "block" : value.ToString()],
+                "duplicatePolicy" when withPolicy => [value.ToString()],
                 "labels" => value.Items.SelectMany(static label => label.Items).Select(static word => Convert.ToHexString(word.Text ?? [])),
                 _ => [],
             });
