@@ -16,7 +16,7 @@ internal static class RecordFinders
     // The count of live bytes walks a removed collection of up to so many items.
     private const int WalkedItemsMax = 64;
 
-    /// <summary>For a write without keys that reads only the page of the settings, which each write with a finder gets.</summary>
+    /// <summary>For a write whose only further record is that of the settings, which each write with a finder gets.</summary>
     public static RecordFinder OfSettings { get; } = static (_, _, _) => { };
 
     /// <summary>The command names fields or members: one argument, and each so many after it.</summary>

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
@@ -15,7 +16,7 @@ internal static class BloomCommands
     public static CommandSpec[] Table { get; } =
     [
         BloomRows.Write("BF.RESERVE", -4, CommandFlags.Fast, BudgetRule.Never, "key error_rate capacity [EXPANSION expansion] [NONSCALING]",
-            "Makes an empty Bloom filter.", Reserve),
+            "Makes an empty Bloom filter.", Reserve, records: RecordFinders.OfSettings),
         BloomRows.Write("BF.ADD", 3, CommandFlags.Fast, BudgetRule.Never, "key item", "Adds an item to a Bloom filter; returns whether it is new.", Add,
             records: BloomRecords.OfAdd),
         BloomRows.Write("BF.MADD", -3, CommandFlags.None, BudgetRule.Always, "key item [item ...]",
