@@ -342,8 +342,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private void Build(
         IReplicatedStateMachine machine, WriteAheadLog log, ApplyStage apply, NodeStart start, EngineState state, SeatFiles seatFiles)
     {
-        var tick = TimeSpan.FromMilliseconds(Math.Clamp(_options.ElectionTimeout.TotalMilliseconds / 50, 5, 50));
-        var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
+        var core = new RaftCore(EngineOptions.OfCore(_options, start.NodeId), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
         _persist = new PersistStage(log, PersistOptions.Of(_options, machine), OnPersisted);
         _oldLog = new OldLog(log, machine, apply, Note, Fail, _isStopping);
@@ -358,7 +357,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
         _links.Start(new Sink(this));
         var driver = new RaftDriver(
-            OptionsOfDriver(tick),
+            EngineOptions.OfDriver(_options),
             new DriverParts
             {
                 Start = start,
@@ -415,43 +414,6 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         Fail = Fail,
         End = _end,
     };
-
-    private DriverOptions OptionsOfDriver(TimeSpan tick) => new()
-    {
-        Tick = tick,
-        ElectionTimeout = _options.ElectionTimeout,
-        LeaderWait = _options.LeaderWait,
-        Follower = _options.Follower,
-        LogBytesMax = _options.LogBytesMax,
-        ReleasedIndex = _options.ReleasedIndex,
-        CacheBytesMax = _options.UncommittedBytesMax / 2,
-        Memory = _options.Memory,
-        ApplyInline = _options.ApplyInline,
-        EntryBytesSoft = _options.EntryBytesSoft,
-    };
-
-    private CoreOptions OptionsOfCore(ulong node, TimeSpan tick)
-    {
-        var electionTicks = (int)(_options.ElectionTimeout / tick);
-        return new CoreOptions
-        {
-            NodeId = node,
-            ElectionTicks = electionTicks,
-            HeartbeatTicks = Math.Max(1, electionTicks / 10),
-            LeaseNanoseconds = (long)(_options.ElectionTimeout.TotalNanoseconds * 0.8),
-            UncommittedBytesMax = _options.UncommittedBytesMax,
-            ApplyBytesMax = _options.UncommittedBytesMax / 8,
-            WaivesLease = !_options.ReadsByLease,
-            HasQuickFailover = true,
-            ProbeTicks = (int)(TimeSpan.FromSeconds(1) / tick),
-            Priority = _options.Priority,
-            IsThrifty = true,
-            UsesPairs = true,
-            MayLoseTail = _options.Durability != Durability.High,
-            Errors = _options.HistoryErrors,
-            Seed = NodeIdentity.RandomId(),
-        };
-    }
 
     private void Note(bool isWarning, string text) => Noted?.Invoke(isWarning, text);
 

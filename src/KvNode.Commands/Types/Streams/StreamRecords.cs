@@ -28,7 +28,7 @@ internal static class StreamRecords
             StreamProducers.Warm(ref stream, args[options.ProducerAt], message, view.WallMs);
         }
 
-        if (options.Trims && options.Removed(stream.Length + (isAdd ? 1 : 0)) is (> 0 and var most, var last))
+        if (options.Trims && options.Removed(stream.Length + (isAdd ? 1 : 0)) is var (most, last) && most > 0)
         {
             WarmTrim(ref stream, Math.Min(most, stream.Length), last, options.Mode);
         }
