@@ -7,7 +7,7 @@ internal static class ClaimArguments
     {
         Usage = "[flags]",
         Inherited = [flags.Config, flags.Data],
-        Details = "Run it only when the member's other directories are gone for good. See docs/copies.md.",
+        Details = "Run it only when the member's other directories are gone for good. See docs/recovery.md and docs/copies.md.",
         Examples = ["claim --data /var/lib/kvnode"],
         Read = static (_, node) => new Invocation.Claim(node.DataDirectory),
     };

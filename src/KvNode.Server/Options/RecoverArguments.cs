@@ -12,7 +12,7 @@ internal static class RecoverArguments
         Usage = $"{Force} [flags]",
         Options = { ToolCommand.Switch(Force, "Required. It accepts the loss of all writes that only the other nodes or a lost log have.") },
         Inherited = [flags.Config, flags.Data, flags.LogDirectory, flags.Address, flags.Advertise],
-        Details = "Give it the directories and the address of the node. See docs/operation.md.",
+        Details = "Give it the directories and the address of the node. See docs/recovery.md.",
         Examples = [$"recover {Force} --data /var/lib/kvnode --advertise 10.0.0.1:4920"],
         Read = Read,
     };

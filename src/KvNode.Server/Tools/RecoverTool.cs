@@ -147,8 +147,9 @@ internal static class RecoverTool
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
         jump.Report(output);
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
-        output.WriteLine("left open may have become true. If this node replaces the old cluster, do not start its other nodes on their directories again.");
-        output.WriteLine("Further nodes join this one with new directories. If it is a copy, the old cluster can run on beside it.");
+        output.WriteLine("left open may have become true. If this node replaces the old cluster, start its other nodes only after kvnode set-aside with");
+        output.WriteLine("this node's address as --join, or with new directories: a quorum of them would serve as a second cluster.");
+        output.WriteLine("If this node is a copy, the old cluster can run on beside it. See docs/recovery.md");
     }
 
     /// <summary>If no cut helps, the next attempt fails as the first one did.</summary>

@@ -308,7 +308,7 @@ internal static class SeatRules
 
         if (OldCopy(me, witnesses, members) is { } knowing)
         {
-            return $"its log ends at entry {me.Last.Index}, but the member at {knowing.Seat.Address} had entry {knowing.Held}, so this directory is an old copy. "
+            return $"its log ends at entry {me.Last.Index}, but its original at {knowing.Seat.Address} had entry {knowing.Held}, so this directory is an old copy. "
                 + $"If all members were restored, start the others too. {SeatAdvice.LastResort(me, members, witnesses, IfOriginalIsGone)}";
         }
 

@@ -399,7 +399,7 @@ internal static class PeerHandshake
                 PeerRefusal.SameNode => "the same node id on both ends",
                 PeerRefusal.Proof => "no proof of belonging to the cluster: check secret and certificate on both ends",
                 PeerRefusal.Outdated => "another start of the same node is connected",
-                PeerRefusal.NoCluster => "a node that is in no cluster yet",
+                PeerRefusal.NoCluster => "a node that takes no part in a cluster yet: its log says why",
                 PeerRefusal.Seat => "the member is known at another address, and has not moved yet",
                 PeerRefusal.Busy => "too many connections",
                 PeerRefusal.User => "the other node has ended the connection, or belongs to another user of this machine: that needs a cluster secret"

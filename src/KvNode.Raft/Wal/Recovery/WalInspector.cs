@@ -32,6 +32,10 @@ internal static class WalInspector
             {
                 findings.Add("log: the store holds all entries of the damaged segments, so the node drops them after its next start");
             }
+            else if (e is LogCorruptException { Segment: not 0 } && !isEarlier)
+            {
+                findings.Add("log: start the node. A member gets these entries from its cluster, and a single node names the remedy. See docs/recovery.md");
+            }
 
             return new WalReport(Sound: false, findings, default);
         }

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Types;
 using KvNode.Native;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Hosting;
 using KvNode.Server.Options;
@@ -25,7 +26,8 @@ internal sealed class SalvageTool(Invocation.Salvage order, TextWriter output)
         LogPlace.RefuseOther(order.DataDirectory, order.LogDirectory);
         if (!File.Exists(Store.DataFileIn(order.DataDirectory)))
         {
-            throw new FileNotFoundException($"there is no store in '{order.DataDirectory}'");
+            var hint = LogBrowser.HasLog(order.DataDirectory) ? ", only a log. kvnode log lists its writes" : "";
+            throw new FileNotFoundException($"there is no store in '{order.DataDirectory}'{hint}");
         }
 
         if (Directory.Exists(order.Target) && Directory.EnumerateFileSystemEntries(order.Target).Any())
