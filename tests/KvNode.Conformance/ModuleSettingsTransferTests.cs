@@ -33,6 +33,7 @@ public sealed class ModuleSettingsTransferTests : IDisposable
         File.WriteAllText(_directory.Sub("redis.conf"), $"appendonly yes\n{Lines}");
         using var first = NodeProcess.Start(volume, "--config", _directory.Sub("redis.conf"));
         Assert.Equal(Results, ResultsOf(first, "old"));
+        _ = first.LogWith("The node has ts-retention-policy 1000, ts-duplicate-policy last, ts-compaction-policy avg:10m:0d, bf-initial-size 7.");
 
         Run(first.Port, "RAFTSNAPSHOT");
         _ = Program(0, "restore", Directory.GetDirectories(Path.Combine(volume, "snapshots")).Single(), "--data", _directory.Sub("restored"));

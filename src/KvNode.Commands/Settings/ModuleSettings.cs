@@ -99,7 +99,7 @@ internal sealed record ModuleSettings
         string name, string[] words, string noun, string meaning, Func<ModuleSettings, string> get, Func<ModuleSettings, string, ModuleSettings> set)
     {
         var row = ClusterSetting.Word(name, words, meaning, settings => get(settings.Modules), (settings, word) => settings with { Modules = set(settings.Modules, word) });
-        return row with { Change = (settings, text) => (row.Change(settings, text).Changed, $"Invalid {noun}: {Quote(text)}") };
+        return row with { Change = (settings, text) => (row.Change(settings, text).Changed, $"Invalid {noun}: {Quote(text)} (one of {string.Join(", ", words)})") };
     }
 
     private static ClusterSetting BloomNumber(string name, long min, long max, string meaning, Func<ModuleSettings, long> get, Func<ModuleSettings, long, ModuleSettings> set)

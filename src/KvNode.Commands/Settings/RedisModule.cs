@@ -28,6 +28,9 @@ internal sealed record RedisModule(string Name, string FileName, string Prefix)
 
     public IEnumerable<ClusterSetting> Rows => ModuleSettings.Rows.Where(row => row.Name.StartsWith(Prefix + "-", StringComparison.Ordinal));
 
+    /// <summary>The words that may follow the module's path, each before its value.</summary>
+    public IEnumerable<string> KnownWords => Words.Select(static pair => pair.Word).Concat(IdleWords);
+
     /// <summary>Of two words for one setting, the later one in this list wins.</summary>
     private (string Word, string Setting)[] Words { get; init; } = [];
 
@@ -41,7 +44,7 @@ internal sealed record RedisModule(string Name, string FileName, string Prefix)
 
     public bool HasCommand(string name) => name.Length > Prefix.Length && name[Prefix.Length] == '.' && name.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase);
 
-    public bool Knows(string word) => Words.Select(static pair => pair.Word).Concat(IdleWords).Contains(word, StringComparer.OrdinalIgnoreCase);
+    public bool Knows(string word) => KnownWords.Contains(word, StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Finds the settings among the words after the module's path.</summary>
     /// <returns>Each setting with the position of its value. That position is beyond the last word if the value is missing.</returns>

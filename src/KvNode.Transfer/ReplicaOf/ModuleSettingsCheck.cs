@@ -84,6 +84,11 @@ internal sealed class ModuleSettingsCheck(Func<bool, ServerModules> readSource, 
             }
         }
 
+        if (source.IsKvNode && differences.Count > 0)
+        {
+            differences.Add("copied keys get the source's options, so this matters only after the cutover");
+        }
+
         return PrintableText.Of(string.Join("; ", differences.Concat(unknown)));
     }
 

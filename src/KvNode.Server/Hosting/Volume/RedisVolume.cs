@@ -188,7 +188,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         catch (Exception e) when (e is InvalidDataException or EndOfStreamException or TextFileException or FileNotFoundException)
         {
             throw new InvalidDataException(
-                $"Redis's files cannot be loaded: {PrintableText.Of(e.Message)}. They are unchanged. To start empty, move away {QuoteRedisFiles()}", e);
+                $"Redis's files cannot be loaded: {PrintableText.Of(e.Message)}. The files are unchanged. To start empty, move away {QuoteRedisFiles()}", e);
         }
 
         void NoteProgress(long bytes, long bytesInAll)

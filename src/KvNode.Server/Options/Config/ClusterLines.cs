@@ -76,7 +76,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         // The warning does not quote the word, because a value may be a password.
         if (words.Where(static (_, at) => at % 2 == 0).ToList().FindIndex(word => !module.Knows(word)) is >= 0 and var pair)
         {
-            warnings.Add($"{line.Source}: word {(2 * pair) + 1} after {module.FileName} is no setting of that module, and has no effect");
+            var hint = Typos.Hint(words[2 * pair], module.KnownWords.Select(static word => word.ToLowerInvariant()));
+            warnings.Add($"{line.Source}: word {(2 * pair) + 1} after {module.FileName} is no setting of that module, and has no effect{hint}");
         }
 
         var found = module.FindSettings(words);

@@ -29,6 +29,7 @@ internal sealed class FileLoad : IDisposable
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
     private readonly HashSet<string> _named = [];
     private long _skipped;
+    private bool _hasModuleWrites;
     private WriteView _view;
 
     // The present batch ends at one of these.
@@ -200,6 +201,12 @@ internal sealed class FileLoad : IDisposable
     /// <param name="problem">Null: its reply is no error. That of TS.MADD may still have some among its elements.</param>
     private void Judge(CommandSpec? spec, string? problem, AofCommands commands)
     {
+        if (!_hasModuleWrites && spec is not null && ModuleRefusals.IsOfModule(spec))
+        {
+            _hasModuleWrites = true;
+            _order.Warn($"{commands.Place}: {ModuleRefusals.DescribeUse(_order.Settings)}");
+        }
+
         if (problem is null)
         {
             if (spec is { Name: "TS.MADD" } && _reply.Written.IndexOf("\n-"u8) >= 0)

@@ -15,6 +15,14 @@ internal static class ModuleRefusals
 
     public static bool IsOfModule(CommandSpec command) => RedisModule.All.Any(module => module.HasCommand(command.Name));
 
+    /// <summary>A missing setting, such as a retention, causes no error, and no later start corrects the keys. So a load always names the settings that it uses.</summary>
+    public static string DescribeUse(ClusterSettings settings)
+    {
+        var changed = ModuleSettings.Rows.Where(row => row.TextOf(settings) != row.TextOf(ClusterSettings.Default)).Select(row => $"{row.Name} {row.TextOf(settings)}");
+        return $"the writes of time series and Bloom filters depend on the settings ts-* and bf-*. The node has {string.Join(", ", changed.DefaultIfEmpty("the defaults"))}. "
+            + "If that Redis had others, stop the node, move all but Redis's files away, and start it with those";
+    }
+
     /// <summary>A Redis with these settings would refuse the command too, and go on.</summary>
     public static bool FollowsFrom(ModuleSettings settings, string problem) =>
         settings != ModuleSettings.Default && Array.Exists(Causes, cause => problem.Contains(cause, StringComparison.Ordinal));
