@@ -83,6 +83,26 @@ public sealed class RollbackTests : IDisposable
     }
 
     [Fact]
+    public void TheSettingsOfModulesWaitWhileTheEarlierProgramMayComeBack()
+    {
+        using var folder = new TempDirectory("modules");
+        File.WriteAllText(folder.Sub("redis.conf"), "ts-retention-policy 1000\nloadmodule redisbloom.so INITIAL_SIZE 7\n");
+        var released = new NodeOptions { DataDirectory = folder.Sub("data"), Arguments = ["--config", folder.Sub("redis.conf")] };
+        using var slot = new NodeSlot(NodeProcess.Start(released with { Arguments = [.. released.Arguments, .. Hold] }));
+        Assert.DoesNotContain(Run(slot.Current, ["CONFIG SET work-budget 7654", "TS.ADD held 1 1", "TS.ADD held 5000 1"]), IsError);
+        var samples = Run(slot.Current, ["TS.RANGE held - +"]);
+        Stop(slot.Current, isKilled: true);
+
+        slot.Replace(NodeProcess.Start(released with { Program = _earlier }));
+        Assert.Equal(samples, Run(slot.Current, ["TS.RANGE held - +"]), StringComparer.Ordinal);
+        Stop(slot.Current, isKilled: false);
+
+        slot.Replace(NodeProcess.Start(released));
+        Waiting.Until(() => Run(slot.Current, ["CONFIG GET ts-retention-policy"]).Single().Contains("1000", StringComparison.Ordinal), "the line has no effect", pauseMs: 50);
+        Assert.Equal(samples, Run(slot.Current, ["TS.RANGE held - +"]), StringComparer.Ordinal);
+    }
+
+    [Fact]
     public void BothProgramsContinueALogWhoseSegmentsDouble()
     {
         var earlier = new NodeOptions { DataDirectory = _release["young"], Arguments = ["--wal-segment-size", "16mb"], Program = _earlier };
