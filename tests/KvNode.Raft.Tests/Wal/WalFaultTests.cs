@@ -328,7 +328,8 @@ public sealed class WalFaultTests
         rig.Disk.Raw(WalFormat.SegmentName(1))[600] ^= 1;
         var report = WalInspector.Inspect(rig.Disk, null);
         Assert.False(report.Sound);
-        Assert.Contains("at byte 512", report.Findings[^1], StringComparison.Ordinal);
+        Assert.Contains("at byte 512", report.Findings[^2], StringComparison.Ordinal);
+        Assert.StartsWith("log: start the node", report.Findings[^1], StringComparison.Ordinal);
     }
 
     /// <summary>False if the run has fewer operations.</summary>

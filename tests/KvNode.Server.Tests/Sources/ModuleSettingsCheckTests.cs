@@ -20,7 +20,7 @@ public sealed class ModuleSettingsCheckTests
 
         _source = ModuleSettings.Find("ts-retention-policy")!.Change(ClusterSettings.Default, "9").Changed!;
         check.Note(add);
-        PollUntil("ts-retention-policy is '9' at the source and '0' at the target");
+        PollUntil("ts-retention-policy is '9' at the source and '0' at the target; copied keys get the source's options, so this matters only after the cutover");
         _source = ClusterSettings.Default;
         PollUntil("");
 
