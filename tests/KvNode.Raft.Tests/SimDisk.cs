@@ -16,6 +16,7 @@ internal enum DiskOperation
     Read,
     Write,
     SyncData,
+    Allocate,
 }
 
 /// <summary>The machine lost power: nothing works until <see cref="SimDisk.AfterPowerLoss"/>.</summary>
@@ -58,6 +59,14 @@ internal sealed class SimDisk : IDisk
     /// <summary>Files have blocks up to here, and one for a sector by itself behind: there is no room for more, though the files are
     /// longer.</summary>
     public long HoleFrom { get; set; } = long.MaxValue;
+
+    /// <summary>False: the file system has no fallocate.</summary>
+    public bool Allocates { get; set; } = true;
+
+    public long BytesWritten { get; private set; }
+
+    /// <summary>Syncs after a write into sectors that were only allocated. A real one costs a commit of the journal.</summary>
+    public long ConvertingSyncs { get; private set; }
 
     public long Operations { get; private set; }
 
@@ -267,6 +276,24 @@ internal sealed class SimDisk : IDisk
 
         public SortedDictionary<long, List<byte[]>> Unsynced { get; } = [];
 
+        /// <summary>Sectors that are allocated and were not written.</summary>
+        public HashSet<long> Unwritten { get; } = [];
+
+        public bool IsConverting { get; set; }
+
+        /// <summary>As in a real file, the bytes that it has stay. The length is durable only after a sync.</summary>
+        public void Allocate(long bytes)
+        {
+            for (var sector = Content.Length / SectorBytes; sector < bytes / SectorBytes; sector++)
+            {
+                _ = Unwritten.Add(sector);
+            }
+
+            var longer = Content;
+            Array.Resize(ref longer, (int)Math.Max(bytes, Content.Length));
+            Content = longer;
+        }
+
         public void Write(long offset, ReadOnlySpan<byte> data)
         {
             if (data.IsEmpty)
@@ -291,6 +318,7 @@ internal sealed class SimDisk : IDisk
                 }
 
                 versions.Add(SectorOf(Content, sector));
+                IsConverting |= Unwritten.Remove(sector);
             }
         }
 
@@ -421,6 +449,48 @@ internal sealed class SimDisk : IDisk
                 }
 
                 inode.Write(offset, data);
+                disk.BytesWritten += data.Length;
+            }
+        }
+
+        /// <summary>The padding reaches only unwritten sectors, so that a test's faults fall into the frame.</summary>
+        public void WritePadded(long offset, ReadOnlySpan<byte> padded, int bytes)
+        {
+            lock (disk._gate)
+            {
+                Write(offset, padded[..bytes]);
+                if (inode.Unwritten.Count > 0)
+                {
+                    inode.Write(offset + bytes, padded[bytes..]);
+                    disk.BytesWritten += padded.Length - bytes;
+                }
+            }
+        }
+
+        public bool TryAllocate(long bytes)
+        {
+            lock (disk._gate)
+            {
+                try
+                {
+                    disk.Enter(DiskOperation.Allocate);
+                }
+                catch (IOException e) when (e.HResult == Enospc)
+                {
+                    return false;
+                }
+
+                var isDone = disk.Allocates && bytes <= disk.Capacity - disk.UsedBytes();
+                inode.Allocate(isDone ? bytes : 0);
+                return isDone;
+            }
+        }
+
+        public bool IsUnwritten(long offset)
+        {
+            lock (disk._gate)
+            {
+                return inode.Unwritten.Contains(offset / SectorBytes);
             }
         }
 
@@ -439,6 +509,8 @@ internal sealed class SimDisk : IDisk
                 }
 
                 disk.Syncs++;
+                disk.ConvertingSyncs += inode.IsConverting ? 1 : 0;
+                inode.IsConverting = false;
                 inode.Sync();
             }
         }

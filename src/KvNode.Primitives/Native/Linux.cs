@@ -92,6 +92,15 @@ public static class Linux
     public const uint SYNC_FILE_RANGE_WRITE = 2;
     public const uint SYNC_FILE_RANGE_WAIT_AFTER = 4;
 
+    public const uint FS_IOC_FIEMAP = 0xC020660B;
+    public const uint FIEMAP_EXTENT_UNWRITTEN = 0x800;
+    public const int sizeof_fiemap = 32;
+    public const int offsetof_fiemap__fm_start = 0;
+    public const int offsetof_fiemap__fm_length = 8;
+    public const int offsetof_fiemap__fm_extent_count = 24;
+    public const int sizeof_fiemap_extent = 56;
+    public const int offsetof_fiemap_extent__fe_flags = 40;
+
     public const int FUTEX_WAIT_PRIVATE = 128;
     public const int FUTEX_WAKE_PRIVATE = 129;
     public const int CLOCK_BOOTTIME = 7;

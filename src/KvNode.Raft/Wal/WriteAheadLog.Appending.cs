@@ -28,7 +28,7 @@ internal sealed partial class WriteAheadLog
         var front = _blank ? SegmentHeader.Bytes : 0;
         var start = _blank ? 0 : _offset;
         var end = start + front + layout.Bytes;
-        var padded = _buffer.Take((int)(Math.Min((end + BlockBytes - 1) / BlockBytes * BlockBytes, _capacity) - start));
+        var padded = _buffer.Take((int)(PaddedEnd(end, layout.Bytes) - start));
         var buffer = padded[..(front + layout.Bytes)];
         padded[buffer.Length..].Clear();
         if (_blank)
@@ -49,6 +49,7 @@ internal sealed partial class WriteAheadLog
             Place: (uint)((start + front) / WalFormat.SectorBytes));
         var chain = FrameEncoder.Encode(header, layout, records, buffer[front..]);
         Write(start, padded, buffer.Length);
+        _writtenEnd = Math.Max(_writtenEnd, start + padded.Length);
         _buffer.Trim();
 
         _blank = false;
@@ -60,6 +61,20 @@ internal sealed partial class WriteAheadLog
         Remember(records, start + front, header.Sequence);
         Volatile.Write(ref _bytesWritten, _bytesWritten + buffer.Length);
         _truncations.Clear();
+    }
+
+    /// <summary>
+    /// The end of the zeros that are written with a frame. Small frames may follow the large ones for which a segment was only allocated. The sync of
+    /// each new block would then cost a commit of the file system's journal. So one small frame writes the blocks for many later ones.
+    /// </summary>
+    private long PaddedEnd(long end, long frameBytes)
+    {
+        if (end > _writtenEnd && frameBytes < Options.LargeFrameBytes / 2)
+        {
+            end += Options.LargeFrameBytes;
+        }
+
+        return Math.Min((end + BlockBytes - 1) / BlockBytes * BlockBytes, _capacity);
     }
 
     private void Write(long start, ReadOnlySpan<byte> padded, int frameBytes)

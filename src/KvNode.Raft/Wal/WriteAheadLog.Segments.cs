@@ -158,6 +158,7 @@ internal sealed partial class WriteAheadLog
         _named = (last.Id, _active.Id);
         _capacity = last.Bytes & ~(long)(WalFormat.SectorBytes - 1);
         _offset = Image.End;
+        FindWrittenEnd();
         _pool.Pace.NoteFill((double)_offset / _capacity);
         _pool.Prepare(_activeId + 1, _capacity - _offset);
     }
@@ -196,15 +197,20 @@ internal sealed partial class WriteAheadLog
         _ = Interlocked.Exchange(ref _activeId, id);
         _ = Interlocked.Exchange(ref _capacity, bytes & ~(long)(WalFormat.SectorBytes - 1));
         _offset = SegmentHeader.Bytes;
+        FindWrittenEnd();
         _blank = true;
         _blankHeader = new SegmentHeader(_logId, id, _nextSequence, _state, _chain);
         _pool.Prepare(id + 1, _capacity);
     }
 
+    /// <summary>The file system tells, because an earlier process may have made the segment. The last sector is no evidence: each start writes it again.</summary>
+    private void FindWrittenEnd() => _writtenEnd = _active!.IsUnwritten(_capacity - (_capacity / 8)) ? _offset : _capacity;
+
     private void Roll()
     {
         // Even where the durability level asks for no sync: recovery relies on it, and it is once per segment.
         Sync();
+        _pool.NoteFrames((long)(_nextSequence - _activeFirstSequence), _offset);
         Activate(_activeId + 1, new Sealed(_activeId, _capacity, _activeIndexMax, _nextSequence));
     }
 

@@ -39,6 +39,9 @@ internal sealed partial class WriteAheadLog : IDisposable
     private (ulong Segment, FileId? File) _named;
     private long _capacity;
     private long _offset;
+
+    // From here on the blocks of the active segment may be only allocated.
+    private long _writtenEnd;
     private bool _blank;
     private SegmentHeader _blankHeader;
     private ulong _nextSequence;

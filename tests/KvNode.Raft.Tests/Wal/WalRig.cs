@@ -21,8 +21,12 @@ internal sealed class WalRig(SimDisk disk, WalOptions options)
         Background = false,
     };
 
-    /// <summary>Odd seeds get a log whose segments double.</summary>
-    public static WalOptions OptionsFor(int seed) => seed % 2 == 0 ? SmallSegments : SmallSegments with { FirstSegmentBytes = 2 * 512, SegmentBytes = 32 * 512 };
+    /// <summary>Odd seeds get a log whose segments double. For each third seed, frames are so large that many segments are only allocated.</summary>
+    public static WalOptions OptionsFor(int seed)
+    {
+        var options = seed % 2 == 0 ? SmallSegments : SmallSegments with { FirstSegmentBytes = 2 * 512, SegmentBytes = 32 * 512 };
+        return seed % 3 == 0 ? options with { LargeFrameBytes = 1100 } : options;
+    }
 
     public SimDisk Disk { get; private set; } = disk;
 

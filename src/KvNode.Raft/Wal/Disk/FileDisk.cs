@@ -138,6 +138,10 @@ internal sealed class FileDisk : IDisk
             }
         }
 
+        public bool TryAllocate(long bytes) => UnwrittenBlocks.TryAllocate(_handle, bytes);
+
+        public bool IsUnwritten(long offset) => UnwrittenBlocks.Contain(_handle, offset);
+
         public void SyncData() => Libc.SyncData(_handle, _path);
 
         public void LeavePageCache() => PageCache.Drop(_handle, 0, 0);

@@ -61,6 +61,13 @@ internal interface IDiskFile : IDisposable
     /// <summary>As <see cref="Write"/> of the first bytes. The file has the others already, so it is no error if they are left out.</summary>
     void WritePadded(long offset, ReadOnlySpan<byte> padded, int bytes) => Write(offset, padded[..bytes]);
 
+    /// <summary>Gives a new, empty file this length, in blocks that read as zeros without a write.</summary>
+    /// <returns>False: the file system cannot, or has no room. The file may have a part of the length.</returns>
+    bool TryAllocate(long bytes) => false;
+
+    /// <summary>The block with this byte is from <see cref="TryAllocate"/>, and was not written since. False if that is not known.</summary>
+    bool IsUnwritten(long offset) => false;
+
     /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>
     void SyncData();
 

@@ -3,13 +3,15 @@ using System.Numerics;
 namespace KvNode.Raft.Wal;
 
 /// <summary>
-/// Keeps the next segment ready, filled with real zeros that are on disk, so that a roll never waits; takes back
+/// Keeps the next segment ready, with only zeros in it and synced, so that a roll never waits; takes back
 /// segments that are not needed any more.
 /// </summary>
 /// <remarks>
-/// Zeros are written and not merely allocated because a sync that must also journal "these blocks now count" costs a
-/// second flush. A segment gets its name only when it is whole and synced, and an old segment loses its name, durably,
-/// before its bytes are touched. All members may be called from any thread; <see cref="Take"/> by one only.
+/// <para>Zeros are written and not merely allocated because a sync that must also journal "these blocks now count" costs a
+/// second flush. Large frames share that cost among many bytes, and the zeros would double their writes. So while frames are large, a
+/// segment is a new file that is only allocated. It is never a spare, whose old frames would stay.</para>
+/// <para>A segment gets its name only when it is whole and synced, and an old segment loses its name, durably,
+/// before its bytes are touched. All members may be called from any thread; <see cref="Take"/> by one only.</para>
 /// </remarks>
 internal sealed class SegmentPool : IDisposable
 {
@@ -40,6 +42,8 @@ internal sealed class SegmentPool : IDisposable
 
     // False from a Shrink until the segments have their ordinary size again.
     private volatile bool _keepsSpares = true;
+    private volatile bool _areFramesLarge;
+
     private ulong _wanted;
     private long _wantedBytes;
     private IOException? _failure;
@@ -65,6 +69,9 @@ internal sealed class SegmentPool : IDisposable
     public long Bytes => Interlocked.Read(ref _bytes);
 
     public SegmentPace Pace { get; } = new();
+
+    /// <summary>The log leaves a segment. Its frames decide how the next ones are made.</summary>
+    public void NoteFrames(long count, long bytes) => _areFramesLarge = bytes >= count * _options.LargeFrameBytes;
 
     /// <summary>Takes over a clean blank segment found at start.</summary>
     public void AddReady(ulong id, long bytes)
@@ -115,6 +122,7 @@ internal sealed class SegmentPool : IDisposable
         lock (_gate)
         {
             _keepsSpares = false;
+            _areFramesLarge = false;
             while (TryTakeSpare(out var spare))
             {
                 _unneeded.Enqueue(WalFormat.SpareName(spare));
@@ -441,28 +449,56 @@ internal sealed class SegmentPool : IDisposable
     /// <returns>Its size; 0 when the pool is being closed.</returns>
     private long Make(ulong id)
     {
-        var bytes = _options.SegmentBytes;
-        string source;
-        IDiskFile file;
-        if (TryTakeSpare(out var spare))
+        // A nearly full disk needs its spares, and has little room for the file system's records of written blocks.
+        if (_areFramesLarge && _disk.FreeBytes / FreeParts >= _options.SegmentBytes && Allocate(id) is > 0 and var allocated)
         {
-            source = WalFormat.SpareName(spare);
-            file = _disk.Open(source);
-        }
-        else
-        {
-            bytes = ChooseBytes();
-            source = WalFormat.DraftName(id);
-            file = _disk.Create(source);
+            return allocated;
         }
 
+        var isSpare = TryTakeSpare(out var spare);
+        var bytes = isSpare ? _options.SegmentBytes : ChooseBytes();
+        var source = isSpare ? WalFormat.SpareName(spare) : WalFormat.DraftName(id);
+        var file = isSpare ? _disk.Open(source) : _disk.Create(source);
+        return TryFinish(file, source, id, () => WriteZeros(file, 0, bytes, () => _stopping, Pace)) ? bytes : 0;
+    }
+
+    /// <returns>The segment's size; 0 if the file system allocates none.</returns>
+    private long Allocate(ulong id)
+    {
+        var bytes = ChooseBytes();
+        var draft = WalFormat.DraftName(id);
+        var file = _disk.Create(draft);
+        if (TryFinish(file, draft, id, TryFill))
+        {
+            return bytes;
+        }
+
+        _disk.Delete(draft);
+        return 0;
+
+        bool TryFill()
+        {
+            if (!file.TryAllocate(bytes))
+            {
+                return false;
+            }
+
+            file.SyncData();
+            return true;
+        }
+    }
+
+    /// <summary>Fills and closes a file, and gives it a segment's name, durably.</summary>
+    /// <param name="tryFill">True: the file has only zeros, and is synced.</param>
+    private bool TryFinish(IDiskFile file, string source, ulong id, Func<bool> tryFill)
+    {
         try
         {
             using (file)
             {
-                if (!WriteZeros(file, 0, bytes, () => _stopping, Pace))
+                if (!tryFill())
                 {
-                    return 0;
+                    return false;
                 }
             }
 
@@ -476,7 +512,7 @@ internal sealed class SegmentPool : IDisposable
         }
 
         _disk.SyncDirectory();
-        return bytes;
+        return true;
     }
 
     private void TryDelete(string name)

@@ -12,6 +12,9 @@ internal sealed record WalOptions
     /// <summary>On a nearly full disk segments get smaller, but not smaller than this (or an ordinary one).</summary>
     public long SegmentBytesMin { get; init; } = 256 << 10;
 
+    /// <summary>After a segment whose frames had this size on average, the next new one is only allocated. A smaller frame there writes as many zeros ahead.</summary>
+    public int LargeFrameBytes { get; init; } = 128 << 10;
+
     /// <summary>Retired segments kept to be filled with zeros and used again.</summary>
     public int SparesMax { get; init; } = 2;
 
