@@ -4,13 +4,22 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// Takes committed entries through the state machine and answers this node's proposals, in order. One dedicated thread, so that
-/// the next entries' way through the log overlaps; or whoever has the turn, when it is soon done.
+/// Gives committed entries to the state machine, and answers this node's proposals, both in order. It also keeps the engine's own replicated
+/// state: the members, the clock, and the last executed proposal of each node.
 /// </summary>
-/// <remarks>Only one thread applies at a time, and in order.</remarks>
+/// <remarks>
+/// <para>The <see cref="Worker"/> lets only one thread be the applier at a time. Three kinds of thread can be:</para>
+/// <list type="bullet">
+/// <item>The apply thread (<see cref="Run"/>) is the default, so that the next entries reach the log meanwhile. It may wait for the store's disk,
+/// or for room in the write buffer.</item>
+/// <item>The thread with the turn applies short work itself (<see cref="TryRunHere()"/>), which saves two switches of threads. It must not wait.
+/// <see cref="ApplyScheduler"/> decides what is short.</item>
+/// <item>The thread that writes the log takes the role to install a snapshot (<see cref="Replace"/>).</item>
+/// </list>
+/// </remarks>
 internal sealed class ApplyStage
 {
-    // The first of the entries that are warmed together waits for all of them.
+    // The cold pages for so many bytes of entries are read together. More would delay the first entry, which waits for all of them.
     private const int WarmBytes = 64 << 10;
 
     private readonly IReplicatedStateMachine _machine;
@@ -20,20 +29,24 @@ internal sealed class ApplyStage
     private readonly int _level;
     private readonly Action<ulong> _applied;
     private readonly Worker _worker;
+
+    // The work that no applier has taken. Under the gate. With _isLong, only the apply thread may take it.
     private readonly Lock _gate = new();
     private List<LogEntry> _entries = [];
+    private bool _hasAnswers;
+    private bool _isLong;
+
+    // Only the applier. The first _answered of the answers are given.
     private List<LogEntry> _taken = [];
     private readonly List<CommittedEntry> _items = [];
     private readonly List<Answer> _answers = [];
     private readonly List<Proposal> _proposals = [];
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private EngineState _state;
-    private bool _poked;
-    private bool _mustFreeReads;
     private int _answered;
 
-    // The waiting work takes too long for other threads than the stage's own.
-    private bool _isLong;
+    // Shared between threads, without the gate.
+    private bool _mustFreeReads;
     private volatile bool _isClosed;
     private volatile bool _isAbandoned;
     private ulong _appliedIndex;
@@ -41,7 +54,7 @@ internal sealed class ApplyStage
     private volatile ClockSteps _steps;
     private volatile IReadOnlyList<TermName> _names;
 
-    /// <param name="applied">Told the index that is applied, by the thread that applied it; not for <see cref="TryRunHere(ReadOnlySpan{LogEntry})"/>.</param>
+    /// <param name="applied">Gets the applied index, on the applier's thread. <see cref="TryRunHere(ReadOnlySpan{LogEntry})"/> does not call it.</param>
     public ApplyStage(
         IReplicatedStateMachine machine,
         PendingProposals pending,
@@ -75,8 +88,8 @@ internal sealed class ApplyStage
     /// <summary>They include the name in an entry before that entry counts as applied. Any thread.</summary>
     public IReadOnlyList<TermName> Names => _names;
 
-    /// <summary>Hands committed entries over, for <see cref="TryRunHere()"/> or <see cref="Wake"/>; their payloads stay until they are
-    /// reported applied.</summary>
+    /// <summary>Queues committed entries. Their payloads must not change until they are applied. Within a turn, which then calls
+    /// <see cref="TryRunHere()"/> or <see cref="Wake"/>.</summary>
     public void HandOver(ReadOnlySpan<LogEntry> entries)
     {
         lock (_gate)
@@ -85,19 +98,19 @@ internal sealed class ApplyStage
         }
     }
 
-    /// <summary>As <see cref="HandOver"/>: something among the outstanding proposals can be answered that needs no entry.</summary>
+    /// <summary>As <see cref="HandOver"/>, for proposals that can be answered without an entry: confirmed reads, and refused writes.</summary>
     public void HandOverAnswers()
     {
         lock (_gate)
         {
-            _poked = true;
+            _hasAnswers = true;
         }
     }
 
     /// <summary>After the next work that is handed over, the state machine gets <see cref="IReplicatedStateMachine.FreeReads"/>.</summary>
     public void RequestFreeReads() => Volatile.Write(ref _mustFreeReads, true);
 
-    /// <summary>The stage's own thread shall do what was handed over, and nobody else.</summary>
+    /// <summary>Wakes the apply thread, and reserves the queued work for it. Later turns cannot take that work back.</summary>
     public void Wake()
     {
         lock (_gate)
@@ -108,13 +121,13 @@ internal sealed class ApplyStage
         _worker.Wake();
     }
 
-    /// <summary>Does what was handed over on the caller's thread, if the other one has nothing to do.</summary>
-    /// <returns>False: it has.</returns>
-    public bool TryRunHere() => RunOnce(isOwn: false);
+    /// <summary>Does the queued work on the caller's thread. At the end of a turn.</summary>
+    /// <returns>False: another thread is the applier, the work is reserved for the apply thread, or there is none.</returns>
+    public bool TryRunHere() => RunOnce(isApplyThread: false);
 
-    /// <summary>Applies on the caller's thread, and answers what can be answered, if the other one is idle. Of several entries it may leave
-    /// some to the other one.</summary>
-    /// <returns>False: it is not, hand over.</returns>
+    /// <summary>Applies these entries at once, and answers the proposals that are ready. Within a turn. If the state machine may have to wait after
+    /// an entry, the rest goes to the apply thread.</summary>
+    /// <returns>False: earlier work is unfinished, so the caller must <see cref="HandOver"/> the entries.</returns>
     public bool TryRunHere(ReadOnlySpan<LogEntry> entries)
     {
         if (!_worker.TryBegin())
@@ -126,14 +139,14 @@ internal sealed class ApplyStage
         if (isIdle)
         {
             _taken.AddRange(entries);
-            Process(isOwn: false);
+            Process(isApplyThread: false);
         }
 
         _worker.EndAndWake();
         return isIdle;
     }
 
-    /// <summary>Runs an action that replaces the state, while nothing is applied. Waits for what was handed over before.</summary>
+    /// <summary>Waits until the queued entries are applied, and then runs an action that replaces the state. The log's writer.</summary>
     /// <exception cref="LevelTooLowException">This program cannot go on from that state.</exception>
     public void Replace(ulong index, EngineState state, Action action)
     {
@@ -162,19 +175,19 @@ internal sealed class ApplyStage
         _worker.EndAndWake();
     }
 
-    /// <summary>Something was handed over, or can be answered.</summary>
+    /// <summary>Entries or answers wait for an applier. Any thread.</summary>
     public bool HasWork
     {
         get
         {
             lock (_gate)
             {
-                return _entries.Count > 0 || _poked;
+                return _entries.Count > 0 || _hasAnswers;
             }
         }
     }
 
-    /// <summary>The thread's work, until <see cref="Close"/> and all is applied, or <see cref="Abandon"/>.</summary>
+    /// <summary>The apply thread's loop. It returns when all is applied after <see cref="Close"/>, or at once after <see cref="Abandon"/>.</summary>
     public void Run()
     {
         while (!_isAbandoned && (!_isClosed || HasWork || _worker.IsTaken))
@@ -186,26 +199,25 @@ internal sealed class ApplyStage
         }
     }
 
-    /// <summary>Applies and answers what is there, without waiting for it. The thread's work in one step, for whoever has no
-    /// thread for it.</summary>
-    /// <returns>False: there is nothing to do, or it is being done.</returns>
-    public bool RunOnce() => RunOnce(isOwn: true);
+    /// <summary>One round of the apply thread. The simulation, which has no threads, calls it as a step.</summary>
+    /// <returns>False: no work waits, or another thread is the applier.</returns>
+    public bool RunOnce() => RunOnce(isApplyThread: true);
 
-    private bool RunOnce(bool isOwn)
+    private bool RunOnce(bool isApplyThread)
     {
         if (!_worker.TryBegin())
         {
             return false;
         }
 
-        if (!TryTake(isOwn))
+        if (!TryTake(isApplyThread))
         {
             _worker.EndAndWake();
             return false;
         }
 
         var any = _taken.Count > 0;
-        Process(isOwn);
+        Process(isApplyThread);
         _worker.EndAndWake();
         if (any)
         {
@@ -215,27 +227,27 @@ internal sealed class ApplyStage
         return true;
     }
 
-    private bool TryTake(bool isOwn)
+    private bool TryTake(bool isApplyThread)
     {
         lock (_gate)
         {
-            if (_isAbandoned || (_entries.Count == 0 && !_poked) || (_isLong && !isOwn))
+            if (_isAbandoned || (_entries.Count == 0 && !_hasAnswers) || (_isLong && !isApplyThread))
             {
                 return false;
             }
 
             (_entries, _taken) = (_taken, _entries);
-            _isLong = _poked = false;
+            _isLong = _hasAnswers = false;
             return true;
         }
     }
 
-    /// <summary>Begins when all that was handed over is applied.</summary>
+    /// <summary>Makes the caller the applier, if no entry waits.</summary>
     private bool TryBeginIdle()
     {
         if (_isAbandoned)
         {
-            // Not as if it were done: the log would go on from a state that is not there.
+            // A plain return would let the log write its marker for a state that was never installed.
             throw new InvalidOperationException("the node is ending: the state was not replaced");
         }
 
@@ -284,21 +296,25 @@ internal sealed class ApplyStage
             return true;
         });
 
-    /// <summary>Applies one entry after the other: a short one can copy a large value, so the state machine may have to wait for room after
-    /// each. A guest leaves the rest then.</summary>
-    private void Process(bool isOwn)
+    /// <summary>Applies the taken entries one by one. Even a short entry can fill the write buffer, for example with a COPY, so the next one may have to
+    /// wait for a flush. A turn must not wait, and gives the rest to the apply thread.</summary>
+    private void Process(bool isApplyThread)
     {
         var (done, warm) = (0, 0);
-        while (done < _taken.Count && (isOwn || done == 0 || !_machine.ApplyMayWait))
+        while (done < _taken.Count && (isApplyThread || done == 0 || !_machine.ApplyMayWait))
         {
-            if (isOwn && done > 0 && _machine.ApplyMayWait)
+            if (isApplyThread && done > 0 && _machine.ApplyMayWait)
             {
-                // Reads, and a follower's room for more entries, must not wait for all that was taken.
+                // Report the progress before the wait: reads depend on it, and so does a follower's room for more entries.
                 ServeReady();
                 _applied(AppliedIndex);
             }
 
-            warm = isOwn && done >= warm && _machine.IsCold ? WarmFrom(done) : warm;
+            if (isApplyThread && done >= warm && _machine.IsCold)
+            {
+                warm = WarmFrom(done);
+            }
+
             var entry = _taken[done++];
             Add(entry);
             _machine.Apply(CollectionsMarshal.AsSpan(_items), _state.Encode());
@@ -398,9 +414,9 @@ internal sealed class ApplyStage
     }
 
     /// <summary>
-    /// The part that waits for this execution, if it is this node's. Reads proposed before it run right before it: what
-    /// was acknowledged when they came is in earlier entries. Writes before it that are not in the log by now never
-    /// will be executed.
+    /// Finds the proposal that waits for this part, if the part is this node's, and first settles all of this node's earlier proposals.
+    /// Earlier reads run right before the part. That is linearizable, because each write that was acknowledged when they came is in an earlier
+    /// entry. Earlier writes that the log lacks are superseded: every node would skip them from now on, by their sequence.
     /// </summary>
     private Proposal? TakeOwn(in EntryPart part, EntryId id, EntryStamp stamp)
     {

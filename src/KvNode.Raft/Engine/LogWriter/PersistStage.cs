@@ -6,11 +6,19 @@ using KvNode.Raft.Wal;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// Brings what the core wants on disk into the log, in order. One dedicated thread gathers what waits, writes it, syncs once
-/// and reports; while it syncs, the next lot gathers by itself. Two others write in its place, and spare a hop. In a cluster of
-/// one it is the thread that has the turn: there is no other member to serve meanwhile. While syncs are short it is a node's only socket loop.
+/// Writes the core's requests to the log, in their order, and reports when they are durable. A turn submits requests. The writer takes all that
+/// wait, appends them, and syncs once. Requests that arrive during that sync share the next one, so group commit needs no timer.
 /// </summary>
-/// <remarks>One thread at a time appends, in order.</remarks>
+/// <remarks>
+/// <para>The <see cref="Worker"/> lets only one thread be the writer at a time. Three kinds of thread can be:</para>
+/// <list type="bullet">
+/// <item>The wal thread (<see cref="Run"/>) is the default. Only this thread may wait for room on a full disk.</item>
+/// <item>A node's only socket loop writes after its turn while syncs are short (<see cref="RunHereIfShort"/>). That saves two switches of threads.</item>
+/// <item>In a cluster of one, the thread with the turn writes within it (<see cref="TryRunHere"/>). No member waits for that turn, and none has
+/// seen the entries, so the driver can withdraw them if the disk is full.</item>
+/// </list>
+/// <para>The simulation has no threads, and calls <see cref="TryBegin"/> and <see cref="TryFinish"/> as separate steps.</para>
+/// </remarks>
 internal sealed class PersistStage
 {
     // Room that must be there before writes are taken again after the disk was full.
@@ -20,25 +28,30 @@ internal sealed class PersistStage
     private readonly PersistOptions _options;
     private readonly Action<ulong> _persisted;
     private readonly Worker _worker;
+    private readonly Func<int> _syncWait;
+    private volatile bool _isClosed;
+    private string? _refusal;
+    private string? _lastRefusal;
+
+    // The submitted requests that no writer has taken, and the sequence of the last one. Under the gate.
     private readonly Lock _gate = new();
     private List<WalRecord> _records = [];
     private ulong _sequence;
     private SnapshotJob? _snapshot;
-    private volatile bool _isClosed;
-    private long _nextSync;
-    private readonly Func<int> _syncWait;
-    private string? _refusal;
-    private string? _lastRefusal;
 
-    // Of the thread that works. A guest that finds the disk full leaves it to the next one.
+    // The same for the requests that the writer has taken. Only the writer. The first _takenDone records are in the log.
     private List<WalRecord> _taken = [];
-    private volatile bool _isLeft;
     private int _takenDone;
     private ulong _takenSequence;
     private SnapshotJob? _takenSnapshot;
 
-    /// <param name="persisted">Told, on the thread that wrote, that everything up to a sequence is durable. Not for what
-    /// <see cref="TryRunHere"/> writes.</param>
+    // A socket loop has found the disk full, and has left the taken records to the next writer.
+    private volatile bool _isLeft;
+
+    // Only the wal thread.
+    private long _nextSync;
+
+    /// <param name="persisted">Gets the sequence up to which all requests are durable, on the writer's thread. <see cref="TryRunHere"/> does not call it.</param>
     public PersistStage(WriteAheadLog log, PersistOptions options, Action<ulong> persisted)
     {
         _log = log;
@@ -50,17 +63,17 @@ internal sealed class PersistStage
 
     private sealed record SnapshotJob(ulong Sequence, EntryId Position, Action Install);
 
-    /// <summary>Why nothing can be written now; null when it can.</summary>
+    /// <summary>Why nothing can be written now; null when it can. Any thread.</summary>
     public string? Refusal => Volatile.Read(ref _refusal);
 
-    /// <summary>A thread that serves clients may write the log.</summary>
+    /// <summary>A socket loop may write the log, because its clients would not wait long. Any thread.</summary>
     public bool AreSyncsShort => !_isClosed && _log.UsualSyncMicroseconds < _options.ShortSyncMicroseconds && !_options.IsDiskBusy();
 
-    /// <summary>Why something could not be written since the last call; null: all of it could. The refusal itself may be over, for
-    /// smaller writes often still find room.</summary>
+    /// <summary>The reason of the last refused write since the previous call; null if there was none. <see cref="Refusal"/> may be null again,
+    /// because smaller writes often still find room.</summary>
     public string? TakeLastRefusal() => Interlocked.Exchange(ref _lastRefusal, null);
 
-    /// <summary>Something was handed over, and nobody writes it yet.</summary>
+    /// <summary>Records wait for a writer. Any thread.</summary>
     public bool HasWork
     {
         get
@@ -72,9 +85,9 @@ internal sealed class PersistStage
         }
     }
 
-    /// <summary>Hands over a request. Its entries' payloads must stay until it is reported.</summary>
-    /// <param name="install">For a request with a snapshot: makes the state machine take it over, before the log says so.</param>
-    /// <param name="wakes">False: the caller sees to it that <see cref="RunHereIfShort"/> follows.</param>
+    /// <summary>Queues a request. Its entries' payloads must not change until it is reported. Within a turn.</summary>
+    /// <param name="install">For a request with a snapshot: installs it in the state machine. The writer calls it before it writes the marker.</param>
+    /// <param name="wakes">False: the caller will call <see cref="RunHereIfShort"/>, so the wal thread can sleep.</param>
     public void Submit(in PersistRequest request, Action? install, bool wakes = true)
     {
         lock (_gate)
@@ -96,8 +109,8 @@ internal sealed class PersistStage
         }
     }
 
-    /// <summary>Writes what waits on the caller's thread, if that is soon done, and reports it. Else the stage's own thread
-    /// does.</summary>
+    /// <summary>Writes, syncs and reports the waiting requests if they are small and syncs are short. Otherwise it wakes the wal thread.
+    /// A socket loop, after its turn.</summary>
     public void RunHereIfShort()
     {
         if (!HasWork)
@@ -111,17 +124,17 @@ internal sealed class PersistStage
         }
         else if (!TryFinish())
         {
-            // The disk is full. The own thread can wait for room.
+            // The disk is full, and a socket loop must not wait for room.
             _isLeft = true;
             _worker.EndAndWake();
         }
     }
 
     /// <summary>
-    /// Writes a request on the caller's thread, and syncs, when nothing else is under way.
+    /// Writes and syncs one request, unless earlier ones are unfinished. Within a turn, in a cluster of one.
     /// </summary>
     /// <param name="refusal">Set: the disk is full and nothing of it was written.</param>
-    /// <returns>False: something is under way, submit it.</returns>
+    /// <returns>False: nothing was done, and the caller must <see cref="Submit"/> the request.</returns>
     public bool TryRunHere(in PersistRequest request, out string? refusal)
     {
         refusal = null;
@@ -157,8 +170,8 @@ internal sealed class PersistStage
         return true;
     }
 
-    /// <summary>After the disk was full: whether there is room again. Called now and then within a turn, while nothing
-    /// is under way.</summary>
+    /// <summary>Ends the <see cref="Refusal"/> if the disk has room again. A cluster of one calls it within a turn, at each tick: it withdraws refused
+    /// writes, so no waiting write would find that out.</summary>
     public void TryResume()
     {
         if (!_worker.TryBegin())
@@ -200,7 +213,7 @@ internal sealed class PersistStage
         }
     }
 
-    /// <summary>The thread's work, until <see cref="Close"/>; then it has written and synced everything that the disk took.</summary>
+    /// <summary>The wal thread's loop. After <see cref="Close"/> it writes and syncs the waiting requests, as far as the disk has room, and returns.</summary>
     public void Run()
     {
         while (!_worker.IsAbandoned && (!_isClosed || HasWork || _worker.IsTaken))
@@ -220,9 +233,8 @@ internal sealed class PersistStage
         }
     }
 
-    /// <summary>Takes what waits, without waiting for it; <see cref="TryFinish"/> writes it. The thread's work in two
-    /// steps, for whoever has no thread for it.</summary>
-    /// <returns>False: nothing waits, or something is under way.</returns>
+    /// <summary>Makes the caller the writer, and takes the waiting requests. <see cref="TryFinish"/> must follow.</summary>
+    /// <returns>False: no request waits, or another thread is the writer.</returns>
     public bool TryBegin()
     {
         if (!_worker.TryBegin())
@@ -241,10 +253,10 @@ internal sealed class PersistStage
     }
 
     /// <summary>Writes what <see cref="TryBegin"/> took, syncs and reports.</summary>
-    /// <returns>False: the disk is full; try again later.</returns>
+    /// <returns>False: the disk is full. The caller is still the writer, and can try again.</returns>
     public bool TryFinish()
     {
-        // The state first: a log that restarts at a position which the state does not have could not be started from.
+        // The snapshot is installed before its marker is written. A crash in the other order would leave a log that begins after the state.
 #if PLANTED_BUGS
         if (Planted.Is(Bug.LogBeforeSnapshot) && !TryWrite())
         {
@@ -263,20 +275,20 @@ internal sealed class PersistStage
         _takenDone = 0;
         var sequence = _takenSequence;
 
-        // First, so that a turn that follows from the report can go on with the log.
+        // The report may run a turn on this thread, and that turn may want to write. So the role is given up first.
         _worker.EndAndWake();
         _persisted(sequence);
         return true;
     }
 
-    /// <summary>Lets the thread end when all that was handed over is written.</summary>
+    /// <summary>Lets the wal thread end when it has written all submitted requests. Any thread.</summary>
     public void Close()
     {
         _isClosed = true;
         _worker.Wake();
     }
 
-    /// <summary>Lets the thread end without another write. Any thread.</summary>
+    /// <summary>Lets the wal thread end without another write. Any thread.</summary>
     public void Abandon()
     {
         _worker.Abandon();
@@ -300,7 +312,7 @@ internal sealed class PersistStage
         }
     }
 
-    /// <summary>A node acknowledges nothing that is not on its disk. So this takes as long as it takes, unless the node stops.</summary>
+    /// <summary>Retries until the disk has room or the node stops. There is no timeout, because a node may acknowledge only entries that are on its disk.</summary>
     private bool TryFinishPatiently()
     {
         bool isDone;
@@ -329,23 +341,23 @@ internal sealed class PersistStage
             records.Add(WalRecord.SnapshotMarker(position));
         }
 
-        var said = 0UL;
+        var writtenCommit = 0UL;
         foreach (ref readonly var entry in request.Entries.Span)
         {
-            // Elections rest on it that who has a change in its log knows the change before to be committed: it must not get to
-            // the disk without that, wherever the writing ends.
+            // Elections assume that a node with a change of members in its log knows that the previous change is committed. A crash can end
+            // the write after any frame, so the commit index goes before such an entry.
             var known = Math.Min(request.Commit, entry.Id.Index - 1);
-            if (entry.Kind == EntryKind.Configuration && known > said)
+            if (entry.Kind == EntryKind.Configuration && known > writtenCommit)
             {
                 records.Add(WalRecord.Commit(known));
-                said = known;
+                writtenCommit = known;
             }
 
             records.Add(WalRecord.Entry(entry.Id, entry.Kind, entry.Payload));
         }
 
-        // Lazily: a write that happens anyway carries it along.
-        if (request.Commit > said)
+        // The commit index gets no write of its own. It joins one that happens anyway.
+        if (request.Commit > writtenCommit)
         {
             records.Add(WalRecord.Commit(request.Commit));
         }
@@ -427,7 +439,7 @@ internal sealed class PersistStage
 
     private void SyncAsAsked()
     {
-        // A term and a vote at every level: were they lost, one term could have two leaders, whose entries nobody tells apart.
+        // Terms and votes are synced at every durability. If they were lost, one term could have two leaders, whose entries would look alike.
         if (_options.Durability == Durability.High || _taken.Exists(static record => record.Kind == RecordKind.HardState))
         {
             _log.Sync();
@@ -449,7 +461,7 @@ internal sealed class PersistStage
         ? Math.Max(0, (int)Math.Ceiling(Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _nextSync).TotalMilliseconds))
         : Timeout.Infinite;
 
-    /// <summary>A large frame may lack room where small ones still find it.</summary>
+    /// <summary>Refuses all writes only if even a small frame has no room, because a large one may fail where small ones still fit.</summary>
     private void RefuseUnlessRoom(string? reason)
     {
         try
@@ -485,13 +497,13 @@ internal sealed record PersistOptions
     /// have to keep them in memory.</summary>
     public Func<string?> EntryRefusal { get; init; } = static () => null;
 
-    /// <summary>While syncs usually take less, the thread that serves clients writes the log. The others of its clients wait as long.</summary>
+    /// <summary>A socket loop writes the log only while syncs usually take less, because all its clients wait for the sync.</summary>
     public long ShortSyncMicroseconds { get; init; } = 300;
 
-    /// <summary>True while a sync may have to wait behind the writes of a background job. It is never that thread's work then.</summary>
+    /// <summary>True while a sync may have to wait behind the writes of a background job. A socket loop does not write the log then.</summary>
     public Func<bool> IsDiskBusy { get; init; } = static () => false;
 
-    /// <summary>Larger writes are never its work.</summary>
+    /// <summary>A socket loop leaves larger writes to the wal thread.</summary>
     public long ShortWriteBytes { get; init; } = 256 << 10;
 
     /// <summary>Payload of one frame; a single larger record still goes alone.</summary>
