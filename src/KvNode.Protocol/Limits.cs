@@ -32,8 +32,5 @@ internal static class ProtocolLimits
 
     /// <summary>Buffers up to this size go back to the shared pool, which keeps what it is given; larger ones are left to the
     /// garbage collector.</summary>
-    public const int PooledBufferBytesMax = 4 * MiB;
-
-    /// <summary>Such buffers that nobody uses, together; the short ones aside.</summary>
-    public static long PooledBytesMax => (128L * MiB) >> Halvings;
+    public const int PooledBufferBytesMax = LongBufferPool.BytesMax;
 }

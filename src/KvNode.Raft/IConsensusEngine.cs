@@ -115,6 +115,7 @@ public abstract class Proposal
     /// Of a proposal with a large write. Later proposals may come before it in the log, so that they need not wait until its bytes
     /// are on the other nodes. The proposer sees to it that no client has anything later in another proposal meanwhile.
     /// </summary>
+    /// <remarks>The engine copies the sealed bytes, unless they are the <see cref="Transport.LargePayload.Body"/> of a payload that the proposal holds.</remarks>
     public virtual bool MayBeOvertaken => false;
 
     /// <summary>Of a rare, short proposal at the leader: <see cref="IReplicatedStateMachine.WriteRefusal"/> does not hold for it.</summary>

@@ -166,10 +166,7 @@ internal sealed class RigNode : IAsyncDisposable
         var proposer = new Proposer(Engine, new FailureReplies(CommandTable.Default, moved: false));
         var sink = new Sink();
         var (raw, _) = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(key), Wire.Bytes(value));
-        var lane = proposer.Lane();
-        lane.BeginTurn();
-        lane.AddWrite(sink, raw);
-        lane.EndTurn();
+        proposer.AddLoneWrite(sink, raw, default);
         return await sink.Reply.WaitAsync(Patience);
     }
 
@@ -177,6 +174,12 @@ internal sealed class RigNode : IAsyncDisposable
     {
         using var view = _store.OpenView();
         return view.TryGet(Wire.Bytes(key), out _, out _);
+    }
+
+    public string? Get(string key)
+    {
+        using var view = _store.OpenView();
+        return view.TryGet(Wire.Bytes(key), out var value, out _) ? Wire.Text(value.Join()) : null;
     }
 
     public long RevisionOf(string key)

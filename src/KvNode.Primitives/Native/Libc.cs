@@ -261,6 +261,21 @@ public static unsafe class Libc
         }
     }
 
+    /// <summary>Gives the whole pages among these bytes back to the kernel. Their content is lost.</summary>
+    public static void DiscardPages(Span<byte> bytes)
+    {
+        var page = (nuint)Environment.SystemPageSize;
+        fixed (byte* start = bytes)
+        {
+            var first = RoundUp((nuint)start, page);
+            var end = ((nuint)start + (nuint)bytes.Length) / page * page;
+            if (first < end)
+            {
+                DropMappings((byte*)first, end - first);
+            }
+        }
+    }
+
     /// <summary>Gives back what <see cref="MapMemory"/> handed out; same address, same size.</summary>
     public static void UnmapMemory(byte* memory, nuint bytes)
     {

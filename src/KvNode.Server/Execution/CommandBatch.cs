@@ -3,6 +3,7 @@ using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Raft.Transport;
 using KvNode.Sockets;
 using KvNode.Storage;
 
@@ -21,7 +22,7 @@ namespace KvNode.Server.Execution;
 /// <param name="lane">The index of its <see cref="ProposerLane"/>.</param>
 internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 {
-    private static readonly byte[] HeaderRoom = new byte[EntryHeader.Bytes];
+    private static readonly byte[] HeaderRoom = new byte[LargePayload.HeadBytes + EntryHeader.Bytes];
 
     // "SELECT n" for each database that was used.
     private static readonly ConcurrentDictionary<int, byte[]> Selects = [];
@@ -29,6 +30,11 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private readonly BatchUsers _users = new();
     private byte[] _payload = [];
     private int _payloadLength;
+
+    // A write that may be overtaken has room for the engine in front of its header, and its array belongs to this payload once it is closed.
+    private int _frontBytes;
+    private LargePayload? _large;
+
     private byte[] _reads = [];
     private int _readsLength;
     private Run[] _runs = new Run[16];
@@ -38,7 +44,6 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private bool _isLong;
     private long _estimate;
     private ProposalOutcome _outcome;
-    private bool _mayBeOvertaken;
     private bool _isUrgent;
     private bool _isIndependent;
     private BatchTimes _times;
@@ -65,10 +70,10 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Commands in the payload.</summary>
     public int Writes { get; private set; }
 
-    public int PayloadBytes => _payloadLength > 0 ? _payloadLength + _users.TrailerBytesMax : 0;
+    public int PayloadBytes => _payloadLength > 0 ? _payloadLength - _frontBytes + _users.TrailerBytesMax : 0;
 
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
-    public int HeldBytes => _payloadLength + _readsLength;
+    public int HeldBytes => _payloadLength - _frontBytes + _readsLength;
 
     /// <summary>The sources of a paced batch, in the order of their runs; empty for a plain batch.</summary>
     public List<Backlog> Backlogs { get; } = [];
@@ -106,7 +111,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
         AddOperation(sink, sink.ArrivedAt, read: false);
         _users.Note(Writes, sink.User, _login);
-        Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytesMax);
+        Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytesMax, isLast: IsLarge);
         Writes++;
     }
 
@@ -115,7 +120,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost, bool mayBeOvertaken)
     {
         IsLarge = true;
-        _mayBeOvertaken = mayBeOvertaken;
+        _frontBytes = mayBeOvertaken ? LargePayload.HeadBytes : 0;
         AddWrite(sink, raw, cost);
     }
 
@@ -211,7 +216,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>It holds one large write, whose client waits for the answer.</summary>
     public bool IsLarge { get; private set; }
 
-    public override bool MayBeOvertaken => _mayBeOvertaken;
+    public override bool MayBeOvertaken => _frontBytes > 0;
 
     public override bool IsUrgent => _isUrgent;
 
@@ -244,18 +249,25 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
                 header = header with { CreditBytes = CreditBytes };
             }
 
-            header.Write(_payload);
+            header.Write(_payload.AsSpan(_frontBytes));
         }
 
         var trailerBytes = hasUsers ? _users.WriteTrailer(_payload.AsSpan(_payloadLength), hasLogins) : 0;
-        return _payload.AsMemory(0, _payloadLength + trailerBytes);
+        if (!MayBeOvertaken)
+        {
+            return _payload.AsMemory(0, _payloadLength + trailerBytes);
+        }
+
+        Invariant.Check(_large is null, "a large batch is closed once");
+        _large = LargePayload.Adopt(_payload, _payloadLength - _frontBytes + trailerBytes);
+        return _large.Body;
     }
 
     /// <summary>True when operation <paramref name="index"/> of the batch is a read.</summary>
     public bool IsRead(int index) => _isRead[index];
 
     /// <summary>The raw RESP of the writes, one after another.</summary>
-    public ReadOnlySpan<byte> Commands => _payloadLength > 0 ? _payload.AsSpan(EntryHeader.Bytes.._payloadLength) : default;
+    public ReadOnlySpan<byte> Commands => _payloadLength > 0 ? _payload.AsSpan((_frontBytes + EntryHeader.Bytes).._payloadLength) : default;
 
     /// <summary>The raw RESP of the reads, one after another.</summary>
     public ReadOnlySpan<byte> Reads => _reads.AsSpan(0, _readsLength);
@@ -429,6 +441,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Makes the batch as new, keeping buffers of ordinary size.</summary>
     public void Reset()
     {
+        ReleasePayload();
         Array.Clear(_runs, 0, _runCount);
         _old.Clear();
         _users.Reset();
@@ -439,7 +452,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         _isLong = false;
         _estimate = 0;
         IsLarge = false;
-        _mayBeOvertaken = false;
+        _frontBytes = 0;
         _isUrgent = false;
         HasVerdicts = false;
         CreditBytes = 0;
@@ -454,8 +467,21 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Writes = 0;
         Sealed = false;
         Replies.Reset();
-        Shrink(ref _payload);
         Shrink(ref _reads);
+    }
+
+    private void ReleasePayload()
+    {
+        if (_large is null)
+        {
+            // The next large write gets a new batch, so only the pool can give it this array.
+            Shrink(ref _payload, always: IsLarge);
+            return;
+        }
+
+        _large.Release();
+        _large = null;
+        _payload = [];
     }
 
     private static byte[] MakeSelect(int database)
@@ -488,7 +514,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     {
         if (_payloadLength == 0)
         {
-            Append(ref _payload, ref _payloadLength, HeaderRoom);
+            Append(ref _payload, ref _payloadLength, HeaderRoom.AsSpan(0, _frontBytes + EntryHeader.Bytes));
         }
     }
 
@@ -507,21 +533,21 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         }
     }
 
-    private static void Shrink(ref byte[] buffer)
+    private static void Shrink(ref byte[] buffer, bool always = false)
     {
-        if (buffer.Length > CommandLimits.EntryBytesSoft * 2)
+        if (always || buffer.Length > CommandLimits.EntryBytesSoft * 2)
         {
             BufferPool.Return(buffer);
             buffer = [];
         }
     }
 
-    private static void Append(ref byte[] buffer, ref int length, ReadOnlySpan<byte> bytes, int spareBytes = 0)
+    private static void Append(ref byte[] buffer, ref int length, ReadOnlySpan<byte> bytes, int spareBytes = 0, bool isLast = false)
     {
         if (buffer.Length - length - spareBytes < bytes.Length)
         {
             var wanted = Math.Max((long)length + bytes.Length + spareBytes, Math.Min(buffer.Length * 2L, Array.MaxLength));
-            var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, 4096));
+            var larger = isLast ? BufferPool.RentFinal((int)wanted) : BufferPool.Rent<byte>((int)Math.Max(wanted, 4096));
             buffer.AsSpan(0, length).CopyTo(larger);
             if (buffer.Length > 0)
             {

@@ -29,6 +29,7 @@ internal sealed class Periodic : IAsyncDisposable
             // The raft thread looks for a stuck socket loop too, but it sleeps on a single node to which nobody writes.
             _ => SocketLoop.ReplaceIfStuck(),
             _ => parts.Clients.Sweep(),
+            _ => LongBufferPool.OfNode.Tick(),
             status => parts.Certificates?.Poll(DateTimeOffset.UtcNow, status),
             status => parts.News.Addresses.Poll(status, parts.Engine),
             status => parts.Probes.Poll(status, parts.Store.Status.FileBytes),

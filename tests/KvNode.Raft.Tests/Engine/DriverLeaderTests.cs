@@ -200,6 +200,25 @@ public sealed class DriverLeaderTests : IDisposable
     }
 
     [Fact]
+    public void TheLogHoldsALargePayloadUntilTheSlowFollowerHasItsEntry()
+    {
+        Lead();
+        _links.Holders = [2, 3];
+        var pool = new PoisoningPool();
+        var large = new TestBatch([]) { IsLarge = true, Held = pool.NewPayload(number: 1, bodyBytes: 1000) };
+        Assert.True(_mailbox.TryPropose(large));
+        Turn(1);
+        Says(new Message { Type = MessageType.AppendResponse, From = 2, Entry = new EntryId(0, _core.Log.Last.Index) });
+        Turn(20);
+        Turn(20);
+        Assert.Equal((true, 0), (large.Outcome.IsCompleted, pool.Returned));
+
+        AckAll();
+        Turn(20);
+        Assert.Equal(1, pool.Returned);
+    }
+
+    [Fact]
     public void AMemberThatDoesNotGetTheBytesHoldsALargeBatchUpForALimitedTime()
     {
         Lead();

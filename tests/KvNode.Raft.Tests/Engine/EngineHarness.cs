@@ -38,17 +38,21 @@ internal sealed class TestBatch(byte[] payload) : Proposal
 
     public byte[] Payload { get; set; } = payload;
 
+    /// <summary>Set: the proposal has these bytes, and releases them at its end.</summary>
+    public LargePayload? Held { get; init; }
+
     public override ReadOnlyMemory<byte> Seal()
     {
         OnSeal?.Invoke();
         Seals++;
-        return Payload;
+        return Held?.Body ?? Payload;
     }
 
     public override void Complete(ProposalOutcome outcome)
     {
         Assert.Equal(1, Seals);
         OnComplete?.Invoke();
+        Held?.Release();
         Assert.True(_outcome.TrySetResult(outcome));
     }
 }

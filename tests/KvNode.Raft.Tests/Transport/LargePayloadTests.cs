@@ -129,14 +129,14 @@ public sealed class LargePayloadTests
         var first = Payload(1, 100);
         shelf.Add(first, oldest: 1);
         var reference = PayloadShelf.ReferenceTo(first);
-        Assert.Same(first, shelf.Find(reference));
+        Assert.Same(first, shelf.Find(reference).Payload);
 
         shelf.NoteHolder(3, first.Id);
         shelf.Add(Payload(2, PayloadShelf.GraceBytes / 2), oldest: 2);
         Assert.True(shelf.IsHeldBy(3, first.Id));
         shelf.Add(Payload(3, PayloadShelf.GraceBytes / 2), oldest: 3);
         Assert.False(shelf.IsHeldBy(3, first.Id));
-        Assert.Same(first, shelf.Find(reference));
+        Assert.Same(first, shelf.Find(reference).Payload);
         shelf.Add(Payload(4, 100), oldest: 4);
         _ = Assert.Throws<PeerProtocolException>(() => shelf.Find(reference));
         _ = Assert.Throws<PeerProtocolException>(() => shelf.Find("short"u8));
@@ -225,7 +225,7 @@ public sealed class LargePayloadTests
     {
         var body = new byte[bytes];
         new Random(5).NextBytes(body);
-        var payload = LargePayload.CopyOf(body);
+        var payload = LargePayload.Of(body);
         payload.Id = new PayloadId(1, 1, number);
         return payload;
     }

@@ -24,7 +24,7 @@ public sealed class BufferPoolTests
     [Fact]
     public void LongBuffersAreUsedAgainUpToALimit()
     {
-        var most = (int)(ProtocolLimits.PooledBytesMax / ProtocolLimits.PooledBufferBytesMax);
+        var most = (int)(LongBufferPool.KeptBytesMax / ProtocolLimits.PooledBufferBytesMax);
         byte[][] RentMany() => [.. Enumerable.Range(0, most + 8).Select(static _ => BufferPool.Rent<byte>(ProtocolLimits.PooledBufferBytesMax - 1))];
         var buffers = RentMany();
         Array.ForEach(buffers, BufferPool.Return);

@@ -140,7 +140,7 @@ internal sealed class Mailbox(Action? wake = null)
         return true;
     }
 
-    /// <summary>Nothing is added to it any more. The caller copies the bytes, so that no turn takes long over it.</summary>
+    /// <summary>Nothing is added to it any more. The caller computes the checksum, so that no turn takes long over it.</summary>
     private bool TryProposeLarge(Proposal proposal)
     {
         lock (_gate)
@@ -151,7 +151,7 @@ internal sealed class Mailbox(Action? wake = null)
             }
         }
 
-        var payload = LargePayload.CopyOf(proposal.Seal().Span);
+        var payload = LargePayload.Of(proposal.Seal());
         Post(new Event { Kind = EventKind.Large, Payload = payload.Body, State = proposal });
         return true;
     }

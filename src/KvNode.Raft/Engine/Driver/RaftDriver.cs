@@ -470,8 +470,9 @@ internal sealed class RaftDriver
                 for (var i = 0; i < count && item.Message.Entry.Index <= _core.Log.Last.Index; i++)
                 {
                     var payload = entries[i].Payload;
-                    if (LargePayload.TryGet(payload, out _))
+                    if (LargePayload.TryGet(payload, out var large))
                     {
+                        _arena.Hold(large, entries[i].Id.Index);
                         continue;
                     }
 

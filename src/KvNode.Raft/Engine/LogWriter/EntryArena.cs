@@ -1,3 +1,5 @@
+using KvNode.Raft.Transport;
+
 namespace KvNode.Raft.Engine;
 
 /// <summary>
@@ -14,6 +16,7 @@ internal sealed class EntryArena
 
     private readonly Queue<Piece> _used = new();
     private readonly Queue<Piece> _borrowed = new();
+    private readonly Queue<(LargePayload Payload, ulong Index)> _held = new();
     private readonly Stack<byte[]> _free = new();
     private byte[] _open = [];
     private int _offset;
@@ -47,6 +50,16 @@ internal sealed class EntryArena
         return room;
     }
 
+    /// <summary>The entry with this index has memory of its own, which stays as long as rented room does.</summary>
+    public void Hold(LargePayload payload, ulong index)
+    {
+        if (payload.IsPooled)
+        {
+            payload.Hold();
+            _held.Enqueue((payload, index));
+        }
+    }
+
     /// <summary>No entry before this index is in memory any more, nor on its way to the disk or the state machine.</summary>
     public void Release(ulong firstInMemory)
     {
@@ -62,6 +75,11 @@ internal sealed class EntryArena
         while (_borrowed.TryPeek(out var piece) && piece.LastIndex < firstInMemory)
         {
             LargeArrays.Return(_borrowed.Dequeue().Bytes);
+        }
+
+        while (_held.TryPeek(out var held) && held.Index < firstInMemory)
+        {
+            _held.Dequeue().Payload.Release();
         }
     }
 

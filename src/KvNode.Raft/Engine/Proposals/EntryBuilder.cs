@@ -20,6 +20,9 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     // So many of the first forwards are among the parts.
     private int _forwardsTaken;
 
+    // The entry's only part, if that is large. It is held here, because the applier may answer the proposal from an earlier leader's entry meanwhile.
+    private LargePayload? _large;
+
     /// <summary>The largest proposal that fits into an entry.</summary>
     public static int ProposalBytesMax => Wal.WalFormat.EntryBytesMax - EntryStamp.Bytes - EntryPart.HeaderBytes;
 
@@ -92,12 +95,14 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     /// <summary>The payload of the log's next entry: its stamp, then the proposals. A large proposal has room for what stands in front of it.</summary>
     public ReadOnlyMemory<byte> Encode(in EntryStamp stamp)
     {
-        if (LargePayload.TryGet(_parts[0].Payload, out var large))
+        if (_large is not null)
         {
             Span<byte> head = stackalloc byte[EntryStamp.Bytes + EntryPart.HeaderBytes];
             stamp.Encode(head);
             _parts[0].EncodeHeader(head[EntryStamp.Bytes..]);
-            return large.WithHead(head).Memory;
+            var large = _large.WithHead(head);
+            arena.Hold(large, core.Log.Last.Index + 1);
+            return large.Memory;
         }
 
         var payload = arena.Rent(EntryStamp.Bytes + (int)_bytes, core.Log.Last.Index + 1);
@@ -145,6 +150,8 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     public void Discard()
     {
         _parts.Clear();
+        _large?.Release();
+        _large = null;
         _bytes = 0;
         _forwardsTaken = 0;
     }
@@ -168,11 +175,16 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     }
 
     /// <summary>A large payload is an entry by itself, so that the entry can be made of it and be sent as a reference.</summary>
-    private bool MayJoin(ReadOnlyMemory<byte> payload) =>
-        _parts.Count == 0 || (!LargePayload.TryGet(payload, out _) && !LargePayload.TryGet(_parts[0].Payload, out _));
+    private bool MayJoin(ReadOnlyMemory<byte> payload) => _parts.Count == 0 || (_large is null && !LargePayload.TryGet(payload, out _));
 
     private void Add(in EntryPart part)
     {
+        if (LargePayload.TryGet(part.Payload, out var large))
+        {
+            large.Hold();
+            _large = large;
+        }
+
         _parts.Add(part);
         _bytes += part.EncodedBytes;
     }

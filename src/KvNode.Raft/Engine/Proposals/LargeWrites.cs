@@ -183,7 +183,7 @@ internal sealed class LargeWrites(
 
         public long Since => since;
 
-        public bool FitsEntry => payload.Body.Length <= EntryBuilder.ProposalBytesMax;
+        public bool FitsEntry => payload.BodyBytes <= EntryBuilder.ProposalBytesMax;
 
         /// <summary>This node has begun to send its bytes to the other members.</summary>
         public bool IsSent { get; set; }

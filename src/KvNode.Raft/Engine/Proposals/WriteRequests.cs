@@ -211,7 +211,14 @@ internal sealed class WriteRequests(
 
     private bool Gather(ref PendingWrite write)
     {
-        if (write.IsWaiting && !entry.TryAdd(new EntryPart(start.NodeId, start.Incarnation, write.Sequence, write.Payload)))
+        if (!write.IsWaiting)
+        {
+            return true;
+        }
+
+        // The applier may answer this write from an earlier leader's entry before the new one is encoded, and its proposer then reuses the bytes.
+        var mayChange = write.MayExist && !LargePayload.TryGet(write.Payload, out _);
+        if (!entry.TryAdd(new EntryPart(start.NodeId, start.Incarnation, write.Sequence, mayChange ? write.Payload.ToArray() : write.Payload)))
         {
             _isAnyWaiting = true;
             return false;

@@ -518,11 +518,11 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
         }
     }
 
-    private ReadOnlyMemory<byte> FindPayload(FrameBuffer? reference)
+    private PayloadBuffer FindPayload(FrameBuffer? reference)
     {
         try
         {
-            return payloads.Find(reference is null ? default : reference.Memory.Span).Body;
+            return payloads.Find(reference is null ? default : reference.Memory.Span);
         }
         finally
         {
@@ -539,7 +539,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
         {
             message = MessageCodec.Decode(in header, payload?.Memory ?? default, Peer.NodeId, options.Identity.NodeId, ref _entries);
             var entries = _entries.AsSpan(0, message.Entries.Length);
-            isWhole = entries.IsEmpty || (Kept.TryRestore(entries, options.Memory, ref payload) && payloads.TryRestore(entries, out missing));
+            isWhole = entries.IsEmpty || (Kept.TryRestore(entries, options.Memory, ref payload) && payloads.TryRestore(entries, ref payload, out missing));
         }
         catch (PeerProtocolException)
         {
@@ -577,7 +577,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
         {
             case FrameType.Forward when header.Flags == ReferenceFlag:
                 var proposal = FindPayload(payload);
-                sink.OnForward(Peer.NodeId, header.Slots[0], header.Slots[1], header.Slots[2], proposal, buffer: null);
+                sink.OnForward(Peer.NodeId, header.Slots[0], header.Slots[1], header.Slots[2], proposal.Memory, proposal);
                 return;
             case FrameType.Forward:
                 if (header.Slots[3] != 0)
@@ -587,11 +587,12 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
 
                 sink.OnForward(Peer.NodeId, header.Slots[0], header.Slots[1], header.Slots[2], bytes, payload);
                 return;
-            case FrameType.Payload when payload is LargePayloadMemory.Buffer large:
+            case FrameType.Payload when payload is PayloadBuffer large:
                 large.Payload.Id = new PayloadId(Peer.NodeId, header.Slots[0], header.Slots[1]);
                 payloads.Add(large.Payload, header.Slots[2]);
                 payloads.NoteHolder(Peer.NodeId, large.Payload.Id);
                 PayloadArrived(large.Payload.Id);
+                large.Release();
                 return;
             default:
                 try

@@ -19,8 +19,11 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
 
     private readonly SendWindow _window = new(time);
     private readonly SendBuffer _ordered = new();
+
+    // The queue holds each of these payloads, and the one whose pieces are leaving.
     private readonly Queue<LargePayload> _ahead = new();
-    private ReadOnlyMemory<byte> _aheadNow;
+    private LargePayload? _leaving;
+    private int _leftBytes;
     private ulong _oldestAhead;
     private SendBuffer _ready = new();
     private PieceCompressor? _compressor;
@@ -78,9 +81,10 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
         _oldestAhead = oldest;
         while (_ahead.TryPeek(out var first) && first.Id.Number < oldest)
         {
-            _ = _ahead.Dequeue();
+            _ahead.Dequeue().Release();
         }
 
+        payload.Hold();
         _ahead.Enqueue(payload);
     }
 
@@ -101,14 +105,14 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
             {
                 _ordered.Skip(AddPiece(PieceLane.Ordered, _ordered.Span));
             }
-            else if (!_aheadNow.IsEmpty)
+            else if (_leaving is not null)
             {
-                _aheadNow = _aheadNow[AddPiece(PieceLane.Ahead, _aheadNow.Span)..];
+                AddPieceOf(_leaving);
             }
-            else if (_ahead.TryDequeue(out var next))
+            else if (_ahead.TryDequeue(out _leaving))
             {
-                _ = AddPiece(PieceLane.Ahead, next.FrameHeader(_oldestAhead));
-                _aheadNow = next.Body;
+                _ = AddPiece(PieceLane.Ahead, _leaving.FrameHeader(_oldestAhead));
+                _leftBytes = _leaving.BodyBytes;
             }
             else
             {
@@ -126,8 +130,22 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
         _compressor = null;
         _ready.Free();
         _ordered.Free();
-        _ahead.Clear();
-        _aheadNow = default;
+        _leaving?.Release();
+        _leaving = null;
+        while (_ahead.TryDequeue(out var payload))
+        {
+            payload.Release();
+        }
+    }
+
+    private void AddPieceOf(LargePayload payload)
+    {
+        _leftBytes -= AddPiece(PieceLane.Ahead, payload.Body.Span[^_leftBytes..]);
+        if (_leftBytes == 0)
+        {
+            payload.Release();
+            _leaving = null;
+        }
     }
 
     /// <returns>How many of the bytes the piece holds.</returns>

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
 using KvNode.Raft.Core;
 
 namespace KvNode.Raft.Transport;
@@ -17,6 +16,10 @@ internal sealed class PayloadShelf
     /// <summary>A payload stays until more than so many bytes are over, its own included. References to it end after half of that.</summary>
     public const int GraceBytes = 16 << 20;
 
+    /// <summary>A pooled payload stays so many ping intervals after the log has got it, unless it is over sooner.</summary>
+    /// <remarks>After a change of leader its owner may forward it again, and a forward whose reference misses ends the connection.</remarks>
+    public const int LoggedTicksMax = 20;
+
     /// <summary>Length of <see cref="PayloadId"/> in a frame.</summary>
     private const int IdBytes = 3 * sizeof(ulong);
 
@@ -27,11 +30,7 @@ internal sealed class PayloadShelf
     private readonly Dictionary<PayloadId, Place> _places = [];
     private readonly HashSet<(ulong Peer, PayloadId Id)> _holders = [];
     private long _overBytes;
-
-    /// <param name="Found">The payload for as long as anybody uses it.</param>
-    /// <param name="Kept">The same, until an entry of the log keeps it.</param>
-    /// <param name="OverAt">The bytes that were over before this payload; null while its owner uses it.</param>
-    private readonly record struct Place(WeakReference<LargePayload> Found, LargePayload? Kept, int Bytes, long? OverAt = null);
+    private long _ticks;
 
     /// <param name="oldest">Number of the owner's oldest payload in use: earlier ones are over.</param>
     public void Add(LargePayload payload, ulong oldest)
@@ -43,8 +42,9 @@ internal sealed class PayloadShelf
             {
                 if (place.OverAt is null && IsOver(id))
                 {
-                    _places[id] = place with { OverAt = _overBytes };
+                    place.OverAt = _overBytes;
                     _overBytes += place.Bytes;
+                    LetGoIfDone(place);
                 }
             }
 
@@ -52,6 +52,7 @@ internal sealed class PayloadShelf
             {
                 if (_overBytes - place.OverAt > GraceBytes || !place.Found.TryGetTarget(out _))
                 {
+                    place.LetGo();
                     _ = _places.Remove(id);
                     _ = _holders.RemoveWhere(holder => holder.Id == id);
                 }
@@ -60,7 +61,22 @@ internal sealed class PayloadShelf
             // A peer may say that it has a payload before that is here, and a slow one after it has gone.
             _ = _holders.RemoveWhere(holder => _places.TryGetValue(holder.Id, out var place) ? _overBytes - place.OverAt > GraceBytes / 2 : IsOver(holder.Id));
 
-            _places[payload.Id] = new Place(new WeakReference<LargePayload>(payload), payload, payload.Body.Length);
+            var added = new Place(payload);
+            _places.GetValueOrDefault(payload.Id)?.LetGo();
+            _places[payload.Id] = added;
+        }
+    }
+
+    /// <summary>Once in each ping interval.</summary>
+    public void Tick()
+    {
+        lock (_lock)
+        {
+            _ticks++;
+            foreach (var place in _places.Values)
+            {
+                LetGoIfDone(place);
+            }
         }
     }
 
@@ -100,11 +116,11 @@ internal sealed class PayloadShelf
             {
                 if (isGone && id.Owner == peer)
                 {
-                    _places[id] = place with { Kept = null };
+                    place.LetGo();
                 }
             }
 
-            return [.. _places.Where(static place => place.Value.Kept is not null).Select(static place => place.Key)];
+            return [.. _places.Where(static place => place.Value is { IsKept: true, LoggedAt: null }).Select(static place => place.Key)];
         }
     }
 
@@ -119,7 +135,7 @@ internal sealed class PayloadShelf
             {
                 entries ??= message.Entries.ToArray();
                 entries[i] = new LogEntry(entry.Id, Reference, ReferenceTo(payload, payload.Head));
-                LetGo(payload.Id);
+                NoteLogged(payload.Id);
             }
         }
 
@@ -127,9 +143,10 @@ internal sealed class PayloadShelf
     }
 
     /// <summary>Puts the payloads in the place of their references.</summary>
+    /// <param name="buffer">The frame's memory. It gets a hold of each payload.</param>
     /// <returns>False when one is not here. The entries are useless then.</returns>
     /// <exception cref="PeerProtocolException">A reference is malformed.</exception>
-    public bool TryRestore(Span<LogEntry> entries, out PayloadId missing)
+    public bool TryRestore(Span<LogEntry> entries, ref FrameBuffer? buffer, out PayloadId missing)
     {
         foreach (ref var entry in entries)
         {
@@ -139,14 +156,15 @@ internal sealed class PayloadShelf
             }
 
             var id = IdOf(entry.Payload.Span, LargePayload.HeadBytes);
-            if (FindOrNull(id) is not { } payload)
+            if (HoldOrNull(id) is not { } payload)
             {
                 missing = id;
                 return false;
             }
 
+            buffer = new PayloadBuffer(payload, buffer);
             entry = new LogEntry(entry.Id, EntryKind.Normal, payload.WithHead(entry.Payload.Span[IdBytes..]).Memory);
-            LetGo(id);
+            NoteLogged(id);
         }
 
         missing = default;
@@ -165,8 +183,9 @@ internal sealed class PayloadShelf
         return reference;
     }
 
+    /// <returns>The caller's to release.</returns>
     /// <exception cref="PeerProtocolException">It is not here.</exception>
-    public LargePayload Find(ReadOnlySpan<byte> reference) => FindOrNull(IdOf(reference, headBytes: 0)) ?? throw Missing();
+    public PayloadBuffer Find(ReadOnlySpan<byte> reference) => new(HoldOrNull(IdOf(reference, headBytes: 0)) ?? throw Missing());
 
     private static PayloadId IdOf(ReadOnlySpan<byte> reference, int headBytes)
     {
@@ -181,24 +200,69 @@ internal sealed class PayloadShelf
             BinaryPrimitives.ReadUInt64LittleEndian(reference[16..]));
     }
 
-    private LargePayload? FindOrNull(PayloadId id)
+    private LargePayload? HoldOrNull(PayloadId id)
     {
         lock (_lock)
         {
-            return _places.TryGetValue(id, out var place) && place.Found.TryGetTarget(out var payload) ? payload : null;
+            return _places.TryGetValue(id, out var place) && place.Found.TryGetTarget(out var payload) && payload.TryHold() ? payload : null;
         }
     }
 
     /// <summary>The log keeps it from now on.</summary>
-    private void LetGo(PayloadId id)
+    private void NoteLogged(PayloadId id)
     {
         lock (_lock)
         {
-            ref var place = ref CollectionsMarshal.GetValueRefOrNullRef(_places, id);
-            if (!System.Runtime.CompilerServices.Unsafe.IsNullRef(ref place))
+            if (_places.TryGetValue(id, out var place))
             {
-                place = place with { Kept = null };
+                place.LoggedAt ??= _ticks;
+                LetGoIfDone(place);
             }
+        }
+    }
+
+    // Under the lock. A payload that is not pooled may be huge, and can be found until the garbage collector takes it.
+    private void LetGoIfDone(Place place)
+    {
+        if (place.LoggedAt is { } loggedAt && (!place.IsPooled || place.OverAt is not null || _ticks - loggedAt > LoggedTicksMax))
+        {
+            place.LetGo();
+        }
+    }
+
+    /// <summary>One payload on the shelf, which holds it until <see cref="LetGo"/>.</summary>
+    private sealed class Place
+    {
+        private LargePayload? _kept;
+
+        public Place(LargePayload payload)
+        {
+            payload.Hold();
+            _kept = payload;
+            Found = new WeakReference<LargePayload>(payload);
+            Bytes = payload.BodyBytes;
+            IsPooled = payload.IsPooled;
+        }
+
+        /// <summary>The payload for as long as anybody uses it.</summary>
+        public WeakReference<LargePayload> Found { get; }
+
+        public int Bytes { get; }
+
+        public bool IsPooled { get; }
+
+        public bool IsKept => _kept is not null;
+
+        /// <summary>The bytes that were over before this payload; null while its owner uses it.</summary>
+        public long? OverAt { get; set; }
+
+        /// <summary>The tick at which an entry of the log got it; null before that.</summary>
+        public long? LoggedAt { get; set; }
+
+        public void LetGo()
+        {
+            _kept?.Release();
+            _kept = null;
         }
     }
 }

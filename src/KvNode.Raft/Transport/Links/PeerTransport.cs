@@ -721,6 +721,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     private void Tick()
     {
         _board.Tick();
+        _payloads.Tick();
         foreach (var link in Volatile.Read(ref _all))
         {
             link.Tick();
