@@ -78,7 +78,8 @@ prepare() { # load server
 
 run_load() { # load port requests turn
     case $1 in
-        list | stream | connect) "$work/appload" "$1" "$2" "$3" ;;
+        list | stream) "$work/appload" "$1" "$2" "$3" 4 ;;
+        connect) "$work/appload" "$1" "$2" "$3" 8 ;;
         bullmq) "$node_js" bench/bullmq.js "$2" "$3" ;;
         tls) redis_load "$2" "$3" --tls --insecure -c 50 -r "$KEYS" GET key:__rand_int__ ;;
         set_1mb) redis_load "$2" "$3" -c 4 -r 20 -d 1000000 -t set ;;

@@ -21,6 +21,14 @@ sha=$(printf %s "$script" | sha1sum | cut -d' ' -f1)
 
 say() { printf '%s\n' "$*" >&2; }
 
+# The words, with the first ones moved to the end. No server then always has the same place.
+rotated() { # count words
+    local words first
+    read -ra words <<<"$2"
+    first=$(($1 % ${#words[@]}))
+    echo "${words[@]:first}" "${words[@]:0:first}"
+}
+
 require() { # command package
     command -v "$1" >/dev/null && return
     if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then

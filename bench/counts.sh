@@ -46,8 +46,7 @@ choose_servers() {
     ! has "$ROWS" leader || SERVERS+=" cluster ${BASELINE:+old-cluster}"
     [ -n "$BASELINE" ] || SERVERS+=" valkey"
     need_release_program
-    group["old-cluster"]="old-cluster-1 old-cluster-2 old-cluster-3"
-    program+=([kvnode]=$KVNODE [cluster]=$KVNODE [old-kvnode]=$BASELINE [old-cluster]=$BASELINE)
+    program+=([kvnode]=$KVNODE [cluster]=$KVNODE [old-kvnode]=$BASELINE)
     local path
     for path in "$KVNODE" "$BASELINE"; do
         [ ! -e "$path.dll" ] || { say "bench: $path compiles its code while it runs: use the program of ./build.sh release"; exit 64; }

@@ -4,13 +4,19 @@ set -euo pipefail
 
 DATA=${DATA:-$work}
 PATIENCE_SECONDS=${PATIENCE_SECONDS:-900}
+QUIET_SECONDS=${QUIET_SECONDS:-10}
+QUIET_SYNC_MS=${QUIET_SYNC_MS:-20}
+QUIET_PATIENCE_SECONDS=${QUIET_PATIENCE_SECONDS:-120}
 data=$DATA/${KEYS}x$VALUE_BYTES
 kvrocks_cache_mb=256
 kvrocks_sync=yes
 kvrocks_settings=()
 rewrite_flags=(--auto-aof-rewrite-percentage 0) # of Redis and Valkey
 group[cluster]="cluster-1 cluster-2 cluster-3" # the server kvnode is one node
-declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-}
+group[old-cluster]="old-cluster-1 old-cluster-2 old-cluster-3"
+group[replicated]="replicated-1 replicated-2 replicated-3" # a Valkey primary and its two replicas
+declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-} [old-cluster]=${BASELINE:-}
+    [replicated]=${VALKEY:-valkey-server}
     [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks} [garnet]=${GARNET:-garnet-server})
 
 # Only the device FileStream syncs. A connection that waits for a commit blocks a thread, and the pool would grow too slowly for 50.
@@ -27,9 +33,12 @@ launch() { # name command...
 
 has() { [[ " $1 " = *" $2 "* ]]; } # list word
 
-is_kvnode() { ! has "redis valkey kvrocks garnet" "$1"; }
+is_kvnode() { ! has "redis valkey replicated kvrocks garnet" "$1"; }
 
 is_cluster() { [ -n "${group[$1]:-}" ]; } # server
+
+# The value of WAITAOF for a load generator (native/waitaof.h).
+waitaof_for() { [ "$1" != replicated ] || echo yes; } # server
 
 nodes() { echo "${group[$1]:-$1}"; } # server
 
@@ -63,6 +72,16 @@ await() { # what command...
     give_up "$1 did not happen within $PATIENCE_SECONDS s"
 }
 
+# Some virtual machines stall their disk while they return freed memory to their host, so a server would pay for the one before it.
+# Needs the tool "quiet".
+await_quiet_disk() {
+    [ "$QUIET_SECONDS" != 0 ] || return 0
+    "$work/quiet" "$DATA" "$QUIET_SECONDS" "$QUIET_SYNC_MS" "$QUIET_PATIENCE_SECONDS" && return
+    say "bench: the disk had no $QUIET_SECONDS s without a sync above $QUIET_SYNC_MS ms, so latencies would be wrong."
+    say "Stop other programs, or raise QUIET_SYNC_MS for a slow disk. QUIET_SECONDS=0 measures without this wait."
+    exit 75
+}
+
 check_words() { # known given
     local word
     for word in $2; do has "$1" "$word" || { say "bench: '$word' is none of: $1"; exit 64; }; done
@@ -74,7 +93,7 @@ set_up() { # tool...
     require gcc gcc
     require redis-cli redis-tools
     for name in $SERVERS; do
-        if [ -z "${program[$name]}" ] && [ "$name" != baseline ]; then
+        if [ -z "${program[$name]}" ] && ! has "baseline old-cluster" "$name"; then
             ./build.sh >&2
             program[kvnode]=artifacts/kvnode/kvnode program[cluster]=artifacts/kvnode/kvnode
         fi
@@ -90,6 +109,11 @@ start_kvnode() { # server node [member to join]
     launch "$2" "${program[$1]}" --addr "127.0.0.1:${port[$2]}" --data "$(directory "$2")" ${3:+--join "127.0.0.1:${port[$3]}"} ${KVNODE_FLAGS:-}
 }
 
+start_redis() { # server node [flag...]
+    launch "$2" "${program[$1]}" --bind 127.0.0.1 --port "${port[$2]}" --dir "$(directory "$2")" --save "" \
+        --appendonly yes --appendfsync always "${rewrite_flags[@]}" "${@:3}"
+}
+
 # Starts the nodes of a server. Their ports are kept with the data, because a cluster knows its members by address.
 start_nodes() { # server
     local node dir first=''
@@ -100,8 +124,13 @@ start_nodes() { # server
         port[$node]=$(<"$dir.port")
         ! (exec 3<>"/dev/tcp/127.0.0.1/${port[$node]}") 2>/dev/null || { say "bench: port ${port[$node]} of $dir is in use"; exit 75; }
         case $1 in
-            redis | valkey) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --dir "$dir" --save "" \
-                --appendonly yes --appendfsync always "${rewrite_flags[@]}" ;;
+            redis | valkey) start_redis "$1" "$node" ;;
+            replicated)
+                # A replica begins with a full sync anyway. Without a limit for its buffer, a slow one never needs a second.
+                [ -z "$first" ] || rm -rf "${dir:?}"/*
+                start_redis "$1" "$node" --repl-diskless-sync-max-replicas 2 --client-output-buffer-limit "replica 0 0 0" \
+                    ${first:+--replicaof 127.0.0.1 "${port[$first]}"}
+                ;;
             garnet) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --checkpointdir "$dir" $GARNET_FLAGS ;;
             kvrocks)
                 # Without the two last settings it keeps 16 GB of old logs for replicas.
@@ -118,10 +147,24 @@ start_nodes() { # server
 
 has_voters() { [ "$(ask "$1" info raft 2>/dev/null | grep -c ',voter=1,')" = "$2" ]; } # node count
 
+# A replica acknowledges no sync while it writes its first append-only file.
+is_replica_ready() { # node
+    info_is "$1" replication master_link_status up && info_is "$1" persistence aof_rewrite_scheduled 0 &&
+        info_is "$1" persistence aof_rewrite_in_progress 0
+}
+
+# Whether all nodes have applied the leader's writes. A write's reply waits for only one follower or replica.
+has_caught_up() { # server
+    local node wanted offset=(raft raft_applied_index)
+    is_kvnode "$1" || offset=(replication master_repl_offset)
+    wanted=$(info "$leader" "${offset[@]}")
+    for node in $(nodes "$1"); do [ "$(info "$node" "${offset[@]}")" -ge "$wanted" ] || return; done
+}
+
 # Sets "leader" and "follower", two names. A cluster that has just changed its leader may not know it yet.
 find_roles() { # server
-    leader=''
-    until_true "a leader of $1" find_leader "$1"
+    leader=$1-1
+    [ "$1" = replicated ] || until_true "a leader of $1" find_leader "$1"
     for follower in ${group[$1]}; do [ "$follower" = "$leader" ] || break; done
 }
 
@@ -146,7 +189,11 @@ start_server() { # server
     for node in $(nodes "$1"); do await "the start of $node" ping_ok "${port[$node]}"; done
     leader=$1
     is_cluster "$1" || return 0
-    await "the cluster of three" has_voters "$1-1" 3
+    if is_kvnode "$1"; then
+        await "the cluster of three" has_voters "$1-1" 3
+    else
+        for node in "$1-2" "$1-3"; do await "the full sync of $node" is_replica_ready "$node"; done
+    fi
     find_roles "$1"
 }
 
@@ -243,12 +290,16 @@ release_stores() { [ -z "${pid[cache]:-}" ] || { stop cache TERM && rm "$work/ca
 
 # Only with PROFILES, the directory for the file.
 start_perf() { # node file
-    [ -z "${PROFILES:-}" ] || launch perf perf record -q -e cpu-clock -g -p "${pid[$1]}" -o "$PROFILES/$2"
+    [ -z "${PROFILES:-}" ] || launch "perf-$1" perf record -q -e cpu-clock -g -p "${pid[$1]}" -o "$PROFILES/$2"
 }
 
 # perf gives up if a thread ends while it attaches. That costs only this profile.
 stop_perf() {
-    if kill -0 "${pid[perf]:-none}" 2>/dev/null; then stop perf INT; else unset 'pid[perf]'; fi
+    local name
+    for name in "${!pid[@]}"; do
+        [[ $name = perf-* ]] || continue
+        if kill -0 "${pid[$name]}" 2>/dev/null; then stop "$name" INT; else unset "pid[$name]"; fi
+    done
 }
 
 take_snapshot() {

@@ -1,92 +1,142 @@
-// The clients of an application, for apps.sh. Each has a thread, and waits for each reply.
+// The clients of an application, for apps.sh and replicated.sh. Each has a thread, and waits for each reply.
 //
-//   appload list PORT JOBS         producers send LPUSH, and workers wait in BRPOP
-//   appload stream PORT JOBS       producers send XADD, and the workers of the group "workers" wait in XREADGROUP and send XACK
-//   appload connect PORT VISITS    connect, AUTH, GET, close
+//   appload list PORT JOBS PRODUCERS      producers send LPUSH, and workers wait in BRPOP
+//   appload zset PORT JOBS PRODUCERS      producers send ZADD, and workers wait in BZPOPMIN
+//   appload stream PORT JOBS PRODUCERS    producers send XADD, and the workers of the group "workers" wait in XREADGROUP and send XACK
+//   appload connect PORT VISITS CLIENTS   connect, AUTH, GET, close
+//   appload set PORT REQUESTS CLIENTS KEYS VALUE-BYTES   SET of random bytes
 //
-// It prints nothing, and ends when the last job or visit is done.
+// Prints "jobs or requests a second,p50,p99", in milliseconds. A job is timed from its push until its worker has the last reply.
+// waitaof.h describes the variable WAITAOF.
 #include "load.h"
-#include <pthread.h>
+#include "waitaof.h"
 #include <semaphore.h>
 #include <stdarg.h>
 
-// Four times as many workers as producers, so that a job usually finds a worker that waits.
-enum { PRODUCERS = 4, WORKERS = 16, VISITORS = 8, LINE_BYTES = 256 };
+// With so many workers, a job usually finds one that waits.
+enum { WORKERS_PER_PRODUCER = 4, JOB_BYTES = 100, LINE_BYTES = 256 };
 
-static const char JOB[] = "0123456789012345678901234567890123456789012345678901234567890123456789012345678901234567890123456789";
+static const char USAGE[] = "list|zset|stream|connect PORT COUNT CLIENTS, or set PORT COUNT CLIENTS KEYS VALUE-BYTES";
 
-static struct sockaddr_in address = {.sin_family = AF_INET};
-static _Atomic long not_begun, not_done;
+struct client {
+    struct connection *connection;
+    FILE *replies;
+    char id[LINE_BYTES], job[LINE_BYTES]; // the last stream ID and the last job among the replies
+};
+
+static const char *load;
+static int port;
+static long total, keys, value_bytes;
+static _Atomic long begun, timed, done;
+static float *latency_ms;
 static sem_t all_done;
-static int is_stream;
 
-static FILE *dial(void) {
-    int file = socket(AF_INET, SOCK_STREAM, 0);
-    if (connect(file, (struct sockaddr *)&address, sizeof address)) fail(strerror(errno));
-    setsockopt(file, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    return fdopen(file, "r");
+static int load_is(const char *name) { return !strcmp(load, name); }
+
+static struct client new_client(void) {
+    struct connection *c = connect_all(port, 1, NO_POLLER);
+    return (struct client){c, fdopen(c->socket, "r")};
 }
 
-// Reads one reply, whose strings have no line break. A string that looks like a stream's ID goes to id.
-static void read_reply(FILE *server, char *id) {
+// Reads one reply, whose strings have no line break.
+static void read_reply(struct client *client) {
     char line[LINE_BYTES];
     for (long due = 1; due > 0; due--) {
-        if (!fgets(line, sizeof line, server)) fail("the server closed a connection");
+        if (!fgets(line, sizeof line, client->replies)) fail("the server closed a connection");
         if (line[0] == '-' || line[1] == '-') fail(line);
         if (line[0] == '*') due += atol(line + 1);
         if (line[0] != '$') continue;
-        if (!fgets(line, sizeof line, server)) fail("the server closed a connection");
-        if (id && strchr(line, '-')) sscanf(line, "%s", id);
+        if (!fgets(line, sizeof line, client->replies)) fail("the server closed a connection");
+        line[strcspn(line, "\r")] = 0;
+        if (strchr(line, '-')) strcpy(client->id, line);
+        if (strlen(line) == JOB_BYTES) strcpy(client->job, line);
     }
 }
 
+// Sends the command in the client's buffer, and waits until it is done.
+static void finish_call(struct client *client) {
+    put_waitaof(client->connection);
+    send_out(client->connection, 0);
+    if (client->connection->out_bytes) fail("the server closed a connection");
+    read_reply(client);
+    if (uses_waitaof) read_reply(client);
+    acknowledged++;
+}
+
 // The words end with NULL.
-static void call(FILE *server, char *id, ...) {
-    char words[4 * LINE_BYTES], command[5 * LINE_BYTES];
+static void call(struct client *client, ...) {
+    char words[4 * LINE_BYTES];
     int count = 0, bytes = 0;
     va_list list;
-    va_start(list, id);
+    va_start(list, client);
     for (const char *word; (word = va_arg(list, const char *)); count++) bytes += sprintf(words + bytes, "$%zu\r\n%s\r\n", strlen(word), word);
     va_end(list);
-    bytes = sprintf(command, "*%d\r\n%s", count, words);
-    if (send(fileno(server), command, bytes, MSG_NOSIGNAL) != bytes) fail("the server closed a connection");
-    read_reply(server, id);
+    client->connection->out_bytes = sprintf(client->connection->out, "*%d\r\n%s", count, words);
+    finish_call(client);
 }
 
-static void note_done(void) {
-    if (--not_done == 0) sem_post(&all_done);
+static void record(double began) {
+    long index = timed++;
+    if (index >= total) fail("the queue had jobs of an earlier load");
+    latency_ms[index] = (now() - began) * 1e3;
+    if (++done == total) sem_post(&all_done);
 }
 
+// A job begins with the time of its push. Its number makes it a new member of the sorted set.
 static void *produce(void *unused) {
-    FILE *server = dial();
-    while (not_begun-- > 0) {
-        if (is_stream) call(server, NULL, "XADD", "events", "*", "job", JOB, NULL);
-        else call(server, NULL, "LPUSH", "jobs", JOB, NULL);
+    struct client client = new_client();
+    char job[LINE_BYTES], score[32];
+    for (long number; (number = begun++) < total;) {
+        sprintf(job, "%020.6f %0*ld", now(), JOB_BYTES - 21, number);
+        sprintf(score, "%ld", number);
+        if (load_is("stream")) call(&client, "XADD", "events", "*", "job", job, NULL);
+        else if (load_is("zset")) call(&client, "ZADD", "ranked", score, job, NULL);
+        else call(&client, "LPUSH", "jobs", job, NULL);
     }
     return unused;
 }
 
 static void *work(void *number) {
-    FILE *server = dial();
-    char name[32], id[LINE_BYTES];
+    struct client client = new_client();
+    char name[32];
     sprintf(name, "worker%ld", (long)number);
-    for (;; note_done()) {
-        if (is_stream) {
-            call(server, id, "XREADGROUP", "GROUP", "workers", name, "COUNT", "1", "BLOCK", "5000", "STREAMS", "events", ">", NULL);
-            call(server, NULL, "XACK", "events", "workers", id, NULL);
+    for (;; record(atof(client.job))) {
+        if (load_is("stream")) {
+            call(&client, "XREADGROUP", "GROUP", "workers", name, "COUNT", "1", "BLOCK", "5000", "STREAMS", "events", ">", NULL);
+            call(&client, "XACK", "events", "workers", client.id, NULL);
+        } else if (load_is("zset")) {
+            call(&client, "BZPOPMIN", "ranked", "5", NULL);
         } else {
-            call(server, NULL, "BRPOP", "jobs", "5", NULL);
+            call(&client, "BRPOP", "jobs", "5", NULL);
         }
     }
     return NULL;
 }
 
 static void *visit(void *unused) {
-    for (; not_begun-- > 0; note_done()) {
-        FILE *server = dial();
-        call(server, NULL, "AUTH", "app", "password", NULL);
-        call(server, NULL, "GET", "key:000000000000", NULL);
-        fclose(server);
+    char out[5 * LINE_BYTES];
+    while (begun++ < total) {
+        double began = now();
+        struct connection c = {.socket = dial(port), .out = out};
+        struct client client = {&c, fdopen(c.socket, "r")};
+        call(&client, "AUTH", "app", "password", NULL);
+        call(&client, "GET", "key:000000000000", NULL);
+        fclose(client.replies);
+        record(began);
+    }
+    return unused;
+}
+
+static void *set(void *unused) {
+    struct client client = new_client();
+    seed_random();
+    while (begun++ < total) {
+        put(client.connection, "*3\r\n$3\r\nSET\r\n");
+        put_key(client.connection, draw() % keys);
+        put_value(client.connection, value_bytes);
+        double began = now();
+        finish_call(&client);
+        record(began);
     }
     return unused;
 }
@@ -96,22 +146,37 @@ static void start(long count, void *(*client)(void *)) {
         if (pthread_create(&(pthread_t){0}, NULL, client, (void *)i)) fail("there is no room for a thread");
 }
 
-int main(int argc, char **argv) {
-    if (argc != 4 || atol(argv[3]) < 1) fail("list|stream|connect PORT COUNT");
-    address.sin_port = htons(atoi(argv[2]));
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    not_done = not_begun = atol(argv[3]);
-    sem_init(&all_done, 0, 0);
-    is_stream = !strcmp(argv[1], "stream");
-    if (!strcmp(argv[1], "connect")) {
-        start(VISITORS, visit);
-    } else if (is_stream || !strcmp(argv[1], "list")) {
-        start(WORKERS, work);
-        start(PRODUCERS, produce);
+static void start_clients(long count) {
+    if (load_is("set")) {
+        start(count, set);
+    } else if (load_is("connect")) {
+        start(count, visit);
+    } else if (load_is("list") || load_is("zset") || load_is("stream")) {
+        start(count * WORKERS_PER_PRODUCER, work);
+        start(count, produce);
     } else {
-        fail("list|stream|connect PORT COUNT");
+        fail(USAGE);
     }
+}
+
+int main(int argc, char **argv) {
+    if (argc < 5 || atol(argv[3]) < 1 || atol(argv[4]) < 1) fail(USAGE);
+    load = argv[1];
+    port = atoi(argv[2]);
+    total = atol(argv[3]);
+    if (load_is("set")) {
+        if (argc != 7 || (keys = atol(argv[5])) < 1 || (value_bytes = atol(argv[6])) < 0) fail(USAGE);
+        if (value_bytes > VALUE_BYTES_MAX) fail("a value may have 1 MiB at most");
+    }
+    if (!(latency_ms = calloc(total, sizeof *latency_ms))) fail(strerror(errno));
+    sem_init(&all_done, 0, 0);
+    set_up_waitaof(port);
+    double began = now();
+    start_clients(atol(argv[4]));
     sem_wait(&all_done);
+    double seconds = now() - began;
+    qsort(latency_ms, total, sizeof *latency_ms, ascending);
+    dprintf(STDOUT_FILENO, "%.1f,%.2f,%.2f\n", total / seconds, latency_ms[(total - 1) / 2], latency_ms[(total - 1) * 99 / 100]);
     // The workers still wait within stdio, whose streams exit would flush.
     _exit(0);
 }

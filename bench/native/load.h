@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { BUFFER_BYTES = 1 << 22, VALUE_BYTES_MAX = 1 << 20, FRAME_BYTES = 64, EVENTS_MAX = 64 };
+enum { BUFFER_BYTES = 1 << 22, VALUE_BYTES_MAX = 1 << 20, FRAME_BYTES = 64, EVENTS_MAX = 64, NO_POLLER = -1 };
 
 struct connection {
     int socket;
@@ -21,7 +21,7 @@ struct connection {
     size_t replies; // an array counts as its elements
 };
 
-static uint64_t random_state;
+static _Thread_local uint64_t random_state;
 static size_t bad_replies; // errors and missing keys
 
 static void fail(const char *cause) {
@@ -35,8 +35,8 @@ static double now(void) {
     return t.tv_sec + t.tv_nsec / 1e9;
 }
 
-// Each run draws other keys: those of the last run are still cached.
-static void seed_random(void) { random_state = (uint64_t)(now() * 1e9) * getpid(); }
+// Each run and thread draws other keys: those of the last run are still cached.
+static void seed_random(void) { random_state = (uint64_t)(now() * 1e9) * gettid(); }
 
 // SplitMix64.
 static uint64_t draw(void) {
@@ -62,14 +62,21 @@ static void put_value(struct connection *c, size_t bytes) {
     put(c, "\r\n");
 }
 
-static struct connection *connect_all(int port, size_t count, int poller) {
+static int ascending(const void *a, const void *b) { return (*(float *)a > *(float *)b) - (*(float *)a < *(float *)b); }
+
+static int dial(int port) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int file = socket(AF_INET, SOCK_STREAM, 0);
+    if (connect(file, (struct sockaddr *)&address, sizeof address)) fail(strerror(errno));
+    setsockopt(file, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    return file;
+}
+
+static struct connection *connect_all(int port, size_t count, int poller) {
     struct connection *all = calloc(count, sizeof *all);
     for (struct connection *c = all; c < all + count; c++) {
-        *c = (struct connection){.socket = socket(AF_INET, SOCK_STREAM, 0), .in = malloc(BUFFER_BYTES), .out = malloc(BUFFER_BYTES)};
-        if (connect(c->socket, (struct sockaddr *)&address, sizeof address)) fail(strerror(errno));
-        setsockopt(c->socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-        epoll_ctl(poller, EPOLL_CTL_ADD, c->socket, &(struct epoll_event){EPOLLIN, {.ptr = c}});
+        *c = (struct connection){.socket = dial(port), .in = malloc(BUFFER_BYTES), .out = malloc(BUFFER_BYTES)};
+        if (poller != NO_POLLER) epoll_ctl(poller, EPOLL_CTL_ADD, c->socket, &(struct epoll_event){EPOLLIN, {.ptr = c}});
     }
     return all;
 }

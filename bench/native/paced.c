@@ -72,8 +72,6 @@ static size_t run(struct connection *all, int poller) {
     return total - answered;
 }
 
-static int ascending(const void *a, const void *b) { return (*(float *)a > *(float *)b) - (*(float *)a < *(float *)b); }
-
 static void write_timeline(const char *path) {
     FILE *file = fopen(path, "w");
     if (!file) fail("cannot write the timeline");
