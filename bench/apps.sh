@@ -106,7 +106,7 @@ measure_in_turns() { # load
     requests=$(awk -v load="$1" -v percent="$PERCENT" '$1 == load {print int($2 * percent / 100)}' <<<"$table")
     for server in $servers; do prepare "$1" "$server"; done
     for turn in $(seq 0 "$REPS"); do
-        for server in $servers; do measure_load "$1" "$server" "$requests" "$turn"; done
+        for server in $(rotated "$turn" "$servers"); do measure_load "$1" "$server" "$requests" "$turn"; done
     done
     for server in $servers; do stop_server "$server"; done
     rm -rf "${data:?}"/*

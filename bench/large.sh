@@ -19,6 +19,7 @@
 #   MEMORY_MB=1500    a process holds the machine's memory but for this; 0 holds none
 #   READ_DELAY_US=0   each read from the disk takes this long; needs root and libfuse3-dev
 #   WARM_SECONDS=5 READ_SECONDS=10 APPEND_SECONDS=30 ZIPF_SECONDS=70 ZIPF_RATE=5000 KILL_SECONDS=15
+#   QUIET_SECONDS=10  each start waits until the disk has been quiet for so long; 0 does not wait
 #   PATIENCE_SECONDS=900   longest wait for a start or a join
 set -euo pipefail
 VALUE_BYTES=${VALUE_BYTES:-400}
@@ -99,6 +100,7 @@ record_memory() { # label
 make_cold() {
     stop_server "$server"
     evict "$data"
+    await_quiet_disk
     : >"$work/pages"
     [ "$MEMORY_MB" = 0 ] || awk -v wanted="$MEMORY_MB" '/^MemAvailable:/ && ($2 / 1024 > wanted * 1.2 || $2 / 1024 < wanted * 0.8) {
         printf "bench: %d MiB are available, not %d: the next figures are noisy\n", $2 / 1024, wanted }' /proc/meminfo >&2
@@ -253,7 +255,7 @@ table() {
 
 check_words "$all_parts fill" "$parts"
 check_words "kvnode baseline kvrocks" "$SERVERS"
-set_up keyload paced holdmem
+set_up keyload paced holdmem quiet
 device=/sys/dev/block/$(stat -c '%Hd:%Ld' "$data")
 [ -e "$device/stat" ] || { say "bench: $data is on no block device: set DATA"; exit 64; }
 for server in $SERVERS; do fill "$server"; done

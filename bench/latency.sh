@@ -6,14 +6,16 @@
 #   fill              only loads the keys
 #   (none)            all parts
 #
-#   SERVERS="redis valkey kvnode cluster"   cluster is three nodes on one disk; also baseline, a second KvNode program
+#   SERVERS="redis valkey kvnode replicated cluster"   also baseline, one node of a second KvNode program
+#                     cluster is three nodes, and replicated is Valkey with two replicas and WAITAOF, each on one disk
 #   KVNODE= BASELINE= REDIS=redis-server VALKEY=valkey-server   the programs; without KVNODE the script builds it
 #   KVNODE_FLAGS="--write-buffer 32mb"   flags for each node; this buffer fills in a few seconds
 #   DATA=             directory in which the loaded keys stay for the next run
 #   TIMELINES=        directory that gets p99 and the worst latency of each 250 ms, a file for each row
 #   PLOT=artifacts/latency.svg   the plot of kvnode beside valkey
-#   KEYS=1000000 VALUE_BYTES=1000 CLIENTS=50 RATE=10000 WRITE_PERCENT=50
-#   RUNS=1            visits of each server, in turns: a disk that stalls by itself decides a single run
+#   KEYS=1000000 VALUE_BYTES=1000 CLIENTS=200 RATE=10000 WRITE_PERCENT=50
+#   RUNS=1            visits of each server, in a rotating order: a disk that stalls by itself decides a single run
+#   QUIET_SECONDS=10  each row waits until the disk has been quiet for so long; 0 does not wait
 #   WARM_SECONDS=2 STEADY_SECONDS=60
 #   FLUSHES=2         a steady row goes on, and RAFTSNAPSHOT is repeated, until so many flushes have ended
 #   PATIENCE_SECONDS=900   longest wait for a start or a job
@@ -23,11 +25,11 @@ VALUE_BYTES=${VALUE_BYTES:-1000}
 
 all_parts="steady scrub snapshot join compact"
 parts=${*:-$all_parts}
-SERVERS=${SERVERS:-redis valkey kvnode cluster}
+SERVERS=${SERVERS:-redis valkey kvnode replicated cluster}
 TIMELINES=${TIMELINES:-$work}
 PLOT=${PLOT:-artifacts/latency.svg}
 KEYS=${KEYS:-1000000}
-CLIENTS=${CLIENTS:-50}
+CLIENTS=${CLIENTS:-200}
 RATE=${RATE:-10000}
 WRITE_PERCENT=${WRITE_PERCENT:-50}
 KVNODE_FLAGS=${KVNODE_FLAGS---write-buffer 32mb}
@@ -41,20 +43,19 @@ FLUSHES=${FLUSHES:-$((WRITE_PERCENT ? 2 : 0))}
 export KVNODE_SCRUB_INTERVAL=0
 
 declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
-    [steady]="" [scrub]=", during a scrub" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
+    [replicated]="Valkey, two replicas" [steady]="" [scrub]=", during a scrub" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
 
 # Every run begins alike: nothing is dirty, and the stores are locked in the page cache.
-start_warm() {
+start_cached() {
     local node
     sync -f "$data"
     for node in $(nodes "$server"); do evict "$(directory "$node")"; done
     hold_stores "$server"
     start_server "$server"
-    (paced "$WARM_SECONDS") >/dev/null
 }
 
 paced() { # seconds [timeline]
-    exec "$work/paced" "${port[$leader]}" "$RATE" "$1" "$KEYS" "$VALUE_BYTES" "$WRITE_PERCENT" 0 "$CLIENTS" "${@:2}"
+    WAITAOF=$(waitaof_for "$server") exec "$work/paced" "${port[$leader]}" "$RATE" "$1" "$KEYS" "$VALUE_BYTES" "$WRITE_PERCENT" 0 "$CLIENTS" "${@:2}"
 }
 
 compact() {
@@ -82,7 +83,9 @@ take_snapshots() {
 
 # A job gets a second of load before and after it.
 row() { # part [job...]
-    local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed slow ratio=''
+    local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed slow
+    await_quiet_disk
+    (paced "$WARM_SECONDS") >/dev/null
     ! is_kvnode "$server" || flushed=$(flushes)
     if [ $# = 1 ]; then
         (paced "$STEADY_SECONDS" "$timeline") >"$work/line"
@@ -97,12 +100,7 @@ row() { # part [job...]
     fi
     [ -z "$flushed" ] || flushed=$(($(flushes) - flushed))
     IFS=, read -r p50 p99 p999 worst requests failed slow <"$work/line"
-    if ! is_kvnode "$server"; then
-        peer_p999=$(awk -v a="$p999" -v b="${peer_p999:-$p999}" 'BEGIN {print a < b ? a : b}')
-    elif [ -n "$peer_p999" ]; then
-        ratio=$(awk -v a="$p999" -v b="$peer_p999" 'BEGIN {printf "%.2f", a / b}')
-    fi
-    echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $slow | $p50 | $p99 | $p999 | $worst | $ratio |" | tee -a "$work/rows"
+    echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $slow | $p50 | $p99 | $p999 | $worst |" | tee -a "$work/rows"
 
     # The node has timed each request in stages, so it can say what the slowest one waited for.
     if is_kvnode "$server" && [ "${worst%.*}" -ge 50 ]; then ask "$leader" latency doctor >&2; fi
@@ -148,21 +146,18 @@ plot() {
 }
 
 check_words "$all_parts fill" "$parts"
-check_words "redis valkey kvnode cluster baseline" "$SERVERS"
-set_up keyload paced holdcache
+check_words "redis valkey kvnode replicated cluster baseline" "$SERVERS"
+set_up keyload paced holdcache quiet
 for server in $SERVERS; do fill "$server"; done
 [ "$parts" != fill ] || exit 0
 mkdir -p "$TIMELINES"
 echo "| $KEYS keys of $VALUE_BYTES bytes, $RATE requests a second, $WRITE_PERCENT % writes | seconds | flushes | failed requests | above 20 ms" \
-    "| p50 ms | p99 ms | p99.9 ms | worst ms | p99.9 to the better peer's |"
-echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"
-# The peers come first, so that each later row has its ratio at once.
-for _ in $(seq "$RUNS"); do
-    peer_p999='' # the best of this run
-    for server in redis valkey baseline kvnode cluster; do
-        has "$SERVERS" $server || continue
+    "| p50 ms | p99 ms | p99.9 ms | worst ms |"
+echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"
+for run in $(seq 0 $((RUNS - 1))); do
+    for server in $(rotated "$run" "$SERVERS"); do
         is_kvnode $server || has "$parts" steady || continue
-        start_warm
+        start_cached
         if is_kvnode $server; then run_jobs; else row steady; fi
         stop_server $server
     done

@@ -36,11 +36,11 @@ warm_strings() {
 }
 
 workload() { # name requests pipeline keys command...
-    local server requests label="${1//_/ } -P $3"
+    local server turn requests label="${1//_/ } -P $3"
     ! has "$SERVERS" garnet || prepare_garnet "$label" $(($2 / scale)) "${@:3}"
     [[ $* != *"GET key:"* ]] || warm_strings
-    for _ in $(seq "$REPS"); do
-        for server in $SERVERS; do
+    for turn in $(seq "$REPS"); do
+        for server in $(rotated "$turn" "$SERVERS"); do
             requests=$(($2 / scale))
             [ "$server" != garnet ] || requests=$garnet_requests
             [ -z "$requests" ] || measure "$server" "$label" row_load "$server" 50 "$requests" "${@:3}"

@@ -6,7 +6,7 @@
 //   appload connect PORT VISITS CLIENTS   connect, AUTH, GET, close
 //   appload set PORT REQUESTS CLIENTS KEYS VALUE-BYTES   SET of random bytes
 //
-// Prints "jobs or requests a second,p50,p99", in milliseconds. A job is timed from its push until its worker has the last reply.
+// Prints "jobs or requests a second,p50,p99", in milliseconds. A job is timed from its push until its producer and its worker both have their last reply.
 // waitaof.h describes the variable WAITAOF.
 #include "load.h"
 #include "waitaof.h"
@@ -29,6 +29,7 @@ static int port;
 static long total, keys, value_bytes;
 static _Atomic long begun, timed, done;
 static float *latency_ms;
+static _Atomic char *is_half_done; // by the number of a job
 static sem_t all_done;
 
 static int load_is(const char *name) { return !strcmp(load, name); }
@@ -76,13 +77,20 @@ static void call(struct client *client, ...) {
 }
 
 static void record(double began) {
-    long index = timed++;
-    if (index >= total) fail("the queue had jobs of an earlier load");
-    latency_ms[index] = (now() - began) * 1e3;
+    latency_ms[timed++] = (now() - began) * 1e3;
     if (++done == total) sem_post(&all_done);
 }
 
-// A job begins with the time of its push. Its number makes it a new member of the sorted set.
+// The producer and the worker both call this, and the later one records the job. The worker alone would not do: in Valkey 9.1,
+// WAITAOF does not wait for a pop that had blocked, so a worker can finish before any replica has the job.
+static void record_job(const char *job) {
+    double pushed;
+    long number;
+    if (sscanf(job, "%lf %ld", &pushed, &number) != 2 || number < 0 || number >= total) fail("the queue had a job of another load");
+    if (is_half_done[number]++) record(pushed);
+}
+
+// A job has the time of its push and its number.
 static void *produce(void *unused) {
     struct client client = new_client();
     char job[LINE_BYTES], score[32];
@@ -92,6 +100,7 @@ static void *produce(void *unused) {
         if (load_is("stream")) call(&client, "XADD", "events", "*", "job", job, NULL);
         else if (load_is("zset")) call(&client, "ZADD", "ranked", score, job, NULL);
         else call(&client, "LPUSH", "jobs", job, NULL);
+        record_job(job);
     }
     return unused;
 }
@@ -100,7 +109,7 @@ static void *work(void *number) {
     struct client client = new_client();
     char name[32];
     sprintf(name, "worker%ld", (long)number);
-    for (;; record(atof(client.job))) {
+    for (;; record_job(client.job)) {
         if (load_is("stream")) {
             call(&client, "XREADGROUP", "GROUP", "workers", name, "COUNT", "1", "BLOCK", "5000", "STREAMS", "events", ">", NULL);
             call(&client, "XACK", "events", "workers", client.id, NULL);
@@ -168,7 +177,9 @@ int main(int argc, char **argv) {
         if (argc != 7 || (keys = atol(argv[5])) < 1 || (value_bytes = atol(argv[6])) < 0) fail(USAGE);
         if (value_bytes > VALUE_BYTES_MAX) fail("a value may have 1 MiB at most");
     }
-    if (!(latency_ms = calloc(total, sizeof *latency_ms))) fail(strerror(errno));
+    latency_ms = calloc(total, sizeof *latency_ms);
+    is_half_done = calloc(total, sizeof *is_half_done);
+    if (!latency_ms || !is_half_done) fail(strerror(errno));
     sem_init(&all_done, 0, 0);
     set_up_waitaof(port);
     double began = now();

@@ -7,7 +7,9 @@
 // Prints "p50,p99,p99.9,worst,requests,failed,slow", in milliseconds. A slow request took more than 20 ms.
 // A request has failed if it got an error, found no key, or had no reply 20 s after the end; the last kind counts with the time that it has waited.
 // The timeline has a line "second,p99,worst" for the requests that were due in each quarter of a second.
+// waitaof.h describes the variable WAITAOF.
 #include "load.h"
+#include "waitaof.h"
 #include <math.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -18,6 +20,8 @@ enum { GRACE_SECONDS = 20, STEPS_A_SECOND = 4, SLOW_MS = 20 };
 static double start, rate, write_share, skew;
 static size_t total, count, keys, value_bytes;
 static float *latency_ms;
+static uint8_t *reply_count; // by request
+static size_t *oldest;       // by connection: its first request that is not answered
 static volatile sig_atomic_t is_ending;
 
 static void end_early(int signal) { is_ending = signal; }
@@ -32,23 +36,41 @@ static uint64_t draw_key(void) {
     return rank * 2654435761 % keys;
 }
 
-static int try_put_request(struct connection *c) {
-    if (c->out_bytes + value_bytes + 2 * FRAME_BYTES > BUFFER_BYTES) return 0;
+static int try_put_request(struct connection *c, size_t request) {
+    if (c->out_bytes + value_bytes + 3 * FRAME_BYTES > BUFFER_BYTES) return 0;
     int is_write = draw_share() < write_share;
     put(c, is_write ? "*3\r\n$3\r\nSET\r\n" : "*2\r\n$3\r\nGET\r\n");
     put_key(c, draw_key());
-    if (is_write) put_value(c, value_bytes);
+    reply_count[request] = 1;
+    if (!is_write) return 1;
+    put_value(c, value_bytes);
+    put_waitaof(c);
+    if (uses_waitaof) reply_count[request] += WAITAOF_REPLIES;
     return 1;
+}
+
+// Times the connection's requests that have all their replies now, and returns their number.
+static size_t take_replies(struct connection *c, size_t *request, size_t sent) {
+    size_t answered = 0;
+    receive(c);
+    for (double time = now(); *request < sent && c->replies >= reply_count[*request]; *request += count, answered++) {
+        c->replies -= reply_count[*request];
+        latency_ms[*request] = (time - due(*request)) * 1e3;
+    }
+    if (*request >= sent && c->replies) fail("the server sent a reply without a request");
+    acknowledged += answered;
+    return answered;
 }
 
 // Returns the number of requests that got no reply.
 static size_t run(struct connection *all, int poller) {
     size_t sent = 0, answered = 0;
+    for (size_t i = 0; i < count; i++) oldest[i] = i;
     start = now();
     while (answered < total && now() < due(total) + GRACE_SECONDS) {
         double time = now();
         if (is_ending && due(total) > time) total = fmin(total, (time - start) * rate + 1);
-        while (sent < total && due(sent) <= time && try_put_request(&all[sent % count])) sent++;
+        while (sent < total && due(sent) <= time && try_put_request(&all[sent % count], sent)) sent++;
         for (struct connection *c = all; c < all + count; c++)
             if (c->out_bytes) send_out(c, MSG_DONTWAIT);
         double wait = sent < total && due(sent) > time ? fmin(fmax(due(sent) - now(), 0), 0.1) : 0.001;
@@ -57,18 +79,12 @@ static size_t run(struct connection *all, int poller) {
         if (ready < 0 && errno != EINTR) fail(strerror(errno));
         for (int i = 0; i < ready; i++) {
             struct connection *c = events[i].data.ptr;
-            size_t reply = c->replies;
-            receive(c);
-            for (time = now(); reply < c->replies; reply++, answered++) {
-                size_t request = reply * count + (c - all);
-                if (request >= sent) fail("the server sent a reply without a request");
-                latency_ms[request] = (time - due(request)) * 1e3;
-            }
+            answered += take_replies(c, &oldest[c - all], sent);
         }
     }
     double end = now();
     for (size_t request = 0; request < total; request++)
-        if (request / count >= all[request % count].replies) latency_ms[request] = (end - due(request)) * 1e3;
+        if (request >= oldest[request % count]) latency_ms[request] = (end - due(request)) * 1e3;
     return total - answered;
 }
 
@@ -101,7 +117,11 @@ int main(int argc, char **argv) {
     count = argc > 8 ? atol(argv[8]) : 50;
     if (value_bytes > VALUE_BYTES_MAX) fail("a value may have 1 MiB at most");
     if (skew < 0 || skew >= 1) fail("SKEW must be 0 or more, and less than 1");
-    if (!(latency_ms = calloc(total, sizeof *latency_ms))) fail(strerror(errno));
+    latency_ms = calloc(total, sizeof *latency_ms);
+    reply_count = calloc(total, sizeof *reply_count);
+    oldest = calloc(count, sizeof *oldest);
+    if (!latency_ms || !reply_count || !oldest) fail(strerror(errno));
+    set_up_waitaof(atoi(argv[1]));
     seed_random();
     signal(SIGTERM, end_early);
     prctl(PR_SET_TIMERSLACK, 1000);

@@ -10,7 +10,7 @@
 enum { WAITAOF_REPLIES = 2, SILENCE_US = 2000, REMINDERS_IN_FLIGHT_MAX = 2 };
 
 static int uses_waitaof;
-static _Atomic size_t acknowledged; // the load counts its finished writes here
+static _Atomic size_t acknowledged; // the load counts its answered requests here
 
 static void put_waitaof(struct connection *c) {
     if (uses_waitaof) put(c, "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n");
