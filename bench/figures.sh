@@ -4,7 +4,7 @@
 # It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. If a part fails, the others still run, but no page is written.
 # A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values etcd apps clients failover latency disk restart types search texts compression shards zones large
+# With names, it measures and writes only these parts: values etcd replicated apps clients failover latency disk restart types search texts compression shards zones large
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
@@ -14,7 +14,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values etcd apps clients failover latency disk restart types search texts compression shards zones large"
+all_parts="values etcd replicated apps clients failover latency disk restart types search texts compression shards zones large"
 parts=${*:-$all_parts}
 pages=(docs/performance.md docs/reference/performance.md)
 failed=''
@@ -33,10 +33,11 @@ measure() { # part [variable=value...] command...
 measure_all() {
     measure values bench/run.sh values
     measure etcd bench/run.sh cluster
+    measure replicated BASELINE= REPS=1 bench/replicated.sh
     measure apps BASELINE= REPS=2 PERCENT=50 bench/apps.sh
     measure clients BASELINE= bench/clients.sh
     measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
-    measure latency SERVERS="valkey kvnode cluster" KEYS=250000 RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
+    measure latency SERVERS="valkey kvnode replicated cluster" KEYS=250000 RUNS=2 STEADY_SECONDS=10 bench/latency.sh steady snapshot
     measure disk SERVERS="kvnode valkey" bench/disk.sh 1m-1kb 10m-100b 10m-1kb zadd
     measure restart SERVERS=kvnode bench/disk.sh restart restart-1gb
     measure types bench/types.sh
@@ -95,6 +96,10 @@ write_part() { # part
             ;;
         apps | clients | search | texts | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
+        replicated)
+            table replicated 1 "1 2 3 4 5 6 7" | place replicated
+            table replicated 2 "1 3 4 5 6" | place replicated-ratios
+            ;;
         latency) table latency 2 "1 2 3 5" | place latency ;;
         failover) table failover 1 "1 2 3 5" | place failover ;;
         disk) table disk 1 "1 2 3 4 5 7 10" | place disk ;;
@@ -125,12 +130,24 @@ write_pages() {
     cp -r "$outputs/docs" .
 }
 
+# Installs only the peers that the chosen parts use.
+need_peers() {
+    local peer peers=(REDIS VALKEY)
+    if [[ $parts =~ types|search|large ]]; then
+        need_oracle KVROCKS kvrocks 2.14 || true
+        peers+=(KVROCKS)
+    fi
+    if [[ $parts =~ etcd|zones ]]; then
+        need_oracle ETCD etcd 3.4 || true
+        peers+=(ETCD)
+    fi
+    [[ $parts != *values* ]] || need_garnet 2.2.13 || die 69 "dotnet could not install Garnet: set GARNET to its program"
+    for peer in "${peers[@]}"; do [ -n "${!peer:-}" ] || die 69 "set $peer to that server's program, or install micromamba"; done
+}
+
 for part in $parts; do [[ " $all_parts " = *" $part "* ]] || die 64 "'$part' is none of: $all_parts"; done
 need_test_tools
-need_oracle KVROCKS kvrocks 2.14 || true
-need_oracle ETCD etcd 3.4 || true
-need_garnet 2.2.13 || die 69 "dotnet could not install Garnet: set GARNET to its program"
-for peer in REDIS VALKEY KVROCKS ETCD; do [ -n "${!peer:-}" ] || die 69 "set $peer to that server's program, or install micromamba"; done
+need_peers
 [ -n "${KVNODE:-}" ] || ./build.sh release
 export KVNODE=${KVNODE:-$root/artifacts/release/kvnode} GATE_NS=${GATE_NS:-0}
 outputs=artifacts/figures/$(sha256sum "$KVNODE" | cut -c 1-12)
