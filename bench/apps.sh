@@ -78,7 +78,8 @@ prepare() { # load server
 
 run_load() { # load port requests turn
     case $1 in
-        list | stream | connect) "$work/appload" "$1" "$2" "$3" ;;
+        list | stream) "$work/appload" "$1" "$2" "$3" 4 ;;
+        connect) "$work/appload" "$1" "$2" "$3" 8 ;;
         bullmq) "$node_js" bench/bullmq.js "$2" "$3" ;;
         tls) redis_load "$2" "$3" --tls --insecure -c 50 -r "$KEYS" GET key:__rand_int__ ;;
         set_1mb) redis_load "$2" "$3" -c 4 -r 20 -d 1000000 -t set ;;
@@ -105,7 +106,7 @@ measure_in_turns() { # load
     requests=$(awk -v load="$1" -v percent="$PERCENT" '$1 == load {print int($2 * percent / 100)}' <<<"$table")
     for server in $servers; do prepare "$1" "$server"; done
     for turn in $(seq 0 "$REPS"); do
-        for server in $servers; do measure_load "$1" "$server" "$requests" "$turn"; done
+        for server in $(rotated "$turn" "$servers"); do measure_load "$1" "$server" "$requests" "$turn"; done
     done
     for server in $servers; do stop_server "$server"; done
     rm -rf "${data:?}"/*
