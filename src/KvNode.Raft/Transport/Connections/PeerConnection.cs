@@ -374,6 +374,11 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     {
         _sending.Clear();
         Volatile.Write(ref _sent, 0);
+        if (_waiting.HasNextStep)
+        {
+            _waiting.Refill();
+        }
+
         _hasWaiting = false;
         _isSending = _waiting.IsReady;
         if (_isSending)

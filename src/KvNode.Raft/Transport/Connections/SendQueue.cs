@@ -17,6 +17,9 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
     /// <summary>The window counts compressed bytes, so it does not bound the work of one refill. The next confirmation brings another.</summary>
     private const int CompressedPiecesMax = 32;
 
+    /// <summary>Uncompressed pieces are made ready in steps of this size. A whole window would outgrow its buffer and the CPU's cache before the socket takes it.</summary>
+    private const int StepBytes = 256 << 10;
+
     private readonly SendWindow _window = new(time);
     private readonly SendBuffer _ordered = new();
 
@@ -45,6 +48,9 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
     public int ReadyBytes => _ready.Length;
 
     public bool IsReady => _ready.Length > 0;
+
+    /// <summary>The last <see cref="Refill"/> has stopped after a step. The next one is due when the socket has taken that step.</summary>
+    public bool HasNextStep { get; private set; }
 
     /// <summary>Appends or proposals wait for the window.</summary>
     public bool HasOrdered => _ordered.Length > 0;
@@ -94,8 +100,15 @@ internal sealed class SendQueue(TimeProvider time) : IDisposable
     /// <summary>Brings on what the window allows.</summary>
     public void Refill()
     {
+        HasNextStep = false;
         for (var pieces = 0; _window.IsOpen; pieces++)
         {
+            if (_ready.Length >= StepBytes && Compression != CompressionState.On)
+            {
+                HasNextStep = true;
+                return;
+            }
+
             if (pieces >= CompressedPiecesMax && Compression == CompressionState.On && _window.IsConfirmationDue)
             {
                 return;

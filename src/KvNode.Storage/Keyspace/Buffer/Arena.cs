@@ -13,6 +13,9 @@ internal sealed unsafe class Arena(SpillingMemory source)
     // Clearing a chunk for such values would cost almost as much as filling it.
     private const int LongBytesMin = 64 * 1024;
 
+    // It includes values of 1 MiB. A longer value gets a fresh mapping, because it would leave too much of a chunk unused.
+    private const int LongBytesMax = ChunkBytes / 3;
+
     private byte* _next;
     private byte* _end;
 
@@ -43,7 +46,7 @@ internal sealed unsafe class Arena(SpillingMemory source)
     /// <summary>As <see cref="Allocate"/>, but the memory need not be zero.</summary>
     public byte* AllocateValue(long bytes)
     {
-        if (bytes is < LongBytesMin or > ChunkBytes / 4)
+        if (bytes is < LongBytesMin or > LongBytesMax)
         {
             return Allocate(bytes);
         }
