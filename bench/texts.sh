@@ -26,6 +26,8 @@ phrase  the same as a phrase
 newest  the newest ten of all
 tag     the newest ten of a tag that half have
 any     any of three common words
+common  only the total of a common word
+rare    only the total of a rare word
 "
 
 cpu_ns() { "$work/threadtime" "${pid[$server]}"; }
@@ -75,6 +77,8 @@ take_turn() {
     query both ft.search docs 'word1 word2' nocontent
     query phrase ft.search docs '"word1 word2"' nocontent
     query any ft.search docs 'word1|word2|word3' nocontent
+    query common ft.search docs word1 limit 0 0
+    query rare ft.search docs word10000 limit 0 0
 }
 
 # Each cell has the CPU time. A program that finds other matches than the first one ends the run.
