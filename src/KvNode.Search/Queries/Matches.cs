@@ -31,9 +31,14 @@ internal sealed class Matches
     }
 
     public Matches(IndexView index, Clause clause)
+        : this(index, clause, index.FindDead())
+    {
+    }
+
+    private Matches(IndexView index, Clause clause, HashSet<long>? dead)
     {
         _index = index;
-        _dead = index.FindDead();
+        _dead = dead;
         if (_dead is not null && clause.MatchesAll)
         {
             Count = index.State.Documents - _dead.Count;
@@ -72,6 +77,18 @@ internal sealed class Matches
         }
     }
 
+    /// <summary>The same as <see cref="Count"/>. The matches of one word then need no list either, if the index has their count.</summary>
+    public static long CountOf(IndexView index, Clause clause)
+    {
+        var dead = index.FindDead();
+        if (dead is not null && OnlyPartOf(clause) is PostingRange word && word.TryCountWord(index, dead, out var count))
+        {
+            return count;
+        }
+
+        return new Matches(index, clause, dead).Count;
+    }
+
     public bool Contains(long number)
     {
         if (_tag is not null && _lookupsLeft-- > 0 && _missRun < Math.Max(MissRunMin, Count / SearchLimits.LookupSteps / MissRunShare))
@@ -84,15 +101,20 @@ internal sealed class Matches
         return Listed is { } listed ? listed.BinarySearch(number) >= 0 : !_dead!.Contains(number);
     }
 
-    private PostingRange? CountedTagOf(Clause clause)
+    private static Clause OnlyPartOf(Clause clause)
     {
         while (clause is Intersection { Ranked: [var only] })
         {
             clause = only;
         }
 
+        return clause;
+    }
+
+    private PostingRange? CountedTagOf(Clause clause)
+    {
         var hasCounts = !_index.Schema.TextFields.IsEmpty;
-        return hasCounts && clause is PostingRange { Kind: Items.Tag, OnlyTerm: not null } tag && _index.Statistics.AreComplete ? tag : null;
+        return hasCounts && OnlyPartOf(clause) is PostingRange { Kind: Items.Tag, OnlyTerm: not null } tag && _index.Statistics.AreComplete ? tag : null;
     }
 
     private List<long> List(Clause clause)

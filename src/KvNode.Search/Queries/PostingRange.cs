@@ -97,6 +97,13 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     public long CountTag(IndexView index) =>
         _kept is not { Among: null } && index.Statistics.AreComplete ? index.Statistics.CountOf(start) : Select(index, long.MaxValue)!.Count;
 
+    /// <inheritdoc cref="CountedWords.TryCount"/>
+    public bool TryCountWord(IndexView index, HashSet<long> dead, out long count)
+    {
+        count = 0;
+        return WordsOf(index) is { } words && words.TryCount(dead, out count);
+    }
+
     /// <summary>The postings of all its words, in any field.</summary>
     public long CountPostings(IndexView index) => WordsOf(index)?.Postings ?? Walk(index, long.MaxValue).LongCount();
 

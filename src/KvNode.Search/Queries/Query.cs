@@ -122,9 +122,9 @@ internal sealed class Query(IndexView index, byte[] text)
     /// <param name="needsScores">The caller will ask for scores or for the best. Otherwise the scorer does not matter.</param>
     public Matches Run(bool needsScores)
     {
-        if (needsScores && _lackingScorer is not null)
+        if (needsScores)
         {
-            throw SearchException.Lacks($"the scorer {_lackingScorer}");
+            RequireScorer();
         }
 
         // A KNN leaves few matches, so their postings are cheaper to look up than those of its filter are to keep.
@@ -148,6 +148,13 @@ internal sealed class Query(IndexView index, byte[] text)
         return matches;
     }
 
+    /// <summary>The number of matches. A caller that needs no results calls this in place of <see cref="Run"/>.</summary>
+    public long Count()
+    {
+        RequireScorer();
+        return Nearest is null ? Matches.CountOf(index, _filter) : Run(needsScores: false).Count;
+    }
+
     /// <inheritdoc cref="Ranking.Best"/>
     public List<long> Best(long count) => _ranking.Best(count);
 
@@ -167,6 +174,14 @@ internal sealed class Query(IndexView index, byte[] text)
         }
 
         return number => named.Distances.TryGetValue(number, out var distance) ? distance : default(Value);
+    }
+
+    private void RequireScorer()
+    {
+        if (_lackingScorer is not null)
+        {
+            throw SearchException.Lacks($"the scorer {_lackingScorer}");
+        }
     }
 
     private void ReadScorer(string name)

@@ -33,7 +33,15 @@ internal sealed class SearchRequest(Query query)
         query.Parse();
         var sortField = _sortBy is null ? null : _index.Find(_sortBy);
         var keyOf = FindSortKey(sortField);
-        var matches = query.Run(needsScores: query.AsksForScores || (keyOf is null && query.IsRanked && _count > 0));
+        if (_count == 0)
+        {
+            var total = query.Count();
+            ResultReply.Begin(reply, total, results: 0, parts: 1);
+            ResultReply.End(reply, total);
+            return;
+        }
+
+        var matches = query.Run(needsScores: query.AsksForScores || (keyOf is null && query.IsRanked));
         var page = PageOf(matches, sortField, keyOf);
         if (_hasScores)
         {
@@ -143,11 +151,6 @@ internal sealed class SearchRequest(Query query)
 
     private List<long> PageOf(Matches matches, Field? field, Func<long, Value>? keyOf)
     {
-        if (_count == 0)
-        {
-            return [];
-        }
-
         var ordered = matches.Numbers;
         if (keyOf is not null)
         {

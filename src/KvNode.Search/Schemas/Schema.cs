@@ -45,6 +45,7 @@ internal sealed class Schema
             if (field is { Kind: FieldKind.Text, IsIndexed: true })
             {
                 TextFields = TextFields.With(field);
+                TextFieldCount++;
             }
         }
     }
@@ -60,6 +61,9 @@ internal sealed class Schema
 
     /// <summary>The ones whose words are indexed.</summary>
     public FieldSet TextFields { get; }
+
+    /// <summary>The exact number of <see cref="TextFields"/>.</summary>
+    public int TextFieldCount { get; }
 
     /// <summary>By the number of a field.</summary>
     public TextWeight[] Weights { get; }
