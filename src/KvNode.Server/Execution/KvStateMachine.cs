@@ -384,6 +384,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <param name="hasHeard">The waiting clients have heard of all keys of the batch. Otherwise its first client came meanwhile, or slots have left.</param>
     private void ReleaseKeys(bool hasHeard)
     {
+        // Orders the published state before the load of the count of blocked clients. A client raises that count before it opens a view, whose
+        // pin is a fence too. So the client sees the batch, or the batch sees the client.
+        Interlocked.MemoryBarrier();
         if (executor.AppliedKeys is not { IsIdle: false } keys)
         {
             return;

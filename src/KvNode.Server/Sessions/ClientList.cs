@@ -56,6 +56,9 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         _tally.Add(session.Info);
         _sessions[session.Info.Id] = session;
         stats.HasClients = true;
+
+        // Orders the new session before the load of the flag. With the fence of StopAll, at least one of the two stops the session.
+        Interlocked.MemoryBarrier();
         if (_stopping)
         {
             // It came in between the decision to stop and the end of listening.
@@ -154,6 +157,9 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     public void StopAll()
     {
         _stopping = true;
+
+        // Orders the flag before the loads of the sessions: see Add.
+        Interlocked.MemoryBarrier();
         foreach (var (_, session) in _sessions)
         {
             session.Connection.Stop();

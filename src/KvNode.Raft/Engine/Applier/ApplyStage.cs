@@ -271,7 +271,7 @@ internal sealed class ApplyStage
     public void Close()
     {
         _isClosed = true;
-        _worker.Wake();
+        _worker.WakeForFlag();
     }
 
     /// <summary>Stops at once, without answering anything more. Any thread.</summary>

@@ -285,7 +285,7 @@ internal sealed class PersistStage
     public void Close()
     {
         _isClosed = true;
-        _worker.Wake();
+        _worker.WakeForFlag();
     }
 
     /// <summary>Lets the wal thread end without another write. Any thread.</summary>

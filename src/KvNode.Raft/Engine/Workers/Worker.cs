@@ -96,6 +96,15 @@ internal sealed class Worker(Func<bool> hasWork, Signal? signal = null)
         }
     }
 
+    /// <summary>As <see cref="Wake"/>, after the caller has set a flag that counts as work, without the lock.</summary>
+    /// <remarks>The fence orders the flag's store before the load of <see cref="IsTaken"/>. <see cref="End"/> does both in the other order. Without it,
+    /// each thread could miss the other's store, and the own thread would sleep on.</remarks>
+    public void WakeForFlag()
+    {
+        Interlocked.MemoryBarrier();
+        Wake();
+    }
+
     /// <summary>The own thread sleeps until there is work that nobody does, or the time is up.</summary>
     /// <param name="limitMs">How long at most; -1: no limit. Asked after each look that finds nothing.</param>
     public void Sleep(Func<int> limitMs)

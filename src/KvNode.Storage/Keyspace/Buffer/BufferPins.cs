@@ -45,6 +45,7 @@ internal sealed class BufferPins(IDisposable memory)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryTake(Pin pin)
     {
+        // A fence too: it orders the raised counter before the loads of the flag and of the published state.
         _ = Interlocked.Increment(ref _counters[pin.Counter]);
         if (!_isRetired)
         {
@@ -58,6 +59,7 @@ internal sealed class BufferPins(IDisposable memory)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Release(Pin pin)
     {
+        // A fence too: it orders the reads of the buffer before the lowered counter, and that before the load of the flag.
         var left = Interlocked.Decrement(ref _counters[pin.Counter]);
         Invariant.Check(left >= 0, "a pin is given back once");
         if (_isRetired)
@@ -70,6 +72,8 @@ internal sealed class BufferPins(IDisposable memory)
     public void Retire()
     {
         _isRetired = true;
+
+        // Orders the flag before the loads of the counters. Otherwise the memory could be freed under a reader that has just missed the flag.
         Interlocked.MemoryBarrier();
         FreeIfUnused();
     }
@@ -78,7 +82,7 @@ internal sealed class BufferPins(IDisposable memory)
     /// <param name="published">The sequence number that the writer has just published.</param>
     public ulong FindOldestView(ulong published)
     {
-        // A view that is not counted yet reads the state later, and so finds this one.
+        // Orders the published state before the loads of the counters. So a view that is not counted yet finds this state, or a later one.
         Interlocked.MemoryBarrier();
         var (present, other) = (_phase, 1 - _phase);
         if (IsUnused(other))

@@ -428,6 +428,7 @@ internal sealed class DiskReader(
     {
         if (Commits != NoSnapshot)
         {
+            EndPageReads();
             _transaction.Reset();
             Commits = NoSnapshot;
         }
@@ -437,8 +438,12 @@ internal sealed class DiskReader(
     internal void Destroy()
     {
         _open = false;
+        EndPageReads();
         _transaction.Dispose();
     }
+
+    /// <summary>LMDB frees a reader's slot by a plain store. This orders all reads of pages before it, because the next flush may then overwrite them.</summary>
+    private static void EndPageReads() => Volatile.WriteBarrier();
 
     private bool TryVerifyNeighbor(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {

@@ -140,6 +140,8 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
             _whenEmpty = whenEmpty;
             _retired = true;
             _closed = true;
+
+            // Orders the flags before the sweep of the slots. Return fills a slot before it loads them, so one of the two finds that reader.
             Interlocked.MemoryBarrier();
             DestroyIdleIfRetired();
             Monitor.PulseAll(_gate);

@@ -46,6 +46,8 @@ internal sealed class PublishedLayers
         {
             var version = Volatile.Read(ref _version);
             var state = _state;
+
+            // Orders the plain loads of the state before the second load of the version. A later one could take half of the next state unnoticed.
             Volatile.ReadBarrier();
             if ((version & 1) == 0 && version == Volatile.Read(ref _version))
             {
@@ -66,6 +68,8 @@ internal sealed class PublishedLayers
             var layers = PinLayers(out var pin);
             var reader = RentReader(layers, pin);
             var state = _state;
+
+            // As in ReadState. It also orders the loads of LMDB's snapshot before the second load of the layers.
             Volatile.ReadBarrier();
             if ((version & 1) == 0 && version == Volatile.Read(ref _version) && ReferenceEquals(layers, _layers) && reader is not null)
             {
@@ -182,8 +186,11 @@ internal sealed class PublishedLayers
     private void BeginChange()
     {
         Volatile.Write(ref _version, _version + 1);
+
+        // Orders the odd version before the plain stores of the state. A volatile write orders only the accesses before it.
         Volatile.WriteBarrier();
     }
 
+    /// <summary>The volatile write orders the stores of the state, and the batch's records, before the even version.</summary>
     private void EndChange() => Volatile.Write(ref _version, _version + 1);
 }
