@@ -5,13 +5,18 @@ namespace KvNode.Raft.Transport;
 /// frames until there is none. One thread at a time.
 /// </summary>
 /// <remarks>A large payload is received straight into the memory that the sink will own; smaller ones are copied there once
-/// from a buffer that many frames share, so that a burst of small frames costs one receive. Nothing is allocated per frame.</remarks>
+/// from a buffer that many frames share, so that a burst of small frames costs one receive. A piece is only lent from that buffer, because
+/// its receiver copies it into the frame that it is a part of. Nothing is allocated per frame.</remarks>
 internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : IDisposable
 {
     /// <summary>One receive of small frames; also how much of a payload may be missing for it to go through the buffer.</summary>
     private const int BufferBytes = 64 * 1024;
 
-    private readonly byte[] _buffer = new byte[BufferBytes];
+    /// <summary>The buffer's size once pieces come, so that one receive brings several.</summary>
+    private const int PiecesBytes = 256 * 1024;
+
+    private readonly LentBuffer _lent = new();
+    private byte[] _buffer = new byte[BufferBytes];
     private int _start;
     private int _end;
     private PeerFrameHeader _header;
@@ -46,7 +51,7 @@ internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : ID
         end += bytes;
     }
 
-    /// <param name="payload">The caller's to release; null when the frame has none.</param>
+    /// <param name="payload">The caller's to release; null when the frame has none. That of a piece is valid only until the next call of any member.</param>
     /// <returns>False when no whole frame is here: receive more.</returns>
     /// <exception cref="PeerProtocolException">Not a frame, or one that arrived damaged.</exception>
     public bool TryTake(out PeerFrameHeader header, out FrameBuffer? payload)
@@ -61,6 +66,11 @@ internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : ID
             }
 
             _header = PeerFrameHeader.Decode(_buffer.AsSpan(_start), payloadBytesMax);
+            if (_header is { Type: FrameType.Piece, PayloadBytes: > 0 and <= SendQueue.PieceBytes })
+            {
+                return TryLend(out header, out payload);
+            }
+
             _start += PeerFrameHeader.Bytes;
             if (_header.PayloadBytes == 0)
             {
@@ -81,11 +91,7 @@ internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : ID
             return false;
         }
 
-        if (Crc32C.Of(_payload.Memory.Span) != _header.PayloadCrc)
-        {
-            throw new PeerProtocolException("a payload with a wrong checksum");
-        }
-
+        Verify(_payload.Memory.Span);
         header = _header;
         payload = _payload;
         _payload = null;
@@ -97,5 +103,45 @@ internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : ID
     {
         _payload?.Release();
         _payload = null;
+    }
+
+    /// <summary>Takes a piece if all of it is in the buffer. Until then its header stays there too.</summary>
+    private bool TryLend(out PeerFrameHeader header, out FrameBuffer? payload)
+    {
+        header = _header;
+        payload = null;
+        if (_buffer.Length < PiecesBytes)
+        {
+            Array.Resize(ref _buffer, PiecesBytes);
+        }
+
+        var end = _start + PeerFrameHeader.Bytes + _header.PayloadBytes;
+        if (end > _end)
+        {
+            return false;
+        }
+
+        _lent.Bytes = _buffer.AsMemory((_start + PeerFrameHeader.Bytes)..end);
+        _start = end;
+        Verify(_lent.Bytes.Span);
+        payload = _lent;
+        return true;
+    }
+
+    private void Verify(ReadOnlySpan<byte> payload)
+    {
+        if (Crc32C.Of(payload) != _header.PayloadCrc)
+        {
+            throw new PeerProtocolException("a payload with a wrong checksum");
+        }
+    }
+
+    private sealed class LentBuffer : FrameBuffer
+    {
+        public Memory<byte> Bytes { get; set; }
+
+        public override Memory<byte> Memory => Bytes;
+
+        public override void Release() => Bytes = default;
     }
 }
