@@ -9,6 +9,7 @@
 #   setex zadd hset   other writes
 #   three             1m-1kb on three nodes, each on its own disk
 #   restart restart-1gb   the first reply after kill -9 under overload, with a write buffer of 128 MiB and of 1 GiB
+#   log-1.4 log-2.5   the same after a log of so many buffers of 1 GiB, scaled; SCALE must be at least 3
 #   empty             the size of an empty server
 #   (none)            all rows
 #
@@ -25,7 +26,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 rate_rows="full 1m-1kb 128mb 10m-100b 10m-1kb 10m-128mb setex zadd hset three"
-restart_rows="restart restart-1gb"
+restart_rows="restart restart-1gb log-1.4 log-2.5"
 rows=${*:-$rate_rows $restart_rows empty}
 SERVERS=${SERVERS:-kvnode ${BASELINE:+baseline} valkey kvrocks}
 SLOWER=${SLOWER:-1}
@@ -53,6 +54,8 @@ declare -A plan=(
     [three]="set 1000000 1000 1024 16 SET, 1M x 1 KB, buffer of 1 GiB, three nodes"
     [restart]="set 1000000 1000 128 1 1M x 1 KB, buffer of 128 MiB"
     [restart-1gb]="set 1000000 1000 1024 1 1M x 1 KB, buffer of 1 GiB"
+    [log-1.4]="set 1000000 1000 1024 8 1M x 1 KB, a log of 1.4 buffers of 1 GiB"
+    [log-2.5]="set 1000000 1000 1024 8 1M x 1 KB, a log of 2.5 buffers of 1 GiB"
     [empty]="set 0 0 128 1 empty")
 
 calculate() { awk "BEGIN {printf \"$1\", $2}"; } # format expressions
@@ -120,7 +123,10 @@ configure() { # row name
     KVNODE_FLAGS="--memory 16gb ${flags[$2]:-}"
     if ! has "full empty" "$1"; then
         scale=${SCALE:-$scale}
-        KVNODE_FLAGS+=" --write-buffer $(scaled $((buffer_mib << 20)))"
+        buffer_bytes=$(scaled $((buffer_mib << 20)))
+        # A start reads the newest segments as a whole, and prepares another one.
+        [[ $1 != log-* ]] || KVNODE_FLAGS+=" --wal-segment-size $(scaled 64)mb"
+        KVNODE_FLAGS+=" --write-buffer $buffer_bytes"
     fi
     if [ "$1" = three ]; then
         server=cluster
@@ -239,6 +245,27 @@ overload() {
     fi
 }
 
+# Returns when the log holds so many of the row's buffers. Meanwhile the node runs with the largest buffer, so that it flushes nothing.
+write_log() { # buffers
+    local line wanted flushes_before
+    wanted=$(calculate %.0f "$1 * $buffer_bytes")
+    lift_limits
+    stop_server "$server"
+    KVNODE_FLAGS=${KVNODE_FLAGS/%--write-buffer $buffer_bytes/--write-buffer 1gb} start_server "$server"
+    ask "$server" raftshrinklog >/dev/null
+    flushes_before=$(flushes)
+    start_load
+    while read -r line && [ "${line//[^0-9]/}" -lt "$wanted" ]; do
+        kill -0 "${pid[load]}" || give_up "the load ended"
+    done < <(timeout "$PATIENCE_SECONDS" redis-cli -p "${port[$leader]}" -r -1 -i 0.01 info persistence 2>&1 | grep --line-buffered ^store_buffer_bytes: 2>&1)
+    stop load KILL || true
+    say "  a log of $(calculate %.2f "$(info "$leader" persistence store_buffer_bytes) / $buffer_bytes") buffers"
+    [ "$(flushes)" = "$flushes_before" ] || give_up "the node flushed before its log was long enough; raise SCALE"
+    limit_disks
+}
+
+leave_log() { if [[ $row = log-* ]]; then write_log "${row#log-}"; else overload; fi; }
+
 has_first_key() { [ "$(ask "$server" strlen key:000000000000 2>/dev/null)" = "$VALUE_BYTES" ]; }
 
 # Adds the seconds until a read is answered, and the device's MiB until then, to "cells".
@@ -254,12 +281,12 @@ time_start() {
 restart_row() { # name
     local cells='' durable
     prepare
-    overload
+    leave_log
     durable=$(info "$server" persistence store_durable_index)
     kill_server
     time_start
     # The cold start replays the same log, unless the warm one has flushed.
-    info_is "$server" persistence store_durable_index "$durable" || overload
+    info_is "$server" persistence store_durable_index "$durable" || leave_log
     kill_server
     evict "$(directory "$server")"
     time_start
@@ -274,7 +301,7 @@ empty_row() { # name
 }
 
 # The peers have no such write buffer and no such cluster.
-is_measured() { is_kvnode "$2" || ! has "128mb 10m-128mb three restart-1gb" "$1"; } # row name
+is_measured() { is_kvnode "$2" || ! has "128mb 10m-128mb three restart-1gb log-1.4 log-2.5" "$1"; } # row name
 
 table() { # function rows heading
     local row name heading=$3

@@ -102,6 +102,9 @@ internal static class Limits
     /// <summary>A woken write with a longer reply goes on with the thread pool. Up to this length, it has counted as much in its wave.</summary>
     public const int LoopReplyBytesMax = WokenCommandBytesMin;
 
+    /// <summary>A pop that finds nothing waits so long for an element before its read barrier begins.</summary>
+    public const int PopBarrierDelayMilliseconds = 20;
+
     /// <summary>A node looks for pushes only in batches up to this size, so a blocked client does not slow down bulk writes.</summary>
     public const int PreviewedBytesMax = 64 * KiB;
 
@@ -402,6 +405,9 @@ internal static class Limits
 
     /// <summary><c>--snapshots-keep</c>: snapshots left in the directory after a new one is complete.</summary>
     public static Bounds SnapshotsKeep { get; } = new(1, 3, 1_000);
+
+    /// <summary>A node that has replayed its log and gets no client begins to flush after so long.</summary>
+    public static TimeSpan FirstReplyWaitMax { get; } = TimeSpan.FromSeconds(5);
 
     /// <summary>A node that stops flushes for so long. The chart and the unit allow 60 seconds for the whole stop.</summary>
     public static TimeSpan StopFlushTimeMax { get; } = TimeSpan.FromSeconds(25);

@@ -198,6 +198,25 @@ public sealed class ColdStoreTests : IDisposable
         Assert.InRange(disk.Reads, Leaves, 2 * Leaves);
     }
 
+    /// <summary>The apply thread takes over at the end of a replay. It has used less CPU time than the replaying one, which must not count as a wait.</summary>
+    [Fact]
+    public void ABatchOnAnotherThreadIsNoReasonToReadTheFile()
+    {
+        _availableBytes = long.MaxValue;
+        var disk = new ColdDisk(_store);
+        var warmer = new ReplayWarmer(_store.Options);
+        Thread.SpinWait(1_000_000);
+        warmer.BeginBatch(_store.Disk);
+        warmer.EndBatch();
+
+        // The warmer judges no shorter interval.
+        Thread.Sleep(300);
+        var other = new Thread(() => warmer.BeginBatch(_store.Disk));
+        other.Start();
+        other.Join();
+        Assert.Equal(0, disk.Reads);
+    }
+
     [Theory]
     [InlineData(900, 100, false)]
     [InlineData(400, 600, false)]

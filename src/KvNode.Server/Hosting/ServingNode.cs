@@ -105,6 +105,7 @@ internal sealed class ServingNode : Node
         [
             _repairOrder.Rounds.Poll,
             _ => Measure(),
+            NoteFirstReply,
 
             // CONFIG SET applies the settings at once. A snapshot may bring others.
             _ => Parts.ApplySettings(),
@@ -136,6 +137,15 @@ internal sealed class ServingNode : Node
     {
         Parts.Stats.Measure(Control.DatasetBytes);
         Parts.Stats.Memory = Parts.Stats.Memory with { BoundBytes = Parts.MemoryBoundBytes };
+    }
+
+    /// <summary>A health check gets its reply before the node can serve data, so that reply alone does not count.</summary>
+    private void NoteFirstReply(NodeStatus status)
+    {
+        if (Parts.Gate.IsOpen && status.LeaderId != 0 && Parts.Stats.NetWrites.Value > 0)
+        {
+            Parts.Store.NoteFirstReply();
+        }
     }
 
     private void CheckSize() => _ = Parts.Control!.SizeLimit?.CheckAsync();

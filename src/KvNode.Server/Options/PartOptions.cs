@@ -26,6 +26,7 @@ internal static class PartOptions
         WriteBufferBytesMax = options.WriteBufferBytesMax,
         LogDirectory = options.LogDirectory,
         StopTime = Limits.StopFlushTimeMax,
+        FirstReplyWait = Limits.FirstReplyWaitMax,
         FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
         Pages = options.Pages with { CacheBytes = options.Memory.Limit.Bytes - options.MemoryBoundBytes },
     };

@@ -18,6 +18,7 @@ namespace KvNode.Storage;
 /// <code>
 /// the flush thread   for a request, a stop or its timer    RequestFlush, Stop; any other pulse brings the flush forward
 /// the flush thread   for the end of a suspension           Resume; it also looks every 100 ms
+/// the flush thread   for the end of a FlushHold            Stop, Suspend, RequestFlush; it also looks every 100 ms
 /// the flush thread   for its next attempt on a full disk   any pulse, or RetryInterval
 /// a batch            for room                              a seal, the end of a flush, Resume; it also looks every 100 ms
 /// Suspend            for its turn, then for the flush      Resume, the end of a flush; it also looks every 100 ms
@@ -106,6 +107,8 @@ internal sealed class Flusher
 
     /// <summary>The thread that has suspended the flushes may pace the writers in their place.</summary>
     public FlushPace Pace { get; }
+
+    public FlushHold Hold { get; } = new();
 
     /// <summary>Writers get this part of the next buffer's room during a flush that begins from now on. A compaction that is about to suspend the flushes
     /// keeps the rest for its own work.</summary>
@@ -201,6 +204,10 @@ internal sealed class Flusher
     private bool IsPastHardLimit => ActiveBytes >= _bufferSize.BytesMax;
 
     private bool HasRoom => !Pace.IsInDebt && !IsPastHardLimit;
+
+    // Somebody cannot go on until the sealed buffer is flushed, or lookups suffer meanwhile.
+    private bool IsFlushNeeded => (_isBatchWaiting && (IsPastHardLimit || IsOverBudget)) || _checkpoints > 0 || _isSuspended || _isStopping || _scope.HasFailed
+        || _published.Layers.Active.IsWornOut;
 
     public void Start() => _thread.Start();
 
@@ -591,6 +598,7 @@ internal sealed class Flusher
     {
         if (buffer is not null)
         {
+            Hold.Wait(_gate, LookMilliseconds, isNeeded: () => IsFlushNeeded);
             _options.EnsureLogDurable?.Invoke(_sealedState.Index);
         }
 
@@ -786,10 +794,4 @@ internal sealed class Flusher
     }
 
     private sealed class FlushAbandonedException : Exception;
-}
-
-/// <summary>The flushes of a buffer since the start: their number, their time together, and the end of the last one.</summary>
-internal readonly record struct FlushTotals(long Count, long Microseconds, long LastUnixMs)
-{
-    public FlushTotals Add(TimeSpan elapsed) => new(Count + 1, Microseconds + (long)elapsed.TotalMicroseconds, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
 }

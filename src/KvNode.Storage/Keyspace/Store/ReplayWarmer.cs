@@ -3,7 +3,7 @@ using KvNode.Native;
 
 namespace KvNode.Storage;
 
-/// <summary>Replayed commands wait for one cold page after the other. Once that has taken long, this preloads the store. The replaying thread.</summary>
+/// <summary>Replayed commands wait for one cold page after the other. Once that has taken long, this preloads the store. The applying thread.</summary>
 /// <remarks>Between its batches, that thread waits for the log and for flushes. These waits say nothing about the store: a replay of plain SETs needs
 /// none of its pages, and a preload would only take the disk away from the log.</remarks>
 internal sealed class ReplayWarmer(StoreOptions options)
@@ -13,7 +13,10 @@ internal sealed class ReplayWarmer(StoreOptions options)
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
 
-    private ThreadWatch? _watch;
+    // A watch reads the clock of its own thread. At the end of a replay another thread applies, whose clock would show a long wait.
+    private ThreadWatch _watch;
+    private int _watchedThread;
+
     private long _batchBeganAt;
 
     // Since the watch was started.
@@ -25,12 +28,14 @@ internal sealed class ReplayWarmer(StoreOptions options)
     /// <summary>The batch has its room in the write buffer.</summary>
     public void BeginBatch(DiskKeyspace disk)
     {
-        var watch = _watch ??= ThreadWatch.Start();
-        if (!_isDone && watch.Elapsed >= LookInterval)
+        if (_watchedThread != Environment.CurrentManagedThreadId)
         {
-            Look(disk, watch.Elapsed, watch.ReadBlocked(), _inBatches);
-            _watch = ThreadWatch.Start();
-            _inBatches = TimeSpan.Zero;
+            StartWatch();
+        }
+        else if (!_isDone && _watch.Elapsed >= LookInterval)
+        {
+            Look(disk, _watch.Elapsed, _watch.ReadBlocked(), _inBatches);
+            StartWatch();
         }
 
         _batchBeganAt = Stopwatch.GetTimestamp();
@@ -56,5 +61,12 @@ internal sealed class ReplayWarmer(StoreOptions options)
         {
             Preload.Run(disk, static _ => { });
         }
+    }
+
+    private void StartWatch()
+    {
+        _watch = ThreadWatch.Start();
+        _watchedThread = Environment.CurrentManagedThreadId;
+        _inBatches = TimeSpan.Zero;
     }
 }

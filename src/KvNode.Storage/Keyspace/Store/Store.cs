@@ -256,18 +256,24 @@ public sealed class Store : IDisposable
     /// <exception cref="IOException">The disk is full.</exception>
     public void Checkpoint() => Flusher.Checkpoint();
 
-    /// <summary>The batches until <see cref="EndReplay"/> come from the log. They wait for no flush as long as they fit into both buffers.</summary>
+    /// <summary>The batches until <see cref="EndReplay"/> come from the log. They wait for no flush as long as they fit into both buffers.
+    /// No flush begins before <see cref="NoteFirstReply"/> unless it is needed: see <see cref="FlushHold"/>.</summary>
     public void BeginReplay()
     {
         _replayWarmer = new ReplayWarmer(_options);
         BufferSize.BeginReplay();
+        Flusher.Hold.BeginReplay();
     }
 
     public void EndReplay()
     {
         _replayWarmer = null;
         Flusher.EndReplay();
+        Flusher.Hold.EndReplay(_published.Layers.BufferBytes, BufferSize.Bytes, _options.FirstReplyWait);
     }
+
+    /// <summary>The node has answered a client, so the replayed writes may be flushed. Any thread, any number of times.</summary>
+    public void NoteFirstReply() => Flusher.Hold.End();
 
     /// <summary>
     /// Begins a batch; the view it returns writes and reads the batch's own writes. Nobody else sees them before
@@ -323,7 +329,9 @@ public sealed class Store : IDisposable
         _published.Publish(state, engineState);
         active.Items.Sweep(state.Sequence);
         _replayWarmer?.EndBatch();
-        Flusher.NoteBatch(active, active.RecordBytes - _bytesBeforeBatch);
+        var addedBytes = active.RecordBytes - _bytesBeforeBatch;
+        Flusher.NoteBatch(active, addedBytes);
+        Flusher.Hold.NoteBatch(addedBytes);
         _isBatchOpen = false;
         _batchLock.Exit();
         Size.End();

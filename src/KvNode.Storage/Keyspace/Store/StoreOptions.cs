@@ -25,6 +25,9 @@ public sealed record StoreOptions
     /// <summary>A store that is closed gives up flushing after this long, and leaves the rest to the log.</summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.MaxValue;
 
+    /// <summary>After a replay, flushes wait at most so long for <see cref="Store.NoteFirstReply"/>.</summary>
+    public TimeSpan FirstReplyWait { get; init; }
+
     /// <summary>One batch may take so much memory beside a full buffer. The rest of it goes into a file (<see cref="SpillingMemory"/>).</summary>
     /// <remarks>A batch cannot be flushed before its end, and a node cannot refuse a committed entry.</remarks>
     public long BatchBytesInMemory { get; init; } = 64L * 1024 * 1024;
