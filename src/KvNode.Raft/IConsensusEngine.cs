@@ -24,6 +24,15 @@ public interface IConsensusEngine : IAsyncDisposable
     /// <summary>Completes (usually at once) when a read may be served from this node's applied state.</summary>
     ValueTask<ReadBarrier> ReadBarrierAsync(ReadLevel level);
 
+    /// <summary>A linearizable read barrier that wakes no thread of the pool.</summary>
+    /// <param name="ended">Called as <see cref="Proposal.Complete"/> is: it must not block or throw.</param>
+    void BeginBarrier(Action<ProposalOutcome> ended)
+    {
+        _ = RunAsync();
+
+        async Task RunAsync() => ended((await ReadBarrierAsync(ReadLevel.Linearizable)).Outcome);
+    }
+
     /// <summary>A read barrier for a caller that answers in any case. It ends early without a leader, and when this node is far behind.
     /// A follower that sends clients to the leader catches up too.</summary>
     Task CatchUpAsync(ReadLevel level) => ReadBarrierAsync(level).AsTask();

@@ -74,6 +74,28 @@ public sealed class ReadLevelTests
         Assert.StartsWith("-CLUSTERDOWN ", client.Text("GET", "key"), StringComparison.Ordinal);
     }
 
+    /// <summary>The leader has lost its quorum and does not know it yet. Its lease may answer reads, but no pop, also at its last follower.</summary>
+    [Fact]
+    public void AMinorityAnswersNoPopWithNull()
+    {
+        var options = new ClusterOptions { Arguments = [.. ClusterOptions.Small, ClusterOptions.ConsistencyFlag, "medium"] };
+        using var cluster = Harness.Cluster.Start(5, options.WithElectionTimeout(ClusterOptions.MediumElectionMs));
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.SomeFollower(leader);
+        using RespClient atLeader = Harness.Cluster.Connect(leader), atFollower = Harness.Cluster.Connect(follower);
+        RespClient[] clients = [atLeader, atFollower];
+        Assert.All(clients, static client => Assert.Equal("nil*", client.Text("BLPOP", "jobs", "0.001")));
+
+        cluster.Links.Partition([leader.Index, follower.Index], [.. cluster.Others(leader.Index).Where(index => index != follower.Index)]);
+        foreach (var client in clients)
+        {
+            client.Send("BLPOP", "jobs", "0.001");
+            client.Flush();
+        }
+
+        Assert.All(clients, static client => Assert.Empty(client.ReadToEnd()));
+    }
+
     [Fact]
     public void LowReadsAnswerWhereHighOnesSayThatTheClusterIsDown()
     {

@@ -252,6 +252,7 @@ internal sealed class LoneNode : IDisposable
 
         private readonly Pipe _commands = new(new PipeOptions(pauseWriterThreshold: 1 << 20));
         private readonly Pipe _replies = new(new PipeOptions(pauseWriterThreshold: 1 << 20));
+        private readonly CancellationTokenSource _closed = new();
         private readonly Session _session;
         private readonly Task _running;
         private readonly Socket? _socket;
@@ -261,7 +262,7 @@ internal sealed class LoneNode : IDisposable
         {
             _socket = socket;
             var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0 };
-            _session = new Session(services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None)
+            _session = new Session(services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, _closed.Token)
             {
                 Socket = socket is null ? null : new PolledSocket(socket, SocketLoop.At(0)),
             });
@@ -279,6 +280,9 @@ internal sealed class LoneNode : IDisposable
 
         /// <summary>False: the node has closed the connection.</summary>
         public bool IsOpen => !_running.IsCompleted;
+
+        /// <summary>The client closes its half of the connection, and still reads replies.</summary>
+        public void ShutDown() => _closed.Cancel();
 
         /// <summary>As CLIENT KILL does.</summary>
         public void Kill() => _session.Connection.Stop();
@@ -325,6 +329,7 @@ internal sealed class LoneNode : IDisposable
 
             _session.Dispose();
             _socket?.Dispose();
+            _closed.Dispose();
         }
 
         private void CutOff(string reason) => _commands.Writer.Complete();

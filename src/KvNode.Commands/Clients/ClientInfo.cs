@@ -215,9 +215,15 @@ internal sealed class ClientInfo : IErrorCounter
 
     public string Flags()
     {
+        var isBlocked = IsBlocked;
+        if (isBlocked)
+        {
+            Wait?.Shown?.Invoke();
+        }
+
         var flags = (IsMonitor ? "O" : "")
             + (Replica is { IsReplica: true } ? "S" : "")
-            + (IsBlocked ? "b" : "")
+            + (isBlocked ? "b" : "")
             + (QueuedCommands >= 0 ? "x" : "")
             + (Subscriptions is { Total: > 0 } ? "P" : "")
             + (Tracking is { IsOn: true } ? "t" : "")

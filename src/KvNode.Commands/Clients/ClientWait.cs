@@ -10,8 +10,10 @@ internal sealed class ClientWait : IDisposable
     private int _isOver;
 
     /// <param name="isTrying">See <see cref="IsTrying"/>; null: never.</param>
-    public ClientWait(ClientInfo client, Func<bool>? isTrying = null)
+    /// <param name="shown">See <see cref="Shown"/>.</param>
+    public ClientWait(ClientInfo client, Func<bool>? isTrying = null, Action? shown = null)
     {
+        Shown = shown;
         (_client, _isTrying) = (client, isTrying);
         _gone = client.Ended.UnsafeRegister(static ended => ((CancellationTokenSource)ended!).Cancel(), _ended);
         client.Wait = this;
@@ -22,6 +24,9 @@ internal sealed class ClientWait : IDisposable
 
     /// <summary>The command's first run, which may write, is not over. Redis shows a client as blocked only after that.</summary>
     public bool IsTrying => _isTrying?.Invoke() == true;
+
+    /// <summary>Called when CLIENT LIST shows the client as blocked. See <see cref="Stats.ServerStats.BlockedClientsShown"/>.</summary>
+    public Action? Shown { get; }
 
     /// <summary>The client gets the error UNBLOCKED. Otherwise the command answers as if its time had run out.</summary>
     public bool IsError { get; private set; }

@@ -149,6 +149,10 @@ internal sealed class ServerStats
     /// <summary>Counts the keys that blocked clients wait for, and those of them whose deletion ends a wait.</summary>
     public Func<(int Keys, int EndingWaits)> CountWaitedKeys { get; set; } = static () => default;
 
+    /// <summary>A report calls it after it has counted the blocked clients. Its reader expects them to be blocked before its next write, so their
+    /// delayed read barriers begin.</summary>
+    public Action BlockedClientsShown { get; set; } = static () => { };
+
     /// <summary>The memory that the process may use, who says so, and the most that the node takes by its formula.</summary>
     public (long LimitBytes, string Source, long BoundBytes) Memory { get; set; } = (0, "machine", 0);
 

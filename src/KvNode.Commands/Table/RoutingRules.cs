@@ -34,6 +34,9 @@ internal readonly struct RoutingRules
     /// <summary>The command fails as a read does if its node cannot catch up, also without a leader. It returns values that a revoked permission must hide.</summary>
     public bool MustCatchUp { get; init; }
 
+    /// <summary>A local command that ends the wait of another client. It runs after the delayed read barriers of this node's pops.</summary>
+    public bool EndsWaits { get; init; }
+
     /// <summary>Operators and health checks need it, so it has threads that no other slow command takes.</summary>
     public bool IsStatus { get; init; }
 

@@ -60,11 +60,11 @@ internal sealed unsafe class Epoll : SocketEventSource
         _file.Dispose();
     }
 
-    public override int Wait(byte[] buffer, bool mayBlock = true)
+    public override int Wait(byte[] buffer, int timeoutMs)
     {
         fixed (byte* events = buffer)
         {
-            return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, mayBlock ? -1 : 0));
+            return Math.Max(0, WaitPointer((int)_file.DangerousGetHandle(), events, EventsMax, timeoutMs));
         }
     }
 }

@@ -39,8 +39,9 @@ internal abstract class SocketEventSource : IDisposable
     }
 
     /// <summary>Sleeps until something happens.</summary>
-    /// <returns>The count of events, for <see cref="Read"/>. 0: a signal woke the thread.</returns>
-    public abstract int Wait(byte[] buffer, bool mayBlock = true);
+    /// <param name="timeoutMs"><see cref="Timeout.Infinite"/>: no limit.</param>
+    /// <returns>The count of events, for <see cref="Read"/>. 0: the time is over, or a signal woke the thread.</returns>
+    public abstract int Wait(byte[] buffer, int timeoutMs);
 
     /// <summary>Ends one <see cref="Wait"/>, the present one or the next.</summary>
     public abstract void Wake();

@@ -108,7 +108,9 @@ internal sealed class Poller(SocketLoop loop)
     {
         while (!IsOver)
         {
-            var count = loop.Events.Wait(_events, mayBlock: !_hasOwnPosts);
+            var timeoutMs = loop.PostDueWork();
+            _hasOwnPosts |= timeoutMs == 0;
+            var count = loop.Events.Wait(_events, _hasOwnPosts ? 0 : timeoutMs);
             Volatile.Write(ref _passBegan, _sentAt = Stopwatch.GetTimestamp());
             _gathersSends = true;
             RunPass(count);

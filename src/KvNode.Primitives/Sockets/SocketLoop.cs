@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using KvNode.Native;
 
 namespace KvNode.Sockets;
@@ -20,6 +21,11 @@ public sealed class SocketLoop
     private readonly ConcurrentDictionary<long, PolledSocket> _sockets = new();
     private readonly Lock _posting = new();
     private List<LoopWork> _posted = [];
+
+    // Both change under _posting, and have Stopwatch's time. The poller reads the first due time without the lock.
+    private readonly PriorityQueue<LoopWork, long> _delayed = new();
+    private long _firstDueAt = long.MaxValue;
+
     private Poller _poller;
     private long _lastKey = SocketEventSource.WakeKey;
     private int _socketCount;
@@ -127,10 +133,50 @@ public sealed class SocketLoop
             }
         }
 
-        if (!IsCurrent || !Poller.Current!.TryNoteOwnPost())
+        StartPass();
+    }
+
+    /// <summary>Runs work within a pass after a delay. Unlike a timer, it wakes no thread but the loop's. It cannot be cancelled. Any thread.</summary>
+    public void PostAfter(TimeSpan delay, LoopWork work)
+    {
+        var dueAt = Stopwatch.GetTimestamp() + (long)(delay.TotalSeconds * Stopwatch.Frequency);
+        lock (_posting)
         {
-            Events.Wake();
+            _delayed.Enqueue(work, dueAt);
+            Volatile.Write(ref _firstDueAt, Math.Min(_firstDueAt, dueAt));
         }
+
+        // The poller may sleep with a longer timeout.
+        StartPass();
+    }
+
+    /// <summary>Moves the delayed work whose time has come to the posted work.</summary>
+    /// <returns>The milliseconds for which the poller may sleep, or <see cref="Timeout.Infinite"/>. 0: it must run the posted work.</returns>
+    internal int PostDueWork()
+    {
+        var firstDueAt = Volatile.Read(ref _firstDueAt);
+        if (firstDueAt == long.MaxValue)
+        {
+            return Timeout.Infinite;
+        }
+
+        var now = Stopwatch.GetTimestamp();
+        if (now < firstDueAt)
+        {
+            return (int)Stopwatch.GetElapsedTime(now, firstDueAt).TotalMilliseconds + 1;
+        }
+
+        lock (_posting)
+        {
+            while (_delayed.TryPeek(out _, out var dueAt) && dueAt <= now)
+            {
+                _posted.Add(_delayed.Dequeue());
+            }
+
+            Volatile.Write(ref _firstDueAt, _delayed.TryPeek(out _, out var nextAt) ? nextAt : long.MaxValue);
+        }
+
+        return 0;
     }
 
     /// <summary>Exchanges the posted work for an empty list.</summary>
@@ -197,6 +243,14 @@ public sealed class SocketLoop
         _ = Scope.Failing.Register(CloseSockets);
         _ = Scope.Ending.Register(CloseSockets);
         _ = Scope.Ending.Register(Events.Wake);
+    }
+
+    private void StartPass()
+    {
+        if (!IsCurrent || !Poller.Current!.TryNoteOwnPost())
+        {
+            Events.Wake();
+        }
     }
 
     private void CloseSockets()

@@ -13,11 +13,18 @@ internal sealed class BarrierProposal : Proposal
     /// <summary>No lease may answer it, whatever this node's other reads trust.</summary>
     public bool NeedsQuorum { get; init; }
 
+    /// <summary>Gets the outcome on the engine's thread, for a caller that does not use <see cref="WaitAsync"/>.</summary>
+    public Action<ProposalOutcome>? Ended { get; init; }
+
     public override bool IsIndependent => true;
 
     public override ReadOnlyMemory<byte> Seal() => default;
 
-    public override void Complete(ProposalOutcome outcome) => _done.SetResult(outcome);
+    public override void Complete(ProposalOutcome outcome)
+    {
+        _done.SetResult(outcome);
+        Ended?.Invoke(outcome);
+    }
 
     public async Task<ReadBarrier> WaitAsync(RaftEngine engine)
     {

@@ -147,6 +147,9 @@ public sealed partial class RaftEngine
     }
 
     /// <inheritdoc/>
+    public void BeginBarrier(Action<ProposalOutcome> ended) => Propose(new BarrierProposal { NeedsQuorum = true, Ended = ended });
+
+    /// <inheritdoc/>
     public bool IsLastLeader => _driver is { View.IsLastLeader: true };
 
     /// <inheritdoc/>

@@ -73,6 +73,7 @@ internal static class Metrics
         var stats = node.Stats;
         text.Gauge("kvnode_connected_clients", "Connections of clients.", node.ClientCounts.Connected);
         text.Gauge("kvnode_blocked_clients", "Clients whose command waits.", node.ClientCounts.Blocked);
+        node.Stats.BlockedClientsShown();
         text.Gauge("kvnode_pubsub_channels", "Channels with a subscriber on this node.", node.Channels.Count(TopicKind.Channel));
         text.Counter("kvnode_connections_received_total", "Connections accepted.", Interlocked.Read(ref stats.ConnectionsReceived));
         text.Counter("kvnode_connections_rejected_total", "Connections refused.", Interlocked.Read(ref stats.ConnectionsRejected));

@@ -217,20 +217,29 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         waiter.IsFresh |= services.Engine.CanReadLocally(ReadLevel.Linearizable);
         var isFresh = waiter.IsFresh;
         services.Waiting.Add(waiter, client.Info.Database);
+        using var delayed = MayDelayBarrier(waiter) ? services.PopBarriers.Add(waiter.Loop!) : null;
+        var delayedLook = delayed is null ? null : TryLookAfterAsync(delayed, command, waiter);
         Volatile.Write(ref _heldBytes, (2L * command.Raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
         _waiter = waiter;
 
         // The first look at its keys may be pending on another thread. Until then it is served as a new command, so it must not show as blocked.
-        using var wait = new ClientWait(client.Info, () => !waiter.HasMissed);
-        using var ended = wait.Ended.UnsafeRegister(_ => services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
+        using var wait = new ClientWait(client.Info, () => !waiter.HasMissed, services.Stats.BlockedClientsShown);
+        using var ended = wait.Ended.UnsafeRegister(_ => _ = InterruptAsync(waiter, wait.IsError, delayedLook), state: null);
         client.EndForbiddenWait();
-        var hasLooked = isFresh || waiter.IsOver ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
+        var hasLooked = delayedLook ?? (isFresh || waiter.IsOver ? Task.FromResult(true) : TryLookAgainAsync(command, waiter));
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
-            : new Timer(NodeWork.Guard(_ => _ = TimeOutAsync(waiter, hasLooked)), state: null, milliseconds, Timeout.Infinite);
+            : new Timer(NodeWork.Guard(_ => _ = TimeOutAsync(waiter, hasLooked, delayed)), state: null, milliseconds, Timeout.Infinite);
         var reply = await waiter.Reply;
         _waiter = null;
         connection.Backlog?.NoteBlocked(false);
         Volatile.Write(ref _heldBytes, 0);
+
+        if (delayed is not null && !waiter.IsFresh && WaitingClients.IsNothing(reply))
+        {
+            // The connection has ended before the barrier. A client that has closed only its own half could still read the null.
+            connection.CloseAfterReply();
+            reply = [];
+        }
 
         // The commands behind a wait see the writes from before its end. A pop has its place in the log behind these.
         reader.Shared.Expire();
@@ -242,16 +251,69 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         return reply;
     }
 
+    /// <summary>See <see cref="PopBarriers"/>. A node that redirects or cannot reach a leader asks at once, because the barrier brings the client its error.</summary>
+    private bool MayDelayBarrier(Waiter waiter) => waiter is { Spec: WriteCommand, Rule.TriesFirst: false, Loop: not null, IsFresh: false, IsOver: false }
+        && !connection.IsOverHttp && !reader.NeedsNoBarrier(ReadLevel.Linearizable) && !services.Engine.Redirects && services.Engine.CanMoveClock;
+
+    /// <summary>Ends the wait for CLIENT UNBLOCK, or because the client is gone.</summary>
+    /// <param name="delayedLook">Null: the barrier was not delayed.</param>
+    private async Task InterruptAsync(Waiter waiter, bool isError, Task<bool>? delayedLook)
+    {
+        // The null of CLIENT UNBLOCK says that nothing came, as that of a timeout does. That command waits for the delayed barriers itself,
+        // unless another member has forwarded it, or this pop has arrived meanwhile.
+        if (!isError && delayedLook is not null && !client.Info.Ended.IsCancellationRequested)
+        {
+            services.PopBarriers.BeginAll();
+            await ((Task)delayedLook).WaitAsync(client.Info.Ended).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+            if (delayedLook is { IsCompletedSuccessfully: true, Result: false })
+            {
+                return;
+            }
+        }
+
+        services.Waiting.End(waiter, Unanswered(isError));
+    }
+
     /// <summary>"Nothing came" is a read: the node says so only when it knows all writes from before the command. While it has a leader, it also
     /// applies those that were acknowledged during the wait.</summary>
-    private async Task TimeOutAsync(Waiter waiter, Task<bool> hasLooked)
+    private async Task TimeOutAsync(Waiter waiter, Task<bool> hasLooked, PopBarriers.Barrier? delayed)
     {
-        if (await hasLooked)
+        // A barrier that begins now covers the whole wait.
+        var beginsNow = delayed?.TryBegin() == true;
+        if (!await hasLooked)
+        {
+            return;
+        }
+
+        if (!beginsNow)
         {
             await services.Engine.CatchUpAsync(reader.Level);
             services.Waiting.LookAgain(waiter);
-            services.Waiting.End(waiter, Unanswered(isError: false));
         }
+
+        services.Waiting.End(waiter, Unanswered(isError: false));
+    }
+
+    /// <summary>As <see cref="TryLookAgainAsync"/>, on a socket loop. It never completes if the wait ends before the barrier begins.</summary>
+    private async Task<bool> TryLookAfterAsync(PopBarriers.Barrier delayed, PendingCommand command, Waiter waiter)
+    {
+        var outcome = await delayed.Task;
+        if (waiter.IsOver)
+        {
+            // The client has its reply, so a failure must not close its connection.
+            return false;
+        }
+
+        using var failure = new RespWriter(client.Protocol);
+        if (!reader.MayRunAfter(outcome, command, failure))
+        {
+            services.Waiting.End(waiter, failure.Written.ToArray());
+            return false;
+        }
+
+        connection.Login.ConfirmIfValid();
+        services.Waiting.LookAgain(waiter);
+        return true;
     }
 
     /// <summary>Writes that another node acknowledged before the command came may not be here yet.</summary>

@@ -93,6 +93,11 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     public async ValueTask<bool> TryCatchUpAsync(PendingCommand command, RespWriter reply)
     {
         _hasCaughtUp = false;
+        if (command.Spec.Routing.EndsWaits)
+        {
+            await services.PopBarriers.PassAllAsync();
+        }
+
         if (command.Spec.Routing.CatchesUp?.Invoke(command.Args) != true)
         {
             return true;

@@ -146,16 +146,21 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
 
     /// <summary>Waits until this node has the writes that a read of this level must see.</summary>
     /// <returns>False after the reply says why it cannot get them, or that they forbid the command.</returns>
-    public async ValueTask<bool> TryPassBarrierAsync(ReadLevel level, PendingCommand command, RespWriter reply)
+    public async ValueTask<bool> TryPassBarrierAsync(ReadLevel level, PendingCommand command, RespWriter reply) =>
+        MayRunAfter((await BarrierAsync(level)).Outcome, command, reply);
+
+    /// <summary>Judges a command by the outcome of its read barrier.</summary>
+    /// <inheritdoc cref="TryPassBarrierAsync" path="/returns"/>
+    public bool MayRunAfter(ProposalOutcome barrier, PendingCommand command, RespWriter reply)
     {
-        var barrier = await BarrierAsync(level);
-        if (!barrier.Ok)
+        if (barrier.Status != ProposalStatus.Committed)
         {
-            services.Proposer.Failures.Answer(reply, barrier.Outcome, command.Spec, command.Args);
-            connection.SendAwayAfter(barrier.Outcome, command.Spec);
+            services.Proposer.Failures.Answer(reply, barrier, command.Spec, command.Args);
+            connection.SendAwayAfter(barrier, command.Spec);
+            return false;
         }
 
-        return barrier.Ok && IsStillPermitted(command.Spec, command.Args, reply);
+        return IsStillPermitted(command.Spec, command.Args, reply);
     }
 
     /// <summary>Reads, and reads again after an entry has moved the clock if it has found an expired key.</summary>
@@ -219,7 +224,8 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     /// <summary>A leader's refusal to move the clock holds for one command.</summary>
     public void EndCommand() => _isClockRefused = false;
 
-    private bool NeedsNoBarrier(ReadLevel level) => services.Engine.CanReadLocally(level) || HasPassed(level);
+    /// <summary>The node or an earlier command of the same input has made sure that the state is new enough.</summary>
+    public bool NeedsNoBarrier(ReadLevel level) => services.Engine.CanReadLocally(level) || HasPassed(level);
 
     // A follower that redirects catches up for AUTH, and must still redirect the GET behind it.
     private bool HasPassed(ReadLevel level) => Shared.Covers(level) && !services.Engine.Redirects;

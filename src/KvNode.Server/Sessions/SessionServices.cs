@@ -32,6 +32,9 @@ internal sealed record SessionServices(
     /// <inheritdoc cref="SlowCommandPool"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
 
+    /// <inheritdoc cref="SlowCommandPool"/>
+    public PopBarriers PopBarriers { get; } = new(Engine, Stats);
+
     /// <summary>For each socket loop, by its index; made when a client of the loop first needs them.</summary>
     public ReadRounds?[] Rounds { get; } = new ReadRounds?[SocketLoop.CountMax];
 

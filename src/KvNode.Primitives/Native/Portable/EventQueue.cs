@@ -16,13 +16,13 @@ internal sealed class EventQueue : SocketEventSource
 
     public override void Wake() => Add(WakeKey, SocketEvents.Readable);
 
-    public override int Wait(byte[] buffer, bool mayBlock = true)
+    public override int Wait(byte[] buffer, int timeoutMs)
     {
         lock (_events)
         {
-            while (mayBlock && _events.Count == 0)
+            if (timeoutMs != 0 && _events.Count == 0)
             {
-                _ = Monitor.Wait(_events);
+                _ = Monitor.Wait(_events, timeoutMs);
             }
 
             var count = 0;

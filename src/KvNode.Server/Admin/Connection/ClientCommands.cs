@@ -37,7 +37,7 @@ internal static class ClientCommands
     /// <param name="flags">Beyond those of all.</param>
     public static LocalCommand Row(
         string name, int arity, string syntax, string since, string summary, LocalHandler run,
-        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null) =>
+        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null, bool endsWaits = false) =>
         new($"CLIENT|{name}", arity, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | flags, "connection", summary, run)
         {
             Syntax = syntax,
@@ -46,6 +46,7 @@ internal static class ClientCommands
             HiddenFlags = flags & CommandFlags.NoMulti,
             Tips = tips ?? [],
             RunAtBalancerPort = atBalancerPort,
+            Routing = new() { EndsWaits = endsWaits },
         };
 
     private static CommandSpec[] Subcommands() =>

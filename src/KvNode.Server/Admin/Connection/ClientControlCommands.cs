@@ -19,7 +19,7 @@ internal static class ClientControlCommands
             Pause, CommandFlags.Admin, OfAllConnections),
         Row("REPLY", 3, "<ON | OFF | SKIP>", "3.2.0", "Says whether this connection wants replies.", Reply, CommandFlags.NoMulti),
         Row("UNBLOCK", -3, "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends the wait of a blocking command.",
-            ClientRequest.Run, CommandFlags.Admin, atBalancerPort: MemberClients.RunAsync),
+            ClientRequest.Run, CommandFlags.Admin, atBalancerPort: MemberClients.RunAsync, endsWaits: true),
         Row("UNPAUSE", 2, "", "6.2.0", "Ends CLIENT PAUSE.", Unpause, CommandFlags.Admin, OfAllConnections),
     ];
 

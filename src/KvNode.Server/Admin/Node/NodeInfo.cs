@@ -104,6 +104,7 @@ internal static class NodeInfo
         to.Add("slow_reads_waiting", Volatile.Read(ref node.Stats.SlowReadsWaiting));
         to.Add("total_watched_keys", counts.WatchedKeys);
         var (waitedKeys, endingWaits) = node.Stats.CountWaitedKeys();
+        node.Stats.BlockedClientsShown();
         to.Add("total_blocking_keys", waitedKeys);
         to.Add("total_blocking_keys_on_nokey", endingWaits);
         to.AddConstants("cluster_connections:0 clients_in_timeout_table:0");
