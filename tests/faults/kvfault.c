@@ -91,7 +91,7 @@ static int fd_is_ours(int fd)
 {
     char link[64], path[PATH_BYTES_MAX];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    long length = syscall(SYS_readlink, link, path, sizeof path - 1);
+    long length = syscall(SYS_readlinkat, AT_FDCWD, link, path, sizeof path - 1);
     if (length < 0) return 0;
     path[length] = 0;
     return path_is_ours(path);

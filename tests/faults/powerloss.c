@@ -124,7 +124,7 @@ static int is_ours(int fd, uint64_t *inode, char *path)
     struct stat status;
     if (journal < 0 || fd == journal) return 0;
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    long length = syscall(SYS_readlink, link, path, PATH_MAX - 1);
+    long length = syscall(SYS_readlinkat, AT_FDCWD, link, path, PATH_MAX - 1);
     if (length < 0) return 0;
     path[length] = 0;
     if (strncmp(path, root, root_length) != 0 || fstat(fd, &status) != 0) return 0;
