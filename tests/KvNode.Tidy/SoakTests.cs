@@ -15,10 +15,10 @@ public sealed partial class SoakTests
             .ToList();
         Assert.NotEmpty(files);
 
-        // The stage "portable" has explicit tests too.
-        var portable = SourceTree.Read("tests/portable/tests.txt") + SourceTree.Read("tests/portable/stage.sh");
+        // The stage "portable" and the nightly job "arm64" have explicit tests too.
+        var others = SourceTree.Read("tests/portable/tests.txt") + SourceTree.Read("tests/portable/stage.sh") + SourceTree.Read("tests/mixed.sh");
         SourceTree.ExpectNone(files.Select(static file => Path.GetFileNameWithoutExtension(file))
-            .Where(name => !listed.Contains(name) && !Regex.IsMatch(portable, $@"\b{name}\b", RegexOptions.None, TimeSpan.FromMinutes(1))));
+            .Where(name => !listed.Contains(name) && !Regex.IsMatch(others, $@"\b{name}\b", RegexOptions.None, TimeSpan.FromMinutes(1))));
     }
 
     [GeneratedRegex(@"^(soaks|upgrades|trials)=""(?<names>[^""]*)""", RegexOptions.Multiline | RegexOptions.ExplicitCapture)]

@@ -13,6 +13,15 @@ internal static class RandomWords
 
     private static readonly int[] Edges = [4, 4076, 4076, 2 * 4076, 16 * 1024, 10 * 4076, 64 * 4076];
 
+    // Zeros, the ends of the ranges of doubles, floats and integers, and values whose sums and products overflow.
+    private static readonly string[] EdgeDoubles =
+    [
+        "0", "-0", "-0.0", "1", "-1", "0.5", "-2.5", "5e-324", "2.2250738585072014e-308", "1e-45", "3.4028235677973366e38", "1e154", "-1e200", "1.7976931348623157e308",
+        "-1.7976931348623157e308", "2147483648", "-2147483649", "4294967296.5", "9007199254740993", "9223372036854775808", "-9223372036854777856", "18446744073709551616",
+    ];
+
+    private static readonly string[] NotFinite = ["inf", "-inf", "nan", "-nan"];
+
     // Each stands alone: of several wrong rules, a node may name another one than Redis.
     private static readonly string[] WrongRules = ["+nosuch", "+@all)", "(~k1", "(+nosuch)", "%x~", "foo", "#1"];
 
@@ -30,6 +39,8 @@ internal static class RandomWords
         ["text"] = static random => random.Next(8) == 0 ? "''" : new string((char)('a' + random.Next(26)), random.Next(1, 40)),
         ["float"] = static random => Float(random),
         ["double"] = static random => BitConverter.Int64BitsToDouble(random.NextInt64(1, 0x7FF0_0000_0000_0000)).ToString("R", CultureInfo.InvariantCulture),
+        ["finite double"] = FiniteDouble,
+        ["any double"] = static random => random.Next(6) == 0 ? NotFinite[random.Next(NotFinite.Length)] : FiniteDouble(random),
         ["offset"] = static random => $"{random.Next(60)}",
         ["bit"] = static random => $"{random.Next(200)}",
         ["far offset"] = static random => $"{NearEdge(random)}",
@@ -60,6 +71,14 @@ internal static class RandomWords
 
     /// <summary>Close to a length at which a string changes its form, or to the end of a chunk.</summary>
     private static int NearEdge(Random random) => (random.Next(60) == 0 ? 1024 * 1024 : Edges[random.Next(Edges.Length)]) + random.Next(-3, 4);
+
+    /// <summary>Also valid in JSON.</summary>
+    private static string FiniteDouble(Random random) => random.Next(4) switch
+    {
+        0 => EdgeDoubles[random.Next(EdgeDoubles.Length)],
+        1 => (random.Next(2) == 0 ? "-" : "") + Next("double", random),
+        _ => ((random.NextDouble() - 0.5) * Math.Pow(10, random.Next(4))).ToString("R", CultureInfo.InvariantCulture),
+    };
 
     private static string Float(Random random)
     {
