@@ -9,6 +9,7 @@
 #   .ci/nightly.sh days         400 new seeds of an operator's day: restored, lost and damaged volumes
 #   .ci/nightly.sh portable     the stage portable with its longer list of tests
 #   .ci/nightly.sh vm           the packages in a guest with systemd and Docker, and power cuts
+#   .ci/nightly.sh arm64        the arm64 package under qemu: the smoke tests, a cluster with x86-64, its installation and its images
 set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
@@ -25,7 +26,8 @@ case "$*" in
     days) command=(KVNODE_SEED="$seed" KVNODE_DAYS=400 tests/soak.sh 1 OperatorDay.OperatorDayTests) ;;
     portable) command=(KVNODE_SEED="$seed" KVNODE_PORTABLE_NIGHTLY=1 .ci/run portable) ;;
     vm) command=(KVNODE_SEED="$seed" ./test.sh vm) ;;
-    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|trial|days|portable|vm" ;;
+    arm64) command=(KVNODE_SEED="$seed" bash -c 'tests/mixed.sh && tests/arm64.sh && tests/image.sh --arm64') ;;
+    *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades|trial|days|portable|vm|arm64" ;;
 esac
 
 mkdir -p artifacts

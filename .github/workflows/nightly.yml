@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [seeds, simulation, stalls, soaks, upgrades, trial, days, portable, vm]
+        job: [seeds, simulation, stalls, soaks, upgrades, trial, days, portable, vm, arm64]
     uses: ./.github/workflows/job.yml
     with:
       name: ${{ matrix.job }}
