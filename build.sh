@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Builds KvNode: system libraries if they are missing, packages, a Release build. Leaves the program at
 # artifacts/kvnode/kvnode. Says nothing and takes no time when nothing has changed.
-#   ./build.sh            that
-#   ./build.sh native     the native program, at artifacts/native/kvnode
-#   ./build.sh library    the NuGet package KvNode.Embedded, in artifacts/library
-#   ./build.sh release    what people install, in artifacts/release: see src/KvNode.Server/Packaging/release.sh
+#   ./build.sh                 that
+#   ./build.sh native          the native program, at artifacts/native/kvnode
+#   ./build.sh library         the NuGet package KvNode.Embedded, in artifacts/library
+#   ./build.sh release         what people install, in artifacts/release: see src/KvNode.Server/Packaging/release.sh
+#   ./build.sh release arm64   on x86-64, the program and its packages for arm64, in artifacts/release-arm64
 #
 # run.sh and test.sh source this file for its functions.
 set -euo pipefail
@@ -228,7 +229,7 @@ build() {
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     case "$*" in
         "") build ;;
-        native | library | release) exec "$root/src/KvNode.Server/Packaging/release.sh" "$1" ;;
-        *) die 64 "usage: ./build.sh [native|library|release]" ;;
+        native | library | release | "release arm64") exec "$root/src/KvNode.Server/Packaging/release.sh" "$@" ;;
+        *) die 64 "usage: ./build.sh [native|library|release [arm64]]" ;;
     esac
 fi

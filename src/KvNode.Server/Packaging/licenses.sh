@@ -2,6 +2,7 @@
 # Prints the licenses of all parts of the program. It fails for a part whose license it does not know.
 #   licenses.sh FILE         for the native program: FILE has the arguments of its compiler, which name each assembly
 #   licenses.sh FILE CACHE   for the NuGet packages: FILE is the program's deps.json, and CACHE is NuGet's folder of packages
+# For a cross-build, KVNODE_ARM64_LIBRARIES has Debian's packages and their files, in place of the machine's.
 set -euo pipefail
 
 own=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../../../LICENSE
@@ -32,8 +33,14 @@ text() { # file
 }
 
 debian_package() { # name
-    begin "$1" "$(dpkg-query --show --showformat='${Version}' "$1:$(dpkg --print-architecture)")"
-    text "/usr/share/doc/$1/copyright"
+    local version
+    if [ -n "${KVNODE_ARM64_LIBRARIES:-}" ]; then
+        version=$(dpkg-deb --field "$KVNODE_ARM64_LIBRARIES/$1"_*.deb Version)
+    else
+        version=$(dpkg-query --show --showformat='${Version}' "$1:$(dpkg --print-architecture)")
+    fi
+    begin "$1" "$version"
+    text "${KVNODE_ARM64_LIBRARIES:-}/usr/share/doc/$1/copyright"
 }
 
 field() { sed -n "s|.*<$2\( [^>]*\)\?>\(.*\)</$2>.*|\2|p" "$1"/*.nuspec; }

@@ -8,6 +8,7 @@
 #   LICENSE                             the licences of all parts, which each package and image has too
 #   image/                              the context for "docker build"; the .deb has it too, and the top of the tarball is one
 # "./build.sh release" runs this file, and takes no time when nothing has changed. "./build.sh native" and "./build.sh library" make one part.
+# "./build.sh release arm64" on x86-64 makes all but the NuGet packages for arm64, in artifacts/release-arm64. On arm64 it is the plain command.
 # KVNODE_REPOSITORY_URL names the project on GitHub, for the links of the NuGet packages. A workflow there needs no such variable.
 set -euo pipefail
 
@@ -22,11 +23,63 @@ release_stamp=$root/artifacts/release.stamp
 native_objects=$root/artifacts/obj/KvNode.Server.native/release
 linked_program=$root/artifacts/bin/KvNode.Server.native/release/native/kvnode
 linked_stamp=$root/artifacts/linked.stamp
+machine=$(uname -m)
+compiler=gcc
+is_cross=false
+# This program prints the version, the completions and the manual page.
+host_program=$new/kvnode
 tested_lmdb=0.9.24
 # Debian demands a mail address, and the project has none. The domain "invalid" is reserved for that case.
 maintainer='The KvNode authors <kvnode@kvnode.invalid>'
 repository_url=${KVNODE_REPOSITORY_URL:-${GITHUB_REPOSITORY:+${GITHUB_SERVER_URL:-}/$GITHUB_REPOSITORY}}
 repository_url=${repository_url%/}
+
+# A warning of the native compiler means code that would fail at run time.
+options=(--configuration Release "${without_lint[@]}" -p:IlcTreatWarningsAsErrors=true "${no_servers[@]}")
+
+# A cross-build has its own folders. It shares only the assemblies of the other projects with the host's release, and needs no native program of the host.
+target_arm64() {
+    [ "$machine" = x86_64 ] || die 69 "the packages for arm64 need an x86-64 or arm64 machine"
+    native=$root/artifacts/native-arm64
+    release=$root/artifacts/release-arm64
+    new=$release.new
+    release_stamp=$release.stamp
+    native_objects=$root/artifacts/obj/KvNode.Server.native-arm64/release_linux-arm64
+    linked_program=$root/artifacts/bin/KvNode.Server.native-arm64/release_linux-arm64/native/kvnode
+    linked_stamp=$root/artifacts/linked-arm64.stamp
+    machine=aarch64
+    compiler=$packaging/arm64-gcc.sh
+    is_cross=true
+    host_program=$program
+    options+=(-p:CrossArchitecture=arm64)
+    export KVNODE_ARM64_LIBRARIES=$root/artifacts/arm64-libraries
+    # The SDK builds its wrapper of OpenSSL with CMake.
+    export CMAKE_PREFIX_PATH=$KVNODE_ARM64_LIBRARIES/usr
+    export_dotnet_root
+}
+
+# download_packages architecture directory packages...: unpacks Debian's packages, and keeps them beside their files.
+# apt gets a state of its own, so this needs no root and changes nothing on the machine.
+download_packages() (
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    apt=(apt-get -o APT::Architecture="$1" -o APT::Architectures="$1" -o Dir::State::Lists="$work" -o Dir::State::status=/dev/null -o Dir::Cache="$work")
+    mkdir "$work"/{partial,files} && cd "$work/files" && "${apt[@]}" update && "${apt[@]}" download "${@:3}" || exit
+    for package in *.deb; do
+        dpkg --extract "$package" . || exit
+    done
+    rm -rf "$2" && mkdir -p "$(dirname "$2")" && mv "$work/files" "$2" && touch "$2"
+)
+
+# No upgrade of the machine reaches these libraries. They are downloaded again after a day, so that a release has the fixes of OpenSSL.
+need_arm64_libraries() {
+    [ -z "$(find "$KVNODE_ARM64_LIBRARIES" -maxdepth 0 -mtime -1 2>/dev/null)" ] || return 0
+    command -v apt-get >/dev/null || die 69 "this machine has no apt-get, and the libraries for arm64 come from Debian: build on Debian 12"
+    # Debian 13 has the second name for OpenSSL's shared libraries.
+    ! quietly download_packages arm64 "$KVNODE_ARM64_LIBRARIES" liblmdb-dev libssl-dev '^libssl3(t64)?$' || return 0
+    [ -d "$KVNODE_ARM64_LIBRARIES" ] || die 69 "apt has no LMDB or OpenSSL for arm64 (see above): build on Debian 12"
+    say "apt has no LMDB or OpenSSL for arm64 now (see above): using those of $(date --iso-8601 --reference="$KVNODE_ARM64_LIBRARIES")"
+}
 
 # need_archive file package: a static library, where the linker finds it.
 need_archive() {
@@ -39,20 +92,23 @@ need_tools() {
     need_command cmake cmake
     need_command make make
     need_command dpkg-deb dpkg
-    need_archive liblmdb.a liblmdb-dev
-    need_archive libssl.a libssl-dev
-    grep -qaF "LMDB $tested_lmdb:" "$(gcc -print-file-name=liblmdb.a)" ||
+    if $is_cross; then
+        need_build_tools
+        need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu
+        [ -f /usr/aarch64-linux-gnu/include/stdio.h ] || install_packages "the C library of arm64" libc6-dev-arm64-cross
+    else
+        need_archive liblmdb.a liblmdb-dev
+        need_archive libssl.a libssl-dev
+    fi
+    grep -qaF "LMDB $tested_lmdb:" "$("$compiler" -print-file-name=liblmdb.a)" ||
         say "this machine's LMDB is not $tested_lmdb, so some optimizations of writes will be off: build on Debian 12 to have them"
 }
 
-# A warning of the native compiler means code that would fail at run time.
-options=(--configuration Release "${without_lint[@]}" -p:IlcTreatWarningsAsErrors=true "${no_servers[@]}")
-
-# The machine's libraries that become part of the program. Their content counts, because dpkg gives an update the time of its own build.
+# The libraries that become part of the program. Their content counts, because dpkg gives an update the time of its own build.
 linked_libraries() {
     local name
     for name in libssl.a libcrypto.a liblmdb.a; do
-        cksum "$(gcc -print-file-name="$name")" || true
+        cksum "$("$compiler" -print-file-name="$name")" || true
     done 2>/dev/null
     (cd "$root" && dotnet --version) 2>/dev/null || true
 }
@@ -69,6 +125,16 @@ make_program() {
         die 1 "the native program failed (see above)"
     }
     printf '%s\n' "$libraries" >"$linked_stamp"
+}
+
+# The SDK's wrapper of OpenSSL finds its features by linking small programs. If CMake has found a library of another architecture, it turns them off in silence.
+check_openssl_features() {
+    local feature
+    for feature in ALPN CHACHA20POLY1305 SHA3; do
+        grep -qx "#define HAVE_OPENSSL_$feature 1" "$native_objects"/libs/*/build/pal_crypto_config.h && continue
+        rm "$linked_stamp"
+        die 1 "the program's OpenSSL lacks $feature: remove ${KVNODE_ARM64_LIBRARIES#"$root"/}, then try again"
+    done
 }
 
 # A link to a file that the package lacks becomes text, with the file's path in the sources.
@@ -103,14 +169,11 @@ copy_package_files() { # page directory
         "$packaging/licenses.sh" "$root/artifacts/bin/KvNode.Server/release/kvnode.deps.json" "$(nuget_cache)" >"$2/LICENSE.txt"
 }
 
-# Debian's LMDB for another architecture. apt gets a state of its own, so this needs no root and changes nothing on the machine.
-download_lmdb() ( # architecture file
-    work=$(mktemp -d)
-    trap 'rm -rf "$work"' EXIT
-    apt=(apt-get -o APT::Architecture="$1" -o APT::Architectures="$1" -o Dir::State::Lists="$work" -o Dir::State::status=/dev/null -o Dir::Cache="$work")
-    cd "$work" && mkdir partial && "${apt[@]}" update && "${apt[@]}" download liblmdb0 && dpkg --extract liblmdb0_*.deb files &&
-        install -D -m 644 files/usr/lib/*/liblmdb.so.0 "$2"
-)
+# Debian's LMDB for another architecture.
+download_lmdb() { # architecture file
+    local files=$root/artifacts/lmdb/$1
+    download_packages "$1" "$files" liblmdb0 && install -m 644 "$files"/usr/lib/*/liblmdb.so.0 "$2"
+}
 
 # One NuGet package serves both architectures.
 copy_lmdb() { # the path before .NET's name of an architecture, and the path after it
@@ -187,7 +250,7 @@ make_image_context() { # directory program
 # The top of the tarball is the context, because "tar --one-top-level" cannot extract a hard link. A node may keep its data there, which Docker must not read.
 make_top_a_context() { # directory
     sed -e 's|^COPY \*\.sh \*\.conf |COPY deploy/*.sh deploy/*.conf |' -e '1s|\. .*|. In this directory:|' "$root/deploy/Dockerfile" | install -m 644 /dev/stdin "$1/Dockerfile"
-    printf '%s\n' '*' '!kvnode' '!LICENSE' '!deploy/*.sh' '!deploy/*.conf' | install -m 644 /dev/stdin "$1/.dockerignore"
+    printf '%s\n' '*' '!'{kvnode,LICENSE}{,-amd64,-arm64} '!deploy/*.sh' '!deploy/*.conf' | install -m 644 /dev/stdin "$1/.dockerignore"
 }
 
 # The template differs only in its paths: kvnode@NAME has /etc/default/kvnode-NAME, /var/lib/kvnode-NAME and /run/kvnode-NAME.
@@ -198,18 +261,18 @@ copy_units() { # directory
 }
 
 write_completions() { # the directories for bash, zsh and fish
-    "$new/kvnode" completion bash | install -D -m 644 /dev/stdin "$1/kvnode"
-    "$new/kvnode" completion zsh | install -D -m 644 /dev/stdin "$2/_kvnode"
-    "$new/kvnode" completion fish | install -D -m 644 /dev/stdin "$3/kvnode.fish"
+    "$host_program" completion bash | install -D -m 644 /dev/stdin "$1/kvnode"
+    "$host_program" completion zsh | install -D -m 644 /dev/stdin "$2/_kvnode"
+    "$host_program" completion fish | install -D -m 644 /dev/stdin "$3/kvnode.fish"
 }
 
 write_manual_page() { # the directory of all manual pages
-    "$new/kvnode" --man-page | gzip --best --no-name | install -D -m 644 /dev/stdin "$1/man1/kvnode.1.gz"
+    "$host_program" --man-page | gzip --best --no-name | install -D -m 644 /dev/stdin "$1/man1/kvnode.1.gz"
 }
 
 make_tarball() { # version
     local name tree
-    name=kvnode-$1-linux-$(uname -m)
+    name=kvnode-$1-linux-$machine
     tree=$new/$name
     mkdir "$tree"
     cp "$new/kvnode" "$packaging/kvnode.default" "$tree"
@@ -243,6 +306,7 @@ write_changelog() { # version file
 make_deb() { # version
     local architecture tree=$new/deb
     architecture=$(dpkg --print-architecture)
+    ! $is_cross || architecture=arm64
     install -D -m 755 "$new/kvnode" "$tree/usr/bin/kvnode"
     copy_units "$tree/usr/lib/systemd/system"
     write_completions "$tree"/usr/share/{bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
@@ -271,9 +335,14 @@ make_release() {
     make_program
     cp -r "$native" "$new"
     "$packaging/licenses.sh" "$native_objects/native/kvnode.ilc.rsp" >"$new/LICENSE"
-    make_library "$new" || die 1 "the library failed (see above)"
-    make_tool || die 1 "the .NET tool failed (see above)"
-    version=$("$new/kvnode" --version)
+    if $is_cross; then
+        check_openssl_features
+        is_current || publish
+    else
+        make_library "$new" || die 1 "the library failed (see above)"
+        make_tool || die 1 "the .NET tool failed (see above)"
+    fi
+    version=$("$host_program" --version)
     version=${version#kvnode }
     make_image_context "$new/image" "$new/kvnode"
     make_tarball "$version"
@@ -292,7 +361,7 @@ contents() {
 
 is_released() { [ -d "$native" ] && [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
 
-main() { # native, library or release
+main() { # native, library or release [arm64]
     local picture
     mkdir -p "$root/artifacts"
     # The lock of ./build.sh, whose assemblies this build shares.
@@ -301,6 +370,10 @@ main() { # native, library or release
     if [ "${1:-}" = library ]; then
         make_only_library 9>&-
         return
+    fi
+    if [ "${2:-}" = arm64 ] && [ "$machine" != aarch64 ]; then
+        target_arm64
+        need_arm64_libraries 9>&-
     fi
     ! is_released || return 0
     need_tools
