@@ -97,9 +97,14 @@ with_confined_program() {
     return "$code"
 }
 
-# unpack_debian directory: a minimal Debian 12. debootstrap takes root and a minute, so all checkouts share its result for a month.
+# unpack_debian directory [arm64]: a minimal Debian 12. debootstrap takes root and a minute, so all checkouts share its result for a month.
+# The one for arm64 is made within tests/emulator.sh. Its /dev is empty, because a user namespace cannot make device files.
 unpack_debian() (
-    local archive=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/debian-12.tar
+    local archive=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/debian-12${2:+-$2}.tar debootstrap=(debootstrap) excluded=(--exclude='*.deb')
+    if [ -n "${2:-}" ]; then
+        debootstrap=(container=lxc unshare --mount debootstrap --arch="$2")
+        excluded+=(--exclude='./dev/*')
+    fi
     mkdir -p "$1" "$(dirname "$archive")"
     exec 9>"$archive.lock"
     flock 9
@@ -107,8 +112,8 @@ unpack_debian() (
         tar --extract --numeric-owner --file "$archive" --directory "$1"
     else
         need_command debootstrap debootstrap
-        quietly env -u TMPDIR debootstrap --variant=minbase bookworm "$1" &&
-            tar --create --numeric-owner --exclude='*.deb' --file "$archive.new" --directory "$1" . &&
+        quietly env -u TMPDIR "${debootstrap[@]}" --variant=minbase bookworm "$1" &&
+            tar --create --numeric-owner "${excluded[@]}" --file "$archive.new" --directory "$1" . &&
             mv "$archive.new" "$archive"
     fi
 )
