@@ -1,16 +1,31 @@
 # The container images of KvNode. "./build.sh release" puts this file and the native program into artifacts/release/image. In that directory:
 #   docker build --tag kvnode:1.5.0 .
 #   docker build --tag kvnode:1.5.0-redis --target redis .
+# The image gets the program of its platform. For several platforms, add the other program and its LICENSE with the suffix -amd64 or -arm64.
 
 # With BuildKit, --build-context program=DIRECTORY takes the place of this stage.
 FROM scratch AS program
-COPY kvnode LICENSE /
+COPY kvnode* LICENSE* /
+
+# A program of another architecture would give an image that cannot start. Bytes 18 and 19 of an ELF file name its architecture.
+FROM debian:bookworm-slim AS chosen
+# Only BuildKit sets this. Without it the base image tells the platform.
+ARG TARGETARCH
+COPY --from=program kvnode* LICENSE* /programs/
+RUN target=${TARGETARCH:-$(dpkg --print-architecture)} && cd /programs \
+    && if [ -f "kvnode-$target" ]; then suffix=-$target; else suffix=; fi \
+    && case $target:$(od -An -tx1 -j18 -N2 "kvnode$suffix") in \
+        "amd64: 3e 00" | "arm64: b7 00") ;; \
+        *) echo "kvnode: the image is for $target, but its context has no program for $target: use the tarball or .deb for $target, or another --platform" >&2; exit 1 ;; \
+    esac \
+    && install -D "kvnode$suffix" /chosen/bin/kvnode && mkdir /chosen/doc \
+    && if [ -f "LICENSE$suffix" ]; then cp "LICENSE$suffix" /chosen/doc/LICENSE; fi
 
 FROM debian:bookworm-slim AS common
 # The authorities that sign the certificates of rediss:// sources and https:// mirrors, and redis-cli for the health checks of Redis's users.
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates redis-tools && rm -rf /var/lib/apt/lists/*
-COPY --from=program kvnode /usr/bin/kvnode
-COPY --from=program LICENSE* /usr/share/doc/kvnode/
+COPY --from=chosen /chosen/bin/kvnode /usr/bin/kvnode
+COPY --from=chosen /chosen/doc /usr/share/doc/kvnode/
 COPY *.sh *.conf /usr/lib/kvnode/
 RUN for name in docker-entrypoint.sh redis-server valkey-server; do ln -s /usr/lib/kvnode/docker-entrypoint.sh /usr/local/bin/$name; done \
     && ln -s /usr/bin/redis-cli /usr/local/bin/valkey-cli

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Builds both images from the tarball of ./build.sh release, and runs them. It needs root and a few minutes, and no container engine:
 # buildah works in a chroot, and a Debian by debootstrap stands for the base image.
+#   --arm64       on x86-64, takes the tarball of ./build.sh release arm64, and works within tests/emulator.sh
 #   --pull        builds on the real base image, from its registry
 #   --save FILE   writes the tested images as archives for "docker load": FILE.tar and FILE-redis.tar
 set -euo pipefail
 
-# shellcheck source=tests/tools.sh
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
+# shellcheck source=tests/emulator.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/emulator.sh"
 
 # Above the ports of the tests that run at the same time, and below the kernel's ephemeral ports.
 port=$((32000 + RANDOM % 768))
@@ -53,38 +54,71 @@ stop_node() {
 
 make_base() {
     local base
-    unpack_debian "$work/debian"
+    unpack_debian "$work/debian" "$emulated"
     base=$(buildah from scratch)
+    buildah config --arch "$architecture" "$base"
     quietly buildah add "$base" "$work/debian" /
     quietly buildah commit --rm "$base" docker.io/library/debian:bookworm-slim
 }
 
 make_images() {
     mkdir "$work/package"
-    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work/package" --strip-components=1
-    quietly buildah build "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
-    quietly buildah build --pull-never --tag kvnode-redis --target redis "$work/package"
+    tar --extract --file "$release"/kvnode-*.tar.gz --directory "$work/package" --strip-components=1
+    quietly build_image "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
+    quietly build_image --pull-never --tag kvnode-redis --target redis "$work/package"
 }
 
-pull=--pull-never archive=
+build_image() { buildah build --platform "linux/$architecture" "$@"; }
+
+container_of() { buildah from --arch "$architecture" --pull-never "$1"; } # image
+
+# The program with another architecture in its ELF header stands for the program of that architecture.
+try_choice_of_program() (
+    local other='\xb7' output chosen
+    [ "$architecture" != arm64 ] || other='\x3e'
+    cd "$work/package"
+    cp kvnode "kvnode-$architecture"
+    printf '%b' "$other" | dd of=kvnode bs=1 seek=18 conv=notrunc status=none
+    echo "for $architecture" >"LICENSE-$architecture"
+    quietly build_image --pull-never --tag chosen --target chosen .
+    chosen=$(buildah mount "$(container_of chosen)")/chosen
+    cmp "$release/kvnode" "$chosen/bin/kvnode" || die 1 "a context with two programs has given the image the wrong one"
+    expect "the licenses from a context with two programs" "for $architecture" "$(cat "$chosen/doc/LICENSE")"
+
+    rm "kvnode-$architecture"
+    ! output=$(build_image --pull-never . 2>&1) || die 1 "a program of another architecture has given an image"
+    [[ $output == *"its context has no program for $architecture"* ]] || die 1 "the build does not say that the program is wrong: $output"
+)
+
+arguments=("$@") pull=--pull-never archive='' emulated=''
 while [ $# != 0 ]; do
     case $1 in
+        --arm64) emulated=arm64 ;;
         --pull) pull=--pull-always ;;
         --save) archive=${2:?--save needs a file} && shift ;;
-        *) die 64 "usage: tests/image.sh [--pull] [--save FILE]" ;;
+        *) die 64 "usage: tests/image.sh [--arm64] [--pull] [--save FILE]" ;;
     esac
     shift
 done
 [ "$(id -u)" = 0 ] || die 77 "only root can build the image without a container engine"
-[ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
+architecture=${emulated:-$(dpkg --print-architecture)}
+release=$root/artifacts/release${emulated:+-$emulated}
+[ -x "$release/kvnode" ] || die 66 "there is no ${release#"$root"/}: run ./build.sh release${emulated:+ $emulated} first"
 need_command redis-cli redis-tools
 type -P buildah >/dev/null || install_packages buildah buildah
+if [ -n "$emulated" ] && [ -z "${WITHIN_EMULATOR:-}" ]; then
+    with_emulator "$root/tests/image.sh" "${arguments[@]}"
+    exit
+fi
 [ "$pull" = --pull-always ] || make_base
 make_images
-container=$(buildah from --pull-never kvnode)
+try_choice_of_program
+container=$(container_of kvnode)
 check=$(buildah inspect --type image --format '{{index .Docker.Config.Healthcheck.Test 1}}' kvnode)
+expect "the image's architecture" "$architecture" "$(buildah inspect --type image --format '{{.Docker.Architecture}}' kvnode)"
+expect "the architecture of its Debian" "$architecture" "$(output_of dpkg --print-architecture)"
 expect "the user" 4920 "$(output_of id -u)"
-expect "the licenses" "$(cksum <"$root/artifacts/release/LICENSE")" "$(output_of sh -c 'cksum </usr/share/doc/kvnode/LICENSE')"
+expect "the licenses" "$(cksum <"$release/LICENSE")" "$(output_of sh -c 'cksum </usr/share/doc/kvnode/LICENSE')"
 
 start_node
 expect "a node that serves" healthy "$(health)"
@@ -103,7 +137,7 @@ expect "the command of Valkey's image" "maxmemory 67108864" "$(output_of valkey-
 expect "a node with flags" healthy "$(health)"
 stop_node
 
-container=$(buildah from --pull-never kvnode-redis)
+container=$(container_of kvnode-redis)
 inside chown 0:0 /data
 start_node
 expect "the owner of root's volume, and of the node's files" "999 999" "$(output_of stat --format %u /data /data/lmdb | xargs)"

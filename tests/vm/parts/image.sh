@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Both images under a real Docker: commands, users, volumes, ports and a memory limit.
+# Both images under a real Docker: commands, users, volumes, ports, a memory limit, and the choice of the program.
 set -euo pipefail
 
 # shellcheck source=tests/vm/checks.sh
@@ -63,8 +63,23 @@ try_memory_limit() {
     stop
 }
 
+# Byte 18 makes the program one for arm64. Only BuildKit sets TARGETARCH.
+try_choice_of_program() {
+    local buildkit
+    cp -r "$context" two
+    printf '\xb7' | dd of=two/kvnode bs=1 seek=18 conv=notrunc status=none
+    for buildkit in 0 1; do
+        expect "a program for arm64, with DOCKER_BUILDKIT=$buildkit" "*its context has no program for amd64*exit 1" \
+            "$(DOCKER_BUILDKIT=$buildkit outcome docker build --network none two)"
+    done
+    cp "$context/kvnode" two/kvnode-amd64
+    DOCKER_BUILDKIT=1 docker build --network none --tag two two
+    expect "a context with both programs" "kvnode *exit 0" "$(once two --version)"
+}
+
 need_image kvnode
 need_image redis
 try_default_image
 try_redis_image
 try_memory_limit
+try_choice_of_program
