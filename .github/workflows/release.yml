@@ -12,13 +12,10 @@ jobs:
     uses: ./.github/workflows/ci.yml
 
   packages:
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     uses: ./.github/workflows/job.yml
     with:
-      name: dist-${{ matrix.runner }}
-      runner: ${{ matrix.runner }}
+      name: dist
+      minutes: 120
       command: .ci/dist.sh "$GITHUB_REF_NAME" packages --pull
       keep: artifacts/dist
 
@@ -34,8 +31,7 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v7
         with:
-          pattern: dist-*
-          merge-multiple: true
+          name: dist
           path: artifacts/dist
       - run: .ci/dist.sh "$GITHUB_REF_NAME" checksums
       - run: gh release create "$GITHUB_REF_NAME" artifacts/dist/* --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file artifacts/notes.md
