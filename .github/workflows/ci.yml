@@ -21,14 +21,6 @@ jobs:
       name: ${{ matrix.stage }}
       command: .ci/run ${{ matrix.stage }}
 
-  # An emulator on x86-64 keeps that processor's order of memory, so only real hardware can show a missing barrier.
-  arm64:
-    uses: ./.github/workflows/job.yml
-    with:
-      name: ci-arm64
-      runner: ubuntu-24.04-arm
-      command: .ci/run ci
-
   # These systems have only the SDK. The tests start nodes through the library, and need no tool of Linux.
   system:
     strategy:

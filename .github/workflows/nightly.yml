@@ -24,3 +24,12 @@ jobs:
         artifacts/soak
         artifacts/test
         artifacts/vm/**/*.log
+
+  # An emulator on x86-64 keeps that processor's memory order, so only real hardware can show a missing barrier.
+  arm64-hardware:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: arm64-hardware
+      runner: ubuntu-24.04-arm
+      command: .ci/run ci
+      minutes: 120
