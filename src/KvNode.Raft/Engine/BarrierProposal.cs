@@ -13,7 +13,7 @@ internal sealed class BarrierProposal : Proposal
     /// <summary>No lease may answer it, whatever this node's other reads trust.</summary>
     public bool NeedsQuorum { get; init; }
 
-    /// <summary>Gets the outcome on the engine's thread, for a caller that does not use <see cref="WaitAsync"/>.</summary>
+    /// <summary>Gets the outcome on the engine's thread, for a caller that does not use <see cref="ProposeAsync"/>.</summary>
     public Action<ProposalOutcome>? Ended { get; init; }
 
     public override bool IsIndependent => true;
@@ -26,8 +26,9 @@ internal sealed class BarrierProposal : Proposal
         Ended?.Invoke(outcome);
     }
 
-    public async Task<ReadBarrier> WaitAsync(RaftEngine engine)
+    public async Task<ReadBarrier> ProposeAsync(RaftEngine engine)
     {
+        engine.Propose(this);
         var outcome = await _done.Task;
         return new ReadBarrier(outcome, engine.AppliedIndex);
     }

@@ -141,9 +141,7 @@ public sealed partial class RaftEngine
             return ValueTask.FromResult(new ReadBarrier(new ProposalOutcome(ProposalStatus.Committed), _apply?.AppliedIndex ?? 0));
         }
 
-        var barrier = new BarrierProposal { NeedsQuorum = level == ReadLevel.Linearizable };
-        Propose(barrier);
-        return new ValueTask<ReadBarrier>(barrier.WaitAsync(this));
+        return new ValueTask<ReadBarrier>(new BarrierProposal { NeedsQuorum = level == ReadLevel.Linearizable }.ProposeAsync(this));
     }
 
     /// <inheritdoc/>
@@ -174,9 +172,7 @@ public sealed partial class RaftEngine
             return false;
         }
 
-        var barrier = new BarrierProposal { IsOptional = true, NeedsQuorum = level == ReadLevel.Linearizable };
-        Propose(barrier);
-        var outcome = barrier.WaitAsync(this);
+        var outcome = new BarrierProposal { IsOptional = true, NeedsQuorum = level == ReadLevel.Linearizable }.ProposeAsync(this);
         Task caughtUp = outcome;
         for (var polls = 0; polls < CatchUpPollsMax && !caughtUp.IsCompleted && CanCatchUp; polls++)
         {

@@ -1,7 +1,7 @@
-#!/bin/sh
+#!/usr/bin/env bash
 # Debian's cross compiler, with the arm64 packages that release.sh has unpacked into KVNODE_ARM64_LIBRARIES.
 # The SDK adds --target, which only clang knows.
-set -eu
+set -euo pipefail
 
 for argument in "$@"; do
     shift

@@ -66,7 +66,7 @@ internal sealed class FrameReader(IFrameMemory memory, int payloadBytesMax) : ID
             }
 
             _header = PeerFrameHeader.Decode(_buffer.AsSpan(_start), payloadBytesMax);
-            if (_header is { Type: FrameType.Piece, PayloadBytes: > 0 and <= SendQueue.PieceBytes })
+            if (_header is { Type: FrameType.Piece, PayloadBytes: > 0 and <= PieceCompressor.BlockBytes })
             {
                 return TryLend(out header, out payload);
             }
