@@ -1,5 +1,4 @@
 using KvNode.Raft.Wal;
-using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Raft.Tests;
