@@ -406,6 +406,15 @@ internal static class Limits
     /// <summary><c>--snapshots-keep</c>: snapshots left in the directory after a new one is complete.</summary>
     public static Bounds SnapshotsKeep { get; } = new(1, 3, 1_000);
 
+    /// <summary>A read over shards keeps the names of so many changed keys of its range. Beyond that it begins again.</summary>
+    public const int ProbedRangeBytesMax = 1024 * KiB;
+
+    /// <summary>The memory of such a name, beside its bytes.</summary>
+    public const int ProbedKeyBytes = 64;
+
+    /// <summary>A front remembers so many sets of slots by their texts.</summary>
+    public const int SlotTextsMax = 1024;
+
     /// <summary>A node that has replayed its log and gets no client begins to flush after so long.</summary>
     public static TimeSpan FirstReplyWaitMax { get; } = TimeSpan.FromSeconds(5);
 

@@ -20,7 +20,7 @@ public sealed partial class LayoutTests
         ["src/KvNode.Transfer"] = ["", "*"],
         ["src/KvNode.Shards"] = ["", "*"],
         ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
-        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Options", "Network", "Health", "Hosting", "Tools"],
+        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Options", "Network", "Front", "Health", "Hosting", "Tools"],
     };
 
     /// <summary>The classes that may exceed <see cref="ClassLinesMax"/>, each up to its own ceiling. This list and its ceilings only shrink.</summary>

@@ -61,6 +61,7 @@ internal static class FeedCommands
                 },
                 CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
             ],
+            Crossing = Crossing.DataPort,
         },
     ];
 

@@ -35,6 +35,7 @@ internal static class KeyCommands
             Reach = new() { HasUnnamedKeys = true },
             NeverRidesInBatch = true,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
+            Crossing = Crossing.RandomKey,
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
             "Returns the type of a key's value.", Type)
@@ -48,6 +49,7 @@ internal static class KeyCommands
             Routing = new() { IsStatus = true },
             Acl = AclCategories.Keyspace,
             Tips = ["request_policy:all_shards", "response_policy:agg_sum"],
+            Crossing = Crossing.Count,
         },
         FlushRow("FLUSHDB", "Deletes every key of this connection's database.", Flush),
         FlushRow("FLUSHALL", "Deletes every key of all databases.", FlushAll),
@@ -64,6 +66,7 @@ internal static class KeyCommands
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
+            Crossing = Crossing.SplitSum,
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -74,6 +77,7 @@ internal static class KeyCommands
             Since = since,
             KeyAccess = KeyAccess.ReadOnly,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
+            Crossing = Crossing.SplitSum,
         };
 
     private static WriteCommand FlushRow(string name, string summary, WriteHandler run) =>
@@ -88,6 +92,7 @@ internal static class KeyCommands
             Cost = new() { Records = (_, _, view) => KeyRecords.WarmFlush(view, isAll: name == "FLUSHALL") },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
+            Crossing = Crossing.Deletion,
         };
 
     private static void Delete(ref WriteContext cx)

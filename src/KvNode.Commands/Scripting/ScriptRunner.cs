@@ -121,7 +121,7 @@ internal sealed class ScriptRunner : IFeature
 
     /// <summary>Runs a script or a function, and answers. The keys and arguments of the command are the script's.</summary>
     public void Run(IRunnable script, in WriteContext cx) =>
-        Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, (User?)cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace);
+        Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, (User?)cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace, cx.IsInOneSlot);
 
     /// <summary>The same for one that only reads.</summary>
     public void Run(IRunnable script, in ReadContext cx)
@@ -151,14 +151,14 @@ internal sealed class ScriptRunner : IFeature
     }
 
     private void RunRead(IRunnable script, in ReadContext cx) =>
-        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, (User?)cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
+        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, (User?)cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false, cx.IsInOneSlot);
 
     /// <param name="writes">The same view, if the script may write.</param>
     /// <param name="cursors">See <see cref="ScriptHost.Begin"/>.</param>
     /// <param name="used">By the transaction so far; null outside of one.</param>
     private void Run(
         IRunnable script, CommandArgs args, KeyspaceView view, WriteView? writes, RespWriter reply, int level, Channels? channels,
-        ScanCursors? cursors, User? user, ScriptUse? used, bool hasNoSpace)
+        ScanCursors? cursors, User? user, ScriptUse? used, bool hasNoSpace, bool isInOneSlot)
     {
         var flags = script.Flags;
         if (hasNoSpace && script is not Script { HasHeader: false } && (flags & (ScriptFlags.NoWrites | ScriptFlags.AllowOutOfMemory)) == ScriptFlags.None)
@@ -171,7 +171,7 @@ internal sealed class ScriptRunner : IFeature
         var keys = ScriptCommands.KeysOf(args, host.Words, out var arguments);
         var isClusterMode = _node?.IsClusterMode == true;
         var slot = keys.Length > 0 && (table is not null || isClusterMode) ? ClusterSlots.Of(keys[0]) : used?.Slot;
-        if (host.Slots.Begin(script, table, ofCluster.ScriptSlots, slot, isClusterMode) is { IsEmpty: false } refusal)
+        if (host.Slots.Begin(script, table, ofCluster.ScriptSlots, slot, isClusterMode, isInOneSlot) is { IsEmpty: false } refusal)
         {
             GiveBack(host);
             reply.Error(refusal);

@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
@@ -13,6 +14,7 @@ internal sealed class ScriptSlots
     private SlotTable? _table;
     private bool _isStrict;
     private bool _hasOneSlot;
+    private bool _isOfFront;
 
     /// <summary>The slot of the declared keys, of the transaction, or of the first command with a key. Null: there is none yet.</summary>
     public int? Slot { get; private set; }
@@ -32,9 +34,11 @@ internal sealed class ScriptSlots
     /// <param name="table">Null: the cluster is no shard, and nothing is refused.</param>
     /// <param name="slot">See <see cref="Slot"/>.</param>
     /// <param name="isClusterMode">A node that is no shard yet finds <see cref="BreaksStrictRule"/> too.</param>
+    /// <param name="isInOneSlot">See <see cref="ReadContext.IsInOneSlot"/>.</param>
     /// <returns>The error if the script must not begin; else empty.</returns>
-    public ReadOnlySpan<byte> Begin(IRunnable script, SlotTable? table, ScriptSlotRule rule, int? slot, bool isClusterMode)
+    public ReadOnlySpan<byte> Begin(IRunnable script, SlotTable? table, ScriptSlotRule rule, int? slot, bool isClusterMode, bool isInOneSlot = false)
     {
+        _isOfFront = isInOneSlot && table is not null;
         var isChecked = table is not null || isClusterMode;
         (_table, _isStrict, Slot) = (table, table is not null && rule == ScriptSlotRule.Strict, slot);
         _hasOneSlot = isChecked && script is not Script { HasHeader: false } && !script.Flags.HasFlag(ScriptFlags.AllowCrossSlotKeys);
@@ -53,6 +57,12 @@ internal sealed class ScriptSlots
         }
 
         var check = ShardCheck.Of(spec, args, database, level);
+        if (_isOfFront && RefusalForFront(spec, check) is { } outside)
+        {
+            FirstRefusal ??= outside;
+            return outside;
+        }
+
         var isSecondSlot = _hasOneSlot && (check.IsCrossSlot || (check.Slot is { } slot && slot != (Slot ??= slot)));
         BreaksStrictRule |= isSecondSlot;
         if (_table is null)
@@ -69,5 +79,21 @@ internal sealed class ScriptSlots
         }
 
         return refusal;
+    }
+
+    /// <summary>The verdict must not depend on the slots that this shard happens to have, or a move would break a script that worked.</summary>
+    private byte[]? RefusalForFront(CommandSpec spec, in ShardCheck check)
+    {
+        if (spec.Crossing.NeedsAllKeys)
+        {
+            return Encoding.ASCII.GetBytes($"ERR Script attempted to run '{spec.DisplayName}', which would see only one shard");
+        }
+
+        if (check.Slot is not null && Slot is null)
+        {
+            return "ERR Script attempted to access a key, and declares none that names its shard"u8.ToArray();
+        }
+
+        return check.IsCrossSlot || (check.Slot is { } slot && slot != Slot) ? ShardCheck.CrossSlotInScript.ToArray() : null;
     }
 }

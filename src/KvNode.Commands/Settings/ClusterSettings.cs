@@ -123,6 +123,15 @@ internal sealed record ClusterSettings
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
             static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
+        new(
+            "loose-keys", "Prefixes such as `cache:*`, whose writes the balancer port may [split over shards](shards.md#loose-keys).",
+            static settings => settings.LooseKeys.Text,
+            static (settings, text) => text.Length <= CommandLimits.SettingTextMax && KeyPrefixes.Parse(text) is { } prefixes
+                ? (settings with { LooseKeys = prefixes }, "")
+                : (null, KeyPrefixes.Problem))
+        {
+            Level = ClusterLevel.Sixth,
+        },
         ClusterSetting.YesOrNo(
             "spread-leaders", "Whether this shard's leadership moves to a member on a host with fewer leaders.",
             static settings => settings.SpreadsLeaders ? "yes" : "no",
@@ -300,6 +309,9 @@ internal sealed record ClusterSettings
     public long SlotMoveRate { get; private init; }
 
     public bool SpreadsLeaders { get; private init; } = true;
+
+    /// <summary>For these keys, order and atomicity hold only within a slot.</summary>
+    public KeyPrefixes LooseKeys { get; private init; } = KeyPrefixes.None;
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

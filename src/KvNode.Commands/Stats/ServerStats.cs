@@ -146,6 +146,8 @@ internal sealed class ServerStats
     /// <summary>For how long the data has been larger than <c>maxmemory</c>: in all, and since it last was not.</summary>
     public (long TotalMs, long CurrentMs) OverLimit { get; private set; }
 
+    public FrontStats Front { get; } = new();
+
     /// <summary>Counts the keys that blocked clients wait for, and those of them whose deletion ends a wait.</summary>
     public Func<(int Keys, int EndingWaits)> CountWaitedKeys { get; set; } = static () => default;
 
@@ -233,6 +235,7 @@ internal sealed class ServerStats
         ExpiredBefore = expiredKeys;
         _ = Interlocked.Exchange(ref EvictedKeys, 0);
         _ = Interlocked.Exchange(ref CrossSlotCommands, 0);
+        Front.Clear();
         _ = Interlocked.Exchange(ref FullSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncsRefused, 0);

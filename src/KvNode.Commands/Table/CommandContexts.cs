@@ -66,6 +66,9 @@ internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter re
     /// <summary>A script calls the command.</summary>
     public bool IsInScript { get; init; }
 
+    /// <summary>A front's client has sent the script, so it must stay in the slot of its declared keys.</summary>
+    public bool IsInOneSlot { get; init; }
+
     /// <summary>Users, scripts and the like.</summary>
     public required ClusterState State { get; init; }
 
@@ -128,6 +131,9 @@ internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter repl
 
     /// <summary>The store had outgrown <c>maxmemory</c> when the command was logged: a script's commands cannot take more.</summary>
     public bool HasNoSpace { get; init; }
+
+    /// <inheritdoc cref="ReadContext.IsInOneSlot"/>
+    public bool IsInOneSlot { get; init; }
 
     /// <summary>The node's statistics. No reply and no value may depend on them.</summary>
     public ServerStats? Stats { get; init; }

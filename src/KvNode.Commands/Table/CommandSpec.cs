@@ -18,6 +18,8 @@ internal abstract class CommandSpec(
     // All nodes of a process share the rows.
     private readonly PerNode<CommandStats> _stats = new();
 
+    private readonly Crossing? _crossing;
+
     private CommandSpec? _container;
 
     public string Name { get; } = name;
@@ -74,6 +76,14 @@ internal abstract class CommandSpec(
             field = value;
             _stats = value.StandsFor?._stats ?? _stats;
         }
+    }
+
+    /// <summary>How the front runs it over shards. A subcommand has the rule of its container, unless it says otherwise. A row must state one
+    /// if it writes or finds keys without naming them.</summary>
+    public Crossing Crossing
+    {
+        get => _crossing ?? _container?._crossing ?? UsualCrossing;
+        init => _crossing = value;
     }
 
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>
@@ -161,6 +171,15 @@ internal abstract class CommandSpec(
 
     /// <summary>The slot of its first key is all that a shard has to check. The row's table finds it out.</summary>
     public bool NamesOneKey { get; private set; }
+
+    private Crossing UsualCrossing => this switch
+    {
+        TransactionCommand => Crossing.Transaction,
+        { ShardRefusal: not null, HasKeys: false } => Crossing.Node,
+        { HasKeys: true } => Crossing.OneSlot,
+        WriteCommand or { Reach.HasUnnamedKeys: true } => Crossing.Unstated,
+        _ => Crossing.Node,
+    };
 
     /// <summary>Looks once at all that the row says, so that no call has to.</summary>
     public void FindWay()

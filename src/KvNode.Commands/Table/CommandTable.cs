@@ -41,6 +41,15 @@ internal sealed class CommandTable
         }
     }
 
+    private CommandTable(CommandTable table, CommandSpec[] further)
+    {
+        Features = table.Features;
+        All = table.All;
+        _rows = table._rows;
+        _ofNodes = table._ofNodes;
+        _names = new CommandNames([.. _rows, .. further]);
+    }
+
     /// <summary>The commands of this program.</summary>
     public static CommandTable Default => (s_default ?? throw new InvalidOperationException("the program has not named its features")).Value;
 
@@ -54,6 +63,9 @@ internal sealed class CommandTable
 
     /// <summary>Names the features of <see cref="Default"/>. The program calls it before anything else; later calls change nothing.</summary>
     public static void SetDefault(Func<Feature[]> features) => Interlocked.CompareExchange(ref s_default, new(() => new CommandTable(features())), null);
+
+    /// <summary>A table that also finds these rows, and lists them nowhere. They must not enter the log.</summary>
+    public CommandTable With(CommandSpec[] further) => new(this, further);
 
     /// <summary>The counters of <see cref="All"/>.</summary>
     public IEnumerable<CommandStats> Stats => All.Select(static row => row.Stats);

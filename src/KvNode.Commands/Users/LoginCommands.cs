@@ -17,6 +17,7 @@ internal static class LoginCommands
             Complexity = "O(N) where N is the number of passwords of the user.",
             Routing = new() { CatchesUp = static _ => true },
             IsSecret = static (_, at) => at > 0,
+            Crossing = Crossing.Connection,
         },
     ];
 

@@ -35,6 +35,22 @@ internal static class RunAsCommands
             Budget = BudgetRule.Always,
             Space = SpaceUse.Delegates,
         },
+        new WriteCommand("ONESLOT", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
+            "Runs a script that may reach only the slot of its declared keys.", RunInOneSlot)
+        {
+            Syntax = "command [arg [arg ...]]",
+            HiddenFlags = CommandFlags.Write,
+            Cost = new() { Work = CommandCost.OfScript },
+            Budget = BudgetRule.Always,
+            Space = SpaceUse.Delegates,
+            Level = ClusterLevel.Sixth,
+        },
+        new ReadCommand("ONESLOT_RO", -2, KeySpec.None, CommandFlags.NoScript, "server",
+            "Runs a script that only reads, and may reach only the slot of its declared keys.", RunInOneSlot)
+        {
+            Syntax = "command [arg [arg ...]]",
+            Level = ClusterLevel.Sixth,
+        },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)
         {
@@ -56,18 +72,26 @@ internal static class RunAsCommands
     /// <summary>The form of a script when the store has outgrown <c>maxmemory</c>. All nodes must refuse the same of its commands.</summary>
     public static byte[] WithoutSpace(CommandArgs args) => args.Behind(0, "NOSPACE"u8.ToArray());
 
+    /// <summary>The form of a script that a front has passed on. Its client takes all shards for one server, so KEYS must not answer for one of them.</summary>
+    public static byte[] InOneSlot(CommandArgs args, bool isRead) => args.Behind(0, isRead ? "ONESLOT_RO"u8.ToArray() : "ONESLOT"u8.ToArray());
+
     private static byte[] Write(ReadOnlySpan<byte> name, CommandArgs args, Caller user) =>
         args.Behind(0, name.ToArray(), Encoding.Latin1.GetBytes(user.Name));
 
     /// <summary>The name of the user that stands before a command; null if there is none.</summary>
-    public static string? UserOf(CommandSpec command, CommandArgs args) => command.Name == "AS" ? Encoding.Latin1.GetString(args[1]) : null;
+    public static string? UserOf(CommandSpec command, CommandArgs args) => command.Name switch
+    {
+        "AS" => Encoding.Latin1.GetString(args[1]),
+        "ONESLOT" => UserOf(Find(args.From(1)), args.From(1)),
+        _ => null,
+    };
 
     /// <summary>The command that the client has sent: its user's name may stand before it.</summary>
     public static CommandSpec SentBy(CommandSpec command, ref CommandArgs args)
     {
-        while (command.Name is "AS" or "AS_RO" or "NOSPACE")
+        while (command.Name is "AS" or "AS_RO" or "NOSPACE" or "ONESLOT" or "ONESLOT_RO")
         {
-            args = args.From(command.Name == "NOSPACE" ? 1 : CommandAt);
+            args = args.From(command.Name is "AS" or "AS_RO" ? CommandAt : 1);
             command = command is ReadCommand ? FindRead(args) : Find(args);
         }
 
@@ -90,18 +114,25 @@ internal static class RunAsCommands
             return;
         }
 
-        Run(ref cx, command, args, user, cx.HasNoSpace);
+        Run(ref cx, command, args, user, cx.HasNoSpace, cx.IsInOneSlot);
     }
 
     private static void RunWithoutSpace(ref WriteContext cx)
     {
         var args = cx.Args.From(1);
-        Run(ref cx, Find(args), args, cx.User, hasNoSpace: true);
+        Run(ref cx, Find(args), args, cx.User, hasNoSpace: true, cx.IsInOneSlot);
+    }
+
+    private static void RunInOneSlot(ref WriteContext cx)
+    {
+        var args = cx.Args.From(1);
+        Run(ref cx, Find(args), args, cx.User, cx.HasNoSpace, isInOneSlot: true);
     }
 
     /// <exception cref="InvalidDataException">Another version of the program has made the entry.</exception>
     private static WriteCommand Find(CommandArgs args) =>
-        CommandTable.Default.TryFindRow(args, out var row) && row is WriteCommand { Cost.AppliesSlowly: true } or WriteCommand { Name: "AS" } && row.ArityFits(args.Count)
+        CommandTable.Default.TryFindRow(args, out var row) && row is WriteCommand { Cost.AppliesSlowly: true } or WriteCommand { Name: "AS" or "ONESLOT" }
+            && row.ArityFits(args.Count)
             ? (WriteCommand)row
             : throw new InvalidDataException("a log entry holds a script that this program does not know; it is too old for this log");
 
@@ -112,16 +143,19 @@ internal static class RunAsCommands
         return (ReadCommand)row!;
     }
 
-    private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, Caller? user, bool hasNoSpace)
+    private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, Caller? user, bool hasNoSpace, bool isInOneSlot)
     {
         _ = command.Stats.Calls.Add();
-        var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace };
+        var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace, IsInOneSlot = isInOneSlot };
         command.RunMetered(ref inner);
     }
 
-    private static void Run(ref ReadContext cx)
+    private static void Run(ref ReadContext cx) => Run(ref cx, cx.Args.From(CommandAt), cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody, cx.IsInOneSlot);
+
+    private static void RunInOneSlot(ref ReadContext cx) => Run(ref cx, cx.Args.From(1), cx.User, isInOneSlot: true);
+
+    private static void Run(ref ReadContext cx, CommandArgs args, Caller? user, bool isInOneSlot)
     {
-        var args = cx.Args.From(CommandAt);
         var command = FindRead(args);
         _ = command.Stats.Calls.Add();
         var inner = new ReadContext(args, cx.Db, cx.Reply, cx.Cursors)
@@ -129,7 +163,8 @@ internal static class RunAsCommands
             ClusterMs = cx.ClusterMs,
             State = cx.State,
             ScriptBudget = cx.ScriptBudget,
-            User = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody,
+            User = user,
+            IsInOneSlot = isInOneSlot,
         };
         command.Run(ref inner);
     }

@@ -13,7 +13,7 @@ internal static class InfoReport
 {
     private static readonly InfoSection[] BeforeFeatures =
     [
-        Section("Server", NodeInfo.Server),
+        Section("Server", static (to, node) => NodeInfo.Server(to, node, node.IsClusterMode)),
         Section("Clients", NodeInfo.Clients),
         Section("Memory", NodeInfo.Memory),
         Section("Persistence", NodeInfo.Persistence),
@@ -30,19 +30,28 @@ internal static class InfoReport
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),
         Section("Events", EventsInfo.Write) with { IsDefault = false },
-        Section("Cluster", NodeInfo.Cluster),
+        Section("Cluster", static (to, node) => NodeInfo.Cluster(to, node, node.IsClusterMode)),
+    ];
+
+    /// <summary>They replace the sections of their names. All members and shards pass for one plain master there.</summary>
+    private static readonly InfoSection[] AtBalancerPort =
+    [
+        Section("Server", static (to, node) => NodeInfo.Server(to, node, showsCluster: false)),
+        Section("Replication", ReplicationInfo.WriteAsOnlyMaster),
+        Section("Cluster", static (to, node) => NodeInfo.Cluster(to, node, showsCluster: false)),
     ];
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
     /// day, <c>all</c> and <c>everything</c> = all. Unknown names are ignored.</summary>
     public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted, bool isBalancerPort = false)
     {
-        InfoSection[] ofPort = isBalancerPort ? [Section("Replication", ReplicationInfo.WriteAsOnlyMaster)] : [];
+        var ofPort = isBalancerPort ? AtBalancerPort : [];
+        var elsewhere = isBalancerPort && node.IsClusterMode ? node.Stats.Front.KeysElsewhere : null;
 
         // Client libraries send a plain INFO at each connect, and do not read the counts. A caller who names the section gets exact ones.
         var isExact = IsWanted("Keyspace", isInDefault: false, wanted);
-        var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact));
-        return Write(node, [.. BeforeFeatures, .. ofPort, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, keyspace], wanted);
+        var keyspace = Section("Keyspace", (to, control) => NodeInfo.Keyspace(to, control, isExact, elsewhere));
+        return Write(node, [.. BeforeFeatures, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures, .. ofPort, keyspace], wanted);
     }
 
     /// <summary>The same, out of these sections.</summary>

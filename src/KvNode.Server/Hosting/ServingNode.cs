@@ -1,7 +1,9 @@
 using KvNode.Commands.Users;
 using KvNode.Raft;
 using KvNode.Server.Execution;
+using KvNode.Server.Front;
 using KvNode.Server.Health;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -19,6 +21,7 @@ internal sealed class ServingNode : Node
 
     // Null until the node has replayed its log.
     private ExpiryAlarm? _alarm;
+    private Fronts? _fronts;
 
     private ServingNode(NodeParts parts, SettingChanges changes)
         : base(parts)
@@ -66,7 +69,7 @@ internal sealed class ServingNode : Node
         var services = Parts.CreateServices(_settings, _admission.Rejoin);
         _alarm = new ExpiryAlarm(Parts.Store, Parts.Engine, services.Proposer, Parts.Executor.Channels);
         await _admission.BeginAsync(services.Proposer, Control);
-        await ListenAsync(loading, services);
+        await ListenAsync(loading, services with { Fronts = BeginFronts(services) });
         _admission.OnListening();
         _periodic.Start();
         Parts.Volume.NoteStart();
@@ -75,6 +78,12 @@ internal sealed class ServingNode : Node
 
     protected override async Task StopJobsAsync(StopSteps steps)
     {
+        if (_fronts is not null)
+        {
+            TransferFeatures.AcceptFronts(Control, serve: null);
+            await steps.RunAsync(_fronts.LeaveAsync);
+        }
+
         await _admission.StopDiskCheckAsync(steps);
         await _periodic.DisposeAsync();
         await steps.RunAsync(_compaction.Rounds.StopAsync);
@@ -87,12 +96,25 @@ internal sealed class ServingNode : Node
 
     protected override void BeforeStoreCloses()
     {
+        _fronts?.Dispose();
         _repairOrder.KeepNotes();
         Parts.Volume.NoteStop(Parts.Engine.Status);
         _admission.OrderRejoinIfUnused();
     }
 
     protected override void AfterStoreCloses() => Parts.Features.Close(Parts.Options.DataDirectory);
+
+    /// <summary>Every member of a shard serves the links of other nodes' fronts, also one without a balancer port of its own.</summary>
+    private Fronts? BeginFronts(SessionServices services)
+    {
+        if (Parts.Options.IsClusterMode)
+        {
+            _fronts = new Fronts(services, Parts.Clients, Parts.Logger, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop));
+            TransferFeatures.AcceptFronts(Control, _fronts.ServeLinkAsync);
+        }
+
+        return _fronts;
+    }
 
     /// <summary>A new job adds one line here. <see cref="Periodic"/> has the rules.</summary>
     private Action<NodeStatus>[] NewJobs()
@@ -130,6 +152,7 @@ internal sealed class ServingNode : Node
             staleRoles.Poll,
             new RemovedGuestWatch(options, Parts.Stranded).Poll,
             Parts.Volume.Poll,
+            _ => _fronts?.Poll(),
         ];
     }
 

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
+using KvNode.Raft.Transport;
 using KvNode.Server.Options;
 #if !WITHOUT_TRANSFER
 using KvNode.Shards.Copy;
@@ -53,6 +54,12 @@ internal static class TransferFeatures
     /// <inheritdoc cref="HomeNote.NoteClaim"/>
     public static void NoteClaim(string dataDirectory) => HomeNote.NoteClaim(dataDirectory);
 
+    /// <inheritdoc cref="FrontCall.OpenAsync"/>
+    public static Task<PeerChannel> CallFrontAsync(IFeatureHost host, ulong shard, string address, CancellationToken cancellation) =>
+        FrontCall.OpenAsync(host, shard, address, cancellation);
+
+    public static void AcceptFronts(IFeatureHost host, Func<PeerChannel, CancellationToken, Task>? serve) => host.State.Records.ServeFront = serve;
+
     public static List<string> PathsOfLoad(string path) => FileLoad.PathsOf(path);
 
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => FileLoad.Run(order, store);
@@ -90,6 +97,11 @@ internal sealed class TransferFeatures : IFeature
 
     /// <inheritdoc cref="NoteOriginal"/>
     public static void NoteClaim(string dataDirectory) => _ = dataDirectory;
+
+    public static Task<PeerChannel> CallFrontAsync(IFeatureHost host, ulong shard, string address, CancellationToken cancellation) => throw new IOException(Missing);
+
+    /// <summary>No other shard calls this program.</summary>
+    public static void AcceptFronts(IFeatureHost host, Func<PeerChannel, CancellationToken, Task>? serve) => _ = (host, serve);
 
     public static List<string> PathsOfLoad(string path) => throw new IOException(Missing);
 

@@ -58,6 +58,11 @@ internal static class Metrics
         WriteStore(text, node);
         ScrubInfo.WriteMetrics(text, node);
         WriteBackups(text, node);
+        if (node.IsClusterMode)
+        {
+            WriteFronts(text, node.Stats.Front);
+        }
+
         foreach (var feature in node.State.Features)
         {
             feature.WriteMetrics(text, node);
@@ -274,5 +279,12 @@ internal static class Metrics
         text.Add($"{labels},le=\"+Inf\"", calls, "_bucket");
         text.Add(labels, Interlocked.Read(ref stats.Ticks) / (double)Stopwatch.Frequency, "_sum");
         text.Add(labels, calls, "_count");
+    }
+
+    private static void WriteFronts(MetricsText text, FrontStats front)
+    {
+        text.Counter("kvnode_balancer_forwarded_requests_total", "Requests at the balancer port, and parts of them, that went to another shard.", front.Forwarded.Value);
+        text.Counter("kvnode_balancer_repeated_reads_total", "Reads over shards that began again after a change.", Interlocked.Read(ref front.RepeatedReads));
+        text.Counter("kvnode_balancer_errors_total", "Errors at the balancer port that a cluster without shards would not give.", Interlocked.Read(ref front.Errors));
     }
 }

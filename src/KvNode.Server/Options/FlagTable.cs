@@ -195,7 +195,7 @@ internal sealed class FlagTable
             "The address that Sentinel, `ROLE`, `CLUSTER` and redirects tell clients for this node; without it, `--advertise`.", ValueParsers.Announced,
             static (options, value) => options with { Announce = value ?? "" });
         _ = Add<ListenAddress?>("--balancer-addr", "HOST:PORT", "",
-            "Address for clients behind a TCP load balancer. There every node appears as a writable master.", ListenAddress.TryParseOptional,
+            "Address for clients behind a TCP load balancer. There every node appears as a writable master, and reaches all shards.", ListenAddress.TryParseOptional,
             static (options, value) => options with { Balancer = value });
         _ = Add<ListenAddress?>("--sentinel-addr", "HOST:PORT", "",
             "Address for clients of Redis Sentinel. It needs no password, shows no data and changes nothing.", ListenAddress.TryParseOptional,

@@ -340,11 +340,6 @@ internal sealed record NodeOptions
             return "--balancer-addr needs --follower forward: every node takes writes at that port";
         }
 
-        if (Balancer is not null && IsClusterMode)
-        {
-            return "--balancer-addr does not work with --cluster-mode or --meet: clients of Redis Cluster choose their nodes themselves";
-        }
-
         if (Rejoins && !HasJoin)
         {
             return "--rejoin needs --join: without it, a removed node would begin a cluster of its own";

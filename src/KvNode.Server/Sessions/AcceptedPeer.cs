@@ -20,6 +20,9 @@ internal sealed class AcceptedPeer(ConnectionContext connection) : PeerChannel
 
     private readonly PolledSocket? _socket = connection.Features.Get<TlsState>() is null ? connection.Features.Get<PolledSocket>() : null;
 
+    /// <summary>Also inside TLS.</summary>
+    public PolledSocket? Socket { get; } = connection.Features.Get<PolledSocket>();
+
     public override EndPoint? Remote => connection.RemoteEndPoint;
 
     public override EndPoint? Local => connection.LocalEndPoint;

@@ -27,11 +27,18 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     // The view of a walk that can still begin anew, and so does not wait for the disk.
     private StoreReadView? _restartable;
 
+    // The view of a front's KEYS, until its verdict is sent.
+    private StoreReadView? _unjudged;
+
+    private ListingPart? Part => command.Spec is ChunkedCommand ? connection.Channel?.Listing : null;
+
     public async ValueTask RunAsync()
     {
+        Part?.EndProbe();
+
         // A reader that takes old answers moves no clock with each page of KEYS.
         var showsTime = command.Spec is ChunkedCommand && reader.Level == ReadLevel.Local;
-        if (!showsTime && NeedsClock() && !await reader.TryMoveClockAsync(reply))
+        if (!showsTime && Part is not { IsProbed: true } && NeedsClock() && !await reader.TryMoveClockAsync(reply))
         {
             return;
         }
@@ -94,6 +101,19 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     /// <returns>False after the reply says that another shard has the keys.</returns>
     private async ValueTask<bool> TryWalkAsync(ChunkedCommand walk, ChunkedReply chunked, bool showsTime)
     {
+        if (Part is { } part)
+        {
+            await TakeTurnAsync().ConfigureAwait(false);
+            using var view = _unjudged = part.TakeView(reader);
+            var hasRun = await TryRunAsync(walk, view, chunked, showsTime);
+            if (hasRun)
+            {
+                SendVerdict();
+            }
+
+            return hasRun;
+        }
+
         // A short walk over cached pages needs no thread that may wait.
         var replyAt = reply.Length;
         try
@@ -116,6 +136,12 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         using var view = reader.OpenView();
         _restartable = waitsForDisk ? null : view;
         _restartable?.Cold = new ColdPages();
+        return await TryRunAsync(walk, view, chunked, showsTime);
+    }
+
+    /// <inheritdoc cref="TryWalkAsync"/>
+    private async ValueTask<bool> TryRunAsync(ChunkedCommand walk, StoreReadView view, ChunkedReply chunked, bool showsTime)
+    {
         if (!LoggedSlots.Admits(walk, command.Args, view, reply))
         {
             return false;
@@ -237,8 +263,20 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         }
     }
 
+    /// <summary>The walk has counted its keys by now, so the view knows when the first of them expires.</summary>
+    private void SendVerdict()
+    {
+        if (_unjudged is { } view)
+        {
+            _unjudged = null;
+            connection.Replies.Stream(Part!.Verdict(view));
+            connection.Channel!.Listing = null;
+        }
+    }
+
     private async ValueTask DrainAsync(ChunkedReply chunked)
     {
+        SendVerdict();
         chunked.Sent(reply.Length);
         _sentBytes += reply.Length;
         _hasSent = true;

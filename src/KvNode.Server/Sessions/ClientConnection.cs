@@ -77,6 +77,12 @@ internal sealed class ClientConnection : IDisposable
 
     public long BacklogBytes => Backlog?.Room?.Bytes ?? 0;
 
+    /// <summary>Null: no front feeds the session.</summary>
+    public SessionChannel? Channel { get; init; }
+
+    /// <summary>The front of another connection feeds it. The <see cref="Socket"/> is then that of its link or of its client, if there is one.</summary>
+    public bool IsFurtherChannel => Channel is { IsOwn: false };
+
     /// <summary>Such a client gets every error: the status 503 sends it to another node.</summary>
     public bool IsOverHttp { get; init; }
 
@@ -109,6 +115,7 @@ internal sealed class ClientConnection : IDisposable
     {
         ReleaseReplyRoom();
         _slowRead?.Release();
+        Channel?.Dispose();
         Parser.Dispose();
         _ended.Dispose();
         _gone.Dispose();
@@ -237,7 +244,7 @@ internal sealed class ClientConnection : IDisposable
             return false;
         }
 
-        return _stopping || Socket is null || sinceEndedMs > Limits.HalfClosedReadMillisecondsMax || Socket.ProbeForClose();
+        return _stopping || Socket is null || IsFurtherChannel || sinceEndedMs > Limits.HalfClosedReadMillisecondsMax || Socket.ProbeForClose();
     }
 
     public void CloseAfterReply() => ClosesAfterReply = true;
@@ -256,7 +263,7 @@ internal sealed class ClientConnection : IDisposable
     /// <inheritdoc cref="IReplySink.HangUp"/>
     public void HangUp()
     {
-        if (_services.Options.HangsUp && !IsOverHttp)
+        if (_services.Options.HangsUp && !IsOverHttp && !IsFurtherChannel)
         {
             CutOff("this node cannot execute its command now");
         }

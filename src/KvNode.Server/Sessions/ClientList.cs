@@ -18,12 +18,20 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     private volatile ClientMemory _sweptMemory = ClientMemory.Of([]);
     private ClientIds _ids;
     private long _lastId;
+    private int _furtherChannels;
     private volatile bool _stopping;
 
     /// <summary>The clients together may hold so much memory: unread commands, queued transactions, unsent replies. 0: no limit.</summary>
     public long HeldBytesMax { get; set; }
 
     public int Count => Counts.Connected;
+
+    /// <summary>The clients that count against <c>maxclients</c>. The channels of other nodes' fronts need no descriptor, and their memory bounds them.</summary>
+    public int ConnectionCount => Count - Volatile.Read(ref _furtherChannels);
+
+    /// <summary>A command of another node's front runs, and waits for no other client.</summary>
+    public bool OwesRepliesToFronts =>
+        _sessions.Values.Any(static session => session is { Connection: { IsFurtherChannel: true, Replies.Outstanding: > 0 }, Info.Wait: null });
 
     public ClientCounts Counts => _tally.Counts;
 
@@ -54,6 +62,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         _ids = session.Info.Ids;
         _tally.Add(session.Info);
+        _ = Interlocked.Add(ref _furtherChannels, session.Connection.IsFurtherChannel ? 1 : 0);
         _sessions[session.Info.Id] = session;
         stats.HasClients = true;
 
@@ -267,6 +276,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         if (_sessions.TryRemove(id, out var session))
         {
+            _ = Interlocked.Add(ref _furtherChannels, session.Connection.IsFurtherChannel ? -1 : 0);
             _tally.Remove(session.Info);
         }
 

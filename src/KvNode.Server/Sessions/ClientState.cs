@@ -1,7 +1,9 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
@@ -44,6 +46,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public QueuedTransaction Queued { get; }
 
+    public Reader Reader => _reader;
+
     /// <summary>The user whose rights count: Nobody until the client has logged in.</summary>
     public User Login { get; private set; } = User.Nobody;
 
@@ -55,6 +59,12 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     /// <summary>2 or 3. Changes only while nothing is outstanding.</summary>
     public int Protocol => Info.Protocol;
+
+    /// <summary>A front gets each invalidation as a push, and puts it into the form that its client needs.</summary>
+    int ITrackingOutput.Protocol => Channel is null ? Protocol : 3;
+
+    /// <inheritdoc cref="ClientConnection.Channel"/>
+    public SessionChannel? Channel => _connection.Channel;
 
     public bool WantsReplies => _replyMode == ReplyMode.On;
 
@@ -81,11 +91,31 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             return false;
         }
 
-        Become(user, hash);
-        if (Info.IsMonitor || IsSubscriber)
+        LogIn(user, hash);
+        return true;
+    }
+
+    /// <summary>Takes the login that a client has at the node of its front.</summary>
+    /// <param name="passwordHash">Null: it has sent no AUTH.</param>
+    /// <param name="confirmedBy">The <see cref="ClientLogin.PasswordsOf"/> that node's user, if the login is confirmed there; else empty. As in Redis, a
+    /// login outlasts its password. But a shard that has missed a change of the passwords must not vouch for anybody.</param>
+    public bool TryLoginAsAtFront(ReadOnlySpan<byte> name, string? passwordHash, ReadOnlySpan<byte> confirmedBy)
+    {
+        if (Users.IsPending || Users.Find(name) is not { } user)
         {
-            // No later change of the former user reaches this connection.
-            NoteChange(user);
+            return false;
+        }
+
+        var isVouched = !confirmedBy.IsEmpty && confirmedBy.SequenceEqual(ClientLogin.PasswordsOf(user.Rights));
+        if (!isVouched && !user.Rights.AcceptsHash(passwordHash))
+        {
+            return false;
+        }
+
+        LogIn(user, passwordHash);
+        if (isVouched)
+        {
+            _connection.Login.Confirm();
         }
 
         return true;
@@ -155,6 +185,11 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public byte[]? LogFormOf(CommandSpec spec, CommandArgs args)
     {
         var form = spec.LogForm?.Invoke(args, Login);
+        if (Channel is not null && ScriptCommands.RunsScript(spec) && _services.Engine.ClusterLevel >= ClusterLevel.Sixth)
+        {
+            form = RunAsCommands.InOneSlot(form is null ? args : CommandReader.Parse(form), isRead: spec is ReadCommand);
+        }
+
         var isScript = spec is WriteCommand { Cost.AppliesSlowly: true, KeyRules.CountAt: > 0 };
         return isScript && _services.Node.IsFull ? RunAsCommands.WithoutSpace(form is null ? args : CommandReader.Parse(form)) : form;
     }
@@ -339,6 +374,16 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         message.Bulk(channel);
         message.Integer(Subscriptions.Count(TopicKind.ShardChannel));
         Push(message.Written);
+    }
+
+    private void LogIn(User user, string? passwordHash)
+    {
+        Become(user, passwordHash);
+        if (Info.IsMonitor || IsSubscriber)
+        {
+            // No later change of the former user reaches this connection.
+            NoteChange(user);
+        }
     }
 
     private void Become(User user, string? passwordHash = null)

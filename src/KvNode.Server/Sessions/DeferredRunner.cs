@@ -248,7 +248,10 @@ internal sealed class DeferredRunner(
             return;
         }
 
-        await FetchCursorAsync(read, command);
+        if (read.CursorAt > 0)
+        {
+            await CursorFetch.RunAsync(services, command.Args[read.CursorAt].ToArray());
+        }
 
         // A read with a short cut that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
         var isSlow = !read.HasShortCut || command.IsSlow;
@@ -257,26 +260,6 @@ internal sealed class DeferredRunner(
         {
             var notReady = await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply, waitedMs), reply, isSlow, command.Queue);
             if (notReady is null || !await new PostponedRead(services, connection, reader, notReady).TryWaitAsync(command, reply))
-            {
-                return;
-            }
-        }
-    }
-
-    /// <summary>Asks the node that gave out the command's cursor where the walk stands. If nobody knows, the walk begins anew.</summary>
-    private async ValueTask FetchCursorAsync(ReadCommand read, PendingCommand command)
-    {
-        var cursors = services.Executor.Cursors;
-        if (read.CursorAt == 0 || !cursors.IsElsewhere(command.Args[read.CursorAt], out var cursor))
-        {
-            return;
-        }
-
-        foreach (var member in services.Node.Status.Members)
-        {
-            if (member.Id != cursors.Node && ScanCursors.IsOf(cursor, member.Id)
-                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor, withProgress: services.Node.Level >= ClusterLevel.Fourth)) is { } answer
-                && cursors.TryAdopt(cursor, answer))
             {
                 return;
             }

@@ -214,6 +214,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return false;
         }
 
+        if (client.Channel is { } channel && !AdmitsInOrder(channel.Order, spec, args, reply))
+        {
+            return false;
+        }
+
         if (_slots.Passes(spec, args, out var table))
         {
             return true;
@@ -226,10 +231,30 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         else if (!_slots.MayPassLater(table) || !TryHoldRefused(args))
         {
             Reject(spec);
+            var replyAt = reply.Length;
             _slots.Refuse(table, reply);
+            if (reply.Written[replyAt..].StartsWith("-MOVED "u8))
+            {
+                client.Channel?.Order.RefuseRest();
+            }
         }
 
         return false;
+    }
+
+    private bool AdmitsInOrder(RunOrder order, CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        var step = order.Judge(spec, args);
+        if (step == RunStep.Wait)
+        {
+            held.Hold(args, BackPressure.Wait);
+        }
+        else if (step == RunStep.Refuse)
+        {
+            reply.Raw(RunOrder.Again);
+        }
+
+        return step == RunStep.Pass;
     }
 
     /// <summary>A cluster that is to become a shard has no slot table yet, and so would serve all slots. Tools ask it for its functions, size and time.</summary>

@@ -47,7 +47,8 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         }
 
         var isLockedOut = IsLockedOut(connection);
-        var session = isLockedOut ? null : Register(connection, connection.Transport);
+        var front = services.IsBalancerPort ? services.Fronts?.Create(connection) : null;
+        var session = isLockedOut ? null : Register(connection, front?.Transport ?? connection.Transport, front?.Channel);
         if (session is null)
         {
             await RefuseUnlessPeerAsync(connection, isLockedOut);
@@ -62,7 +63,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             if (!isPeer)
             {
                 AllowBacklog(session);
-                await session.RunAsync();
+                await (front?.RunAsync(session) ?? session.RunAsync());
             }
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or SocketException)
@@ -177,10 +178,11 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     }
 
     /// <param name="transport">Brings commands, and takes replies.</param>
+    /// <param name="channel">Null: no front stands before the session.</param>
     /// <returns>Null: there are too many clients.</returns>
-    public Session? Register(ConnectionContext connection, IDuplexPipe transport)
+    public Session? Register(ConnectionContext connection, IDuplexPipe transport, SessionChannel? channel = null)
     {
-        if (clients.Count >= services.Options.ClientsMax)
+        if (clients.ConnectionCount >= services.Options.ClientsMax)
         {
             return null;
         }
@@ -212,12 +214,13 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         {
             Socket = connection.Features.Get<PolledSocket>(),
             Backlog = connection.Features.Get<IBackloggedInput>(),
-            IsOverHttp = transport != connection.Transport,
+            Channel = channel,
+            IsOverHttp = channel is null && transport != connection.Transport,
 
             // As Redis sets it: first probe after the interval, then three more within another interval.
             PendingKeepAlive = new KeepAlive(socket, keepAlive, Math.Max(1, keepAlive / 3), Probes: 3),
         };
-        var session = new Session(services, client);
+        var session = new Session(channel is null ? services : services.Fronts!.Services, client);
         clients.Add(session);
         return session;
     }

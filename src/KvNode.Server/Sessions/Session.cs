@@ -84,11 +84,12 @@ internal sealed class Session : IDisposable
     /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
     /// Any thread; about.</summary>
     public long HeldBytes => Connection.Parser.HeldBytes + Client.Queued.HeldBytes + Connection.Output.UnsentBytes + (Info.Subscriptions?.Bytes ?? 0)
-        + Connection.BacklogBytes + Blocked.HeldBytes + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
+        + Connection.BacklogBytes + Blocked.HeldBytes + (Connection.Channel?.HeldBytes ?? 0)
+        + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
 
     // The network brings late what a client sent while this node was away. The client has given up, and may have written a newer value
     // through another node. A connection may have waited for a moment until it was accepted.
-    private bool IsTooLate => Connection.Socket is { HasPeerEnded: true }
+    public bool IsTooLate => Connection.Socket is { HasPeerEnded: true }
         && Services.Engine.SinceAway.TotalMilliseconds < Environment.TickCount64 - Info.ConnectedAtMs + Limits.AcceptMilliseconds;
 
     /// <summary>Serves the client until it goes away, is cut off or the node stops.</summary>
@@ -163,7 +164,7 @@ internal sealed class Session : IDisposable
     {
         var sends = Connection.Socket?.ResumedSends ?? 0;
         if (Connection.Replies.Outstanding > 0 || Pending is not null || Held.Wait is not null || sends != _sendsSeen
-            || Client.IsSubscriber || Info.IsMonitor || Client.NextOwner is not null)
+            || Client.IsSubscriber || Info.IsMonitor || Client.NextOwner is not null || Connection.Channel is { IsOwn: false } or { IsServedElsewhere: true })
         {
             (_servedAtMs, _sendsSeen) = (nowMs, sends);
         }

@@ -47,6 +47,9 @@ internal sealed record SessionServices(
     /// <summary>The sessions are those of <c>--balancer-addr</c>.</summary>
     public bool IsBalancerPort { get; init; }
 
+    /// <summary>Null: the node has no <c>--cluster-mode</c>, or serves no data.</summary>
+    public IFronts? Fronts { get; init; }
+
     public ClientIds ClientIds { get; init; }
 
     /// <summary>The same for the sessions of <c>--sentinel-addr</c>. Protected mode does not concern them, because they reach no data.</summary>

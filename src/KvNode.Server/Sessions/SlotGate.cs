@@ -48,7 +48,8 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         (stoppedBy, _unseenLeft) = (table!, 0);
         if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey : ShardCheck.PassesAtOnce(table, spec, args, database)))
         {
-            _unseenLeft = Limits.UnseenCommandsMax;
+            // The order of a front's commands depends on each slot.
+            _unseenLeft = client.Channel is null ? Limits.UnseenCommandsMax : 0;
             return true;
         }
 

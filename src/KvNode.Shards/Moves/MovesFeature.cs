@@ -172,6 +172,8 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         Publish(view, steps.State);
     }
 
+    public SlotSet? Leaving => _state.Current?.Slots;
+
     public bool IsBusy(KeyspaceView view) => _state is not { Current: null, OpenImport: null, Leftovers.Slots.IsEmpty: true };
 
     public bool KeepsHiddenKeys(KeyspaceView view) => SlotTable.In(view) is { } table && (table.IsHandingOver || table.HasImported || MoveRecords.HasLeftovers(view));

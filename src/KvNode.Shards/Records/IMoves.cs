@@ -12,6 +12,9 @@ internal interface IMoves
     /// <summary>The foreign slots that may still have keys here.</summary>
     SlotSet Hidden { get; }
 
+    /// <inheritdoc cref="IOtherShards.LeavingSlots"/>
+    SlotSet? Leaving { get; }
+
     /// <inheritdoc cref="ShardStanding.SealEpoch"/>
     ulong SealEpoch { get; }
 

@@ -7,6 +7,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
+using KvNode.Raft.Transport;
 using KvNode.Storage;
 
 namespace KvNode.Shards.Records;
@@ -55,6 +56,9 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     /// <summary>It exists once the node has started.</summary>
     public ShardServer Server { get; private set; } = null!;
 
+    /// <summary>Serves the link of another shard's front. Null: this node is not ready for it.</summary>
+    public Func<PeerChannel, CancellationToken, Task>? ServeFront { get; set; }
+
     /// <inheritdoc cref="Server"/>
     public MessageRelay Relay { get; private set; } = null!;
 
@@ -70,6 +74,8 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     bool IShardRelay.IsOn => _isRelay && Map is { HasOthers: true, HeldBy: null };
 
     public ulong? OwnShard => Map is { HasOthers: true, Own: { } own } ? own.Id : null;
+
+    public SlotSet? LeavingSlots => Moves?.Leaving;
 
     public ShardStanding? Standing => Map is { HasOthers: true, Own: { } own } map
         ? new(own.Id, [.. map.Others.Keys], [.. map.Forgotten], Array.ConvertAll(own.Members, static member => member.Address), Moves?.SealEpoch ?? 0)

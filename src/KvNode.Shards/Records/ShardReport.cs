@@ -9,7 +9,10 @@ namespace KvNode.Shards.Records;
 internal static class ShardReport
 {
     public static IEnumerable<KnownShard> Others(ShardMap map) => map.Others.Values.Select(record =>
-        new KnownShard(record.Id, record.Epoch, record.Leader, record.Members, IsFailed: StateOf(map, record) != "ok"));
+        new KnownShard(record.Id, record.Epoch, record.Leader, record.Members, IsFailed: StateOf(map, record) != "ok")
+        {
+            Difference = map.Own is { } own && SharedState.Differ(record.Digest, own.Digest) ? record.Digest : null,
+        });
 
     public static void WriteInfo(InfoFields to, IFeatureHost host)
     {

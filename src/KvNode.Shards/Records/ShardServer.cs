@@ -13,6 +13,7 @@ namespace KvNode.Shards.Records;
 /// FLAGS                  the reason why this node cannot be a member of a shard; empty for none
 /// ADDRESS                this node's advertised address
 /// COPY                   the caller has found that it is in a copy. This node logs its address.
+/// FRONT caller called    as the only command. After OK the connection is a link between two fronts: see FrontCall.
 /// </code></remarks>
 internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> commands)
 {
@@ -59,6 +60,12 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
             {
                 foreach (var words in Parse(reader, buffer.AsSpan(0, count)))
                 {
+                    if (FrontCall.IsCall(words))
+                    {
+                        await FrontCall.AnswerAsync(host, channel, peer, words, gone.Token);
+                        return;
+                    }
+
                     var reply = Encoding.ASCII.GetString(words[0]) switch
                     {
                         Hello when words.Length == 3 => GreetAsync(peer, shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2])),

@@ -30,6 +30,7 @@ internal static class MirrorCommands
 
             // The address has a password in it.
             IsSecret = static (args, at) => (at == 3 && args.IsBehind(at, "ADD"u8)) || (!Is(args, 2, "EXCHANGE"u8) && args[at].IndexOf("://"u8) >= 0),
+            Crossing = Crossing.DataPort,
         },
     ];
 

@@ -31,6 +31,7 @@ internal static class StreamDump
         Level = ClusterLevel.Third,
         Reach = new() { NeedsAllKeys = static _ => true },
         Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
+        Crossing = Crossing.DataPort,
     };
 
     private static void Write(Store store, int database, ReadOnlySpan<byte[]> keys, RespWriter reply)

@@ -130,6 +130,9 @@ internal sealed class ClusterState
     /// <inheritdoc cref="Renames"/>
     public Version ReportedVersion { get; private set; } = RedisVersion.Current;
 
+    /// <inheritdoc cref="Renames"/>
+    public KeyPrefixes LooseKeys { get; private set; } = KeyPrefixes.None;
+
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }
 
@@ -149,6 +152,7 @@ internal sealed class ClusterState
         Renames = settings.Renames;
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;
+        LooseKeys = settings.LooseKeys;
         foreach (var feature in _features)
         {
             feature.Load(view);
@@ -162,6 +166,7 @@ internal sealed class ClusterState
         Renames = settings.Renames;
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;
+        LooseKeys = settings.LooseKeys;
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;

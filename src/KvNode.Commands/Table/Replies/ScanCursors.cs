@@ -123,6 +123,26 @@ internal sealed class ScanCursors(ulong? first = null)
         }
     }
 
+    /// <summary>Forgets an adopted cursor that has served one call, and the cursor that this call has given out.</summary>
+    /// <returns>False: the call has given out none, or it was pushed out.</returns>
+    public bool TryTakeSuccessor(ulong adopted, out byte[] next, out ScanProgress progress)
+    {
+        lock (_gate)
+        {
+            var at = _latest.Newest;
+            while (at is not null && at.Value.Before != adopted && at.Value.Cursor != adopted)
+            {
+                at = at.Previous;
+            }
+
+            var successor = at?.Value.Before == adopted ? at.Value : null;
+            (next, progress) = (successor?.CopyNext() ?? [], successor?.Progress ?? default);
+            _ = _latest.Remove(successor?.Cursor ?? adopted);
+            _ = _latest.Remove(adopted);
+            return successor is not null;
+        }
+    }
+
     /// <summary>False when a walk has lost its place so often that it must end.</summary>
     public static bool MayBeginAnew(ulong cursor) => InterruptionsOf(cursor) < InterruptionsMax;
 

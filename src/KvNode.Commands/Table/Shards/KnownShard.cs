@@ -8,6 +8,9 @@ internal interface IOtherShards
     /// <summary>The id by which they know this shard; null: there are none.</summary>
     ulong? OwnShard { get; }
 
+    /// <summary>The slots of the move that this shard runs; null: it runs none.</summary>
+    SlotSet? LeavingSlots { get; }
+
     /// <summary>The ones that were known together with this table.</summary>
     IEnumerable<KnownShard> OtherShards(SlotTable? table);
 
@@ -19,7 +22,11 @@ internal interface IOtherShards
 /// <param name="Leader">The id of a member; 0: there has been no leader.</param>
 /// <param name="Members">The leader is the first.</param>
 /// <param name="IsFailed">No leader of it answers, or it serves nothing after a restore.</param>
-internal sealed record KnownShard(ulong Id, ulong Epoch, ulong Leader, ShardMember[] Members, bool IsFailed);
+internal sealed record KnownShard(ulong Id, ulong Epoch, ulong Leader, ShardMember[] Members, bool IsFailed)
+{
+    /// <summary>Changes with its users and functions, if they differ from those of this shard. Null: they are equal.</summary>
+    public string? Difference { get; init; }
+}
 
 /// <param name="IsReachable">As the leader of its shard knows it.</param>
 /// <param name="Offset">The last entry that it has; 0 where that is not known.</param>

@@ -23,6 +23,7 @@ internal static class BackupCommand
         Complexity = "O(N) where N is the number of keys.",
         Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
         Level = ClusterLevel.Second,
+        Crossing = Crossing.DataPort,
     };
 
     private static void HandOver(ref LocalContext cx)

@@ -58,6 +58,7 @@ internal static class MemberCommands
             Complexity = "O(N) where N is the number of keys.",
             Check = SnapshotFits,
             Routing = new() { CatchesUp = static args => args.HasWord(from: 2, "NOW"u8) },
+            Crossing = Crossing.DataPort,
         },
         CompactCommand.Row,
         ScrubCommand.Row,

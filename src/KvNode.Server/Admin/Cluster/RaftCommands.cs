@@ -31,6 +31,7 @@ internal static class RaftCommands
         {
             Complexity = "O(N) where N is the number of keys.",
             Routing = new() { CatchesUp = static _ => true },
+            Crossing = Crossing.DataPort,
         },
         BackupCommand.Row,
         new AsyncCommand("RAFTSHRINKLOG", 1, KeySpec.None, Recovered | CommandFlags.Admin, "raft",

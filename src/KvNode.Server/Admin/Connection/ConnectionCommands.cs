@@ -40,12 +40,14 @@ internal static class ConnectionCommands
         {
             IsNeverQueued = true,
             Routing = new() { IsForSubscribers = true },
+            Crossing = Crossing.Connection,
         },
         new LocalCommand("RESET", 1, Handshake, "connection", "Makes this connection as it was when it began.", Reset)
         {
             Since = "6.2.0",
             IsNeverQueued = true,
             Routing = new() { IsForSubscribers = true },
+            Crossing = Crossing.Connection,
         },
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
@@ -59,6 +61,7 @@ internal static class ConnectionCommands
         {
             Since = "3.0.0",
             Acl = AclCategories.Connection,
+            Crossing = Crossing.Connection,
         },
         new LocalCommand("READWRITE", 1, Anytime, "cluster",
             "Ends READONLY: this connection reads at the node's level again.",
@@ -66,6 +69,7 @@ internal static class ConnectionCommands
         {
             Since = "3.0.0",
             Acl = AclCategories.Connection,
+            Crossing = Crossing.Connection,
         },
         Hello(logsIn: true),
     ];
@@ -81,6 +85,7 @@ internal static class ConnectionCommands
         Since = "6.0.0",
         Routing = new() { CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null },
         IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
+        Crossing = Crossing.Connection,
     };
 
     private static void Ping(ref LocalContext cx)
@@ -252,7 +257,7 @@ internal static class ConnectionCommands
         reply.Pair("version"u8, cx.Node.State.ReportedVersion.ToString());
         reply.Pair("proto"u8, cx.Connection.Info.Protocol);
         reply.Pair("id"u8, cx.Connection.Info.Id);
-        reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
+        reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode && !cx.Client.IsAtBalancerPort ? "cluster"u8 : "standalone"u8);
         if (!isSentinel)
         {
             reply.Pair("role"u8, cx.Client.IsAtBalancerPort || cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);

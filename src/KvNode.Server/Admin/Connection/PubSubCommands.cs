@@ -35,6 +35,7 @@ internal static class PubSubCommands
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
             Space = SpaceUse.Frees,
+            Crossing = Crossing.Messages,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
             "Sends a message to all that listen to the shard channel, at any node.",
@@ -74,6 +75,7 @@ internal static class PubSubCommands
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
             IsAfterWrites = isAfterWrites,
             Routing = new() { IsForSubscribers = true },
+            Crossing = Crossing.Subscription,
         };
 
     private static LocalCommand Unsubscribe(string name, string operand, string summary, TopicKind kind) =>
@@ -84,9 +86,12 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
             Routing = new() { IsForSubscribers = true },
+            Crossing = Crossing.Subscription,
         };
 
     private static KeySpec KeysOf(TopicKind kind) => kind == TopicKind.ShardChannel ? KeySpec.From(1) : KeySpec.None;
+
+    private static Crossing CrossingOf(TopicKind kind) => kind == TopicKind.ShardChannel ? Crossing.ShardChannels : Crossing.Messages;
 
     private static CommandSpec[] Subcommands() =>
     [
@@ -95,6 +100,7 @@ internal static class PubSubCommands
             (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Channels.Count(TopicKind.Pattern)))
         {
             RunInScript = static (_, view, reply) => reply.Integer(SubscriberRecords.Topics(view, TopicKind.Pattern).Count),
+            Crossing = Crossing.Messages,
         },
         Counts("PUBSUB|NUMSUB", "channel", "Returns the number of subscribers of channels.", "2.8.0", TopicKind.Channel),
         Names("PUBSUB|SHARDCHANNELS", "Lists the shard channels with subscribers.", "7.0.0", TopicKind.ShardChannel),
@@ -111,6 +117,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of channels.",
             Routing = new() { IsRepeatable = true },
             RunInScript = (args, view, reply) => List(args, reply, [.. SubscriberRecords.Topics(view, kind).Keys], view.Meter),
+            Crossing = CrossingOf(kind),
         };
 
     private static LocalCommand Counts(string name, string operand, string summary, string since, TopicKind kind) =>
@@ -120,6 +127,7 @@ internal static class PubSubCommands
             Since = since,
             Complexity = "O(N) where N is the number of names.",
             RunInScript = (args, view, reply) => CountInScript(args, view, reply, kind),
+            Crossing = CrossingOf(kind),
         };
 
     private delegate void TopicHandler(ref LocalContext cx, TopicKind kind);

@@ -67,6 +67,7 @@ internal static class ConfigCommands
                 || args.IsBehind(at, "rename-command"u8),
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
+            Crossing = Crossing.Settings,
         };
         ofNode = new AsyncCommand(row.Name, row.Arity, KeySpec.None, Flags, "server", Summary, OwnConfigCommands.SetAsync)
         {

@@ -39,9 +39,10 @@ internal static class NodeInfo
         to.Add("uptime_in_days", node.UptimeMs / 86_400_000);
     }
 
-    public static void Server(InfoFields to, INodeControl node)
+    /// <param name="showsCluster">The client is one of Redis Cluster.</param>
+    public static void Server(InfoFields to, INodeControl node, bool showsCluster)
     {
-        Process(to, node, node.IsClusterMode ? "cluster" : "standalone", node.Setting("port"));
+        Process(to, node, showsCluster ? "cluster" : "standalone", node.Setting("port"));
         if (node.CertificateDaysLeft is { } days)
         {
             to.Add("tls_certificate_days_left", days);
@@ -334,20 +335,41 @@ internal static class NodeInfo
         to.AddConstants("used_cpu_sys_children:0.000000 used_cpu_user_children:0.000000");
     }
 
-    public static void Cluster(InfoFields to, INodeControl node)
+    /// <inheritdoc cref="Server"/>
+    public static void Cluster(InfoFields to, INodeControl node, bool showsCluster)
     {
-        to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0);
+        to.Add("cluster_enabled", showsCluster ? 1 : 0);
         if (node.IsClusterMode)
         {
             to.Add("cluster_crossslot_commands", Interlocked.Read(ref node.Stats.CrossSlotCommands));
+            to.Add("balancer_forwarded_requests", node.Stats.Front.Forwarded.Value);
+            to.Add("balancer_repeated_reads", Interlocked.Read(ref node.Stats.Front.RepeatedReads));
+            to.Add("balancer_errors", Interlocked.Read(ref node.Stats.Front.Errors));
         }
     }
 
     /// <param name="isExact">False: an earlier count may stand in for a dear one.</param>
-    public static void Keyspace(InfoFields to, INodeControl node, bool isExact)
+    /// <param name="elsewhere">The keys of the other shards, for a client that takes them all for one server; else null.</param>
+    public static void Keyspace(InfoFields to, INodeControl node, bool isExact, KeyspaceCounts? elsewhere)
+    {
+        var databases = CountKeys(node, isExact);
+        if (elsewhere is not null)
+        {
+            databases[0] = databases.GetValueOrDefault(0)?.Add(elsewhere) ?? elsewhere;
+        }
+
+        foreach (var (database, counts) in databases.Where(static pair => pair.Value.Keys > 0))
+        {
+            to.Add($"db{database}", $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={counts.AverageTtlMs},subexpiry={counts.Timed}");
+        }
+    }
+
+    /// <inheritdoc cref="Keyspace" path="/param[@name='isExact']"/>
+    public static SortedDictionary<int, KeyspaceCounts> CountKeys(INodeControl node, bool isExact)
     {
         using var view = node.OpenPresentView();
         var recent = new RecentCounts(view);
+        var databases = new SortedDictionary<int, KeyspaceCounts>();
         foreach (var database in view.ListDatabases())
         {
             view.Database = database;
@@ -355,10 +377,10 @@ internal static class NodeInfo
             if (counts.Keys > 0)
             {
                 counts = counts with { Expiring = counts.Expiring - timed.Expiring };
-                to.Add(
-                    $"db{database}",
-                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts, areExact)},subexpiry={timed.Keys}");
+                databases[database] = new KeyspaceCounts(counts.Keys, counts.Expiring, AverageTimeToLive.Estimate(view, counts, areExact), timed.Keys);
             }
         }
+
+        return databases;
     }
 }

@@ -65,7 +65,7 @@ internal static class OwnConfigCommands
         }
     }
 
-    private static string? OwnNameOf(ReadOnlySpan<byte> word)
+    public static string? OwnNameOf(ReadOnlySpan<byte> word)
     {
         foreach (var name in IOwnSettings.Names)
         {

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Users;
 
@@ -15,6 +17,8 @@ internal sealed class ClientLogin(User user, string? passwordHash = null)
     /// <summary>The client that ACL LOG names when a command of this login is denied after its admission.</summary>
     public ClientInfo? Client { get; init; }
 
+    public string? PasswordHash => passwordHash;
+
     public bool IsAnonymous => passwordHash is null;
 
     public bool IsConfirmed => _isConfirmed;
@@ -23,6 +27,13 @@ internal sealed class ClientLogin(User user, string? passwordHash = null)
     public long UsersRevision { get; set; }
 
     public bool IsValid => _isConfirmed || user.Rights.AcceptsHash(passwordHash);
+
+    /// <summary>Equal for two users that accept the same logins. ON THE WIRE.</summary>
+    public static byte[] PasswordsOf(UserRights rights) =>
+        SHA256.HashData(Encoding.ASCII.GetBytes($"{rights.IsOn} {rights.HasNoPassword} {string.Join(' ', rights.Passwords.Order(StringComparer.Ordinal))}"));
+
+    /// <summary>The node of the client's front has confirmed it.</summary>
+    public void Confirm() => _isConfirmed = true;
 
     /// <summary>This node has applied all writes that were acknowledged before the login.</summary>
     public void ConfirmIfValid()

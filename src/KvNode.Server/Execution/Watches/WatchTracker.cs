@@ -19,6 +19,8 @@ internal sealed class WatchTracker
 
     public WatchedKeys Keys { get; } = new();
 
+    public ReadProbes Probes { get; } = new();
+
     /// <summary>A transaction without commands and keys. It starts the history, and takes no revision.</summary>
     public static byte[] StartOfHistory()
     {
@@ -34,12 +36,14 @@ internal sealed class WatchTracker
         _history.Load(view);
         Keys.NoteSnapshot(view.Index, hasSwapped: _history.SwappedAt != swappedAt);
         Keys.Advance(_history);
+        Probes.NoteSnapshot();
     }
 
     public void BeginBatch(WriteView view, ulong lastIndex)
     {
         _slots = view.Pinned;
         view.Journal.IsOn = Keys.BeginBatch(lastIndex) || _history.IsOn;
+        view.ChangedKeys = Probes.IsEmpty ? null : Probes;
         view.Journal.Overflowing ??= NoteOverflow;
         view.Journal.Swapping ??= NoteSwap;
     }
@@ -68,6 +72,11 @@ internal sealed class WatchTracker
     public void EndEntry(WriteView view, int level)
     {
         TakeChanges(view, level);
+        if (view.ChangedKeys is not null)
+        {
+            Probes.EndEntry(view);
+        }
+
         if (_history.IsUnsaved)
         {
             _history.Save(view);
@@ -114,6 +123,7 @@ internal sealed class WatchTracker
     {
         _slots = view.Pinned;
         _history.AddGap();
+        Probes.NoteSlots(SlotTable.In(view));
         Keys.NoteChanged(key => key.Database == 0 && view.Hides(key.Key));
     }
 

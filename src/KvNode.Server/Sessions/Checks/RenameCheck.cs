@@ -6,7 +6,9 @@ namespace KvNode.Server.Sessions;
 /// that one. A name that was taken away is refused as an unknown command.</summary>
 internal sealed class RenameCheck : RareCheck
 {
-    public override bool IsOn(Session session) => session.Services.Executor.State.ClientRenames is not null && !session.Services.IsSentinelPort;
+    /// <summary>A front translates the names itself.</summary>
+    public override bool IsOn(Session session) =>
+        session.Services.Executor.State.ClientRenames is not null && !session.Services.IsSentinelPort && session.Connection.Channel is null;
 
     public override Turn Run(ref Pass pass, CheckedCall call)
     {

@@ -54,3 +54,12 @@ public interface IWrittenKeys
     /// <summary>Any key may hold a new value, or none.</summary>
     void NoteAll();
 }
+
+/// <summary>Hears the name of each key that a batch stores or removes, also if the write is undone. Expiry names no key. The writer's thread.</summary>
+public interface IChangedKeys
+{
+    void Note(int database, ReadOnlySpan<byte> key);
+
+    /// <summary>Any key may change.</summary>
+    void NoteAll();
+}

@@ -2,8 +2,9 @@ namespace KvNode.Storage;
 
 /// <summary>Tells all parties that follow the writer's keys of each change. The writer's thread.</summary>
 /// <remarks>
-/// <para>Four parties must hear that a key changes: the <see cref="KeyWatcher"/>, the <see cref="WrittenKeys"/>, the <see cref="Journal"/> and the
-/// counter <see cref="KeyChanges"/>. An HSET, for example, updates a search index, may wake a blocked client, breaks a WATCH, and tells a copy by SCAN that its
+/// <para>Five parties must hear that a key changes: the <see cref="KeyWatcher"/>, the <see cref="WrittenKeys"/>, the <see cref="ChangedKeys"/>,
+/// the <see cref="Journal"/> and the counter <see cref="KeyChanges"/>. An HSET, for example, updates a search index,
+/// may wake a blocked client, repeats a read over shards, breaks a WATCH, and tells a copy by SCAN that its
 /// source has changed. A write that told the parties one by one could forget one, and no reply would show that. So a write names its event, and
 /// this class alone knows who hears of it.</para>
 /// <para>The journal's hashes are PERSISTED. It must hear the same keys in the same order in every release.</para>
@@ -16,6 +17,9 @@ internal sealed class KeyObservers
 
     /// <summary>The blocked clients. Null: nobody wants to know.</summary>
     public IWrittenKeys? WrittenKeys { get; set; }
+
+    /// <summary>The reads over several shards. Null: nobody wants to know.</summary>
+    public IChangedKeys? ChangedKeys { get; set; }
 
     /// <summary>For WATCH. The journal hears of no removal: a key that was there and is gone shows that by its revision.</summary>
     public KeyJournal Journal { get; } = new();
@@ -37,6 +41,7 @@ internal sealed class KeyObservers
         }
 
         WrittenKeys?.NoteLoss(database, key);
+        ChangedKeys?.Note(database, key);
         Journal.Note(database, key);
         Count(database);
     }
@@ -53,6 +58,7 @@ internal sealed class KeyObservers
     {
         KeyWatcher?.Changing(database, key);
         WrittenKeys?.NoteLoss(database, key);
+        ChangedKeys?.Note(database, key);
     }
 
     /// <summary>The same for one of the many keys that match a pattern.</summary>
@@ -60,10 +66,15 @@ internal sealed class KeyObservers
     {
         KeyWatcher?.Removing(database, key);
         WrittenKeys?.NoteLoss(database, key);
+        ChangedKeys?.Note(database, key);
     }
 
     /// <summary>A key is about to give its value to another key.</summary>
-    public void Moving(int database, ReadOnlySpan<byte> key) => KeyWatcher?.Changing(database, key);
+    public void Moving(int database, ReadOnlySpan<byte> key)
+    {
+        KeyWatcher?.Changing(database, key);
+        ChangedKeys?.Note(database, key);
+    }
 
     /// <summary>Follows <see cref="Moving"/>, when the other key is stored. So the clients that are blocked on the other key wake first.</summary>
     public void Moved(int database, ReadOnlySpan<byte> key) => WrittenKeys?.NoteLoss(database, key);
@@ -77,6 +88,7 @@ internal sealed class KeyObservers
         Count(database);
         KeyWatcher?.Clearing(database);
         WrittenKeys?.NoteAll();
+        ChangedKeys?.NoteAll();
     }
 
     /// <summary>A database is about to get the keys of the one aside.</summary>
@@ -86,6 +98,7 @@ internal sealed class KeyObservers
         KeyWatcher?.Replacing(database);
         Journal.NoteSwap(view, database, KeyspaceView.AsideOf(database));
         WrittenKeys?.NoteAll();
+        ChangedKeys?.NoteAll();
     }
 
     /// <inheritdoc cref="IKeyWatcher.Swapping"/>
@@ -95,14 +108,16 @@ internal sealed class KeyObservers
         KeyWatcher?.Swapping(first, second);
         Journal.NoteSwap(view, first, second);
         WrittenKeys?.NoteAll();
+        ChangedKeys?.NoteAll();
     }
 
     /// <summary>Until <see cref="Unmute"/>, only the counter hears of changes.</summary>
     public Muted Mute()
     {
-        var muted = new Muted(KeyWatcher, WrittenKeys, Journal.IsOn);
+        var muted = new Muted(KeyWatcher, WrittenKeys, ChangedKeys, Journal.IsOn);
         KeyWatcher = null;
         WrittenKeys = null;
+        ChangedKeys = null;
         Journal.IsOn = false;
         return muted;
     }
@@ -111,11 +126,12 @@ internal sealed class KeyObservers
     {
         KeyWatcher = muted.KeyWatcher;
         WrittenKeys = muted.WrittenKeys;
+        ChangedKeys = muted.ChangedKeys;
         Journal.IsOn = muted.WasJournalOn;
     }
 
     private void Count(int database) => KeyChanges += database < StoreLimits.DatabasesMax ? 1 : 0;
 
     /// <summary>The parties that listened before <see cref="Mute"/>.</summary>
-    public readonly record struct Muted(IKeyWatcher? KeyWatcher, IWrittenKeys? WrittenKeys, bool WasJournalOn);
+    public readonly record struct Muted(IKeyWatcher? KeyWatcher, IWrittenKeys? WrittenKeys, IChangedKeys? ChangedKeys, bool WasJournalOn);
 }

@@ -89,6 +89,9 @@ public sealed class WriteView : KeyspaceView
     /// <inheritdoc cref="KeyObservers.KeyWatcher"/>
     public IKeyWatcher? KeyWatcher { get => Observers.KeyWatcher; set => Observers.KeyWatcher = value; }
 
+    /// <inheritdoc cref="KeyObservers.ChangedKeys"/>
+    public IChangedKeys? ChangedKeys { get => Observers.ChangedKeys; set => Observers.ChangedKeys = value; }
+
     /// <inheritdoc cref="KeyObservers.Journal"/>
     public KeyJournal Journal => Observers.Journal;
 

@@ -1,0 +1,48 @@
+using System.Text;
+
+namespace KvNode.Commands.Settings;
+
+/// <summary>A setting that names keys by their beginnings, such as <c>cache:* session:*</c>. It never changes.</summary>
+internal sealed class KeyPrefixes
+{
+    public const string Problem = "each word must be a key's beginning with one * at its end, such as cache:*";
+
+    private readonly byte[][] _prefixes;
+
+    private KeyPrefixes(string[] words)
+    {
+        Text = string.Join(' ', words);
+        _prefixes = Array.ConvertAll(words, static word => Encoding.Latin1.GetBytes(word[..^1]));
+    }
+
+    public static KeyPrefixes None { get; } = new([]);
+
+    public string Text { get; }
+
+    /// <param name="text">One character for each byte.</param>
+    /// <returns>Null: it has the <see cref="Problem"/>.</returns>
+    public static KeyPrefixes? Parse(string text)
+    {
+        var words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        if (!Array.TrueForAll(words, static word => word[^1] == '*' && !word.AsSpan(..^1).ContainsAny("*?[\\\r\n")))
+        {
+            return null;
+        }
+
+        return words.Length == 0 ? None : new KeyPrefixes(words);
+    }
+
+    /// <summary>The key has one of the prefixes. So do all keys that begin with it.</summary>
+    public bool Cover(ReadOnlySpan<byte> key)
+    {
+        foreach (var prefix in _prefixes)
+        {
+            if (key.StartsWith(prefix))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}

@@ -1,0 +1,304 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Front;
+
+/// <summary>The channels of one client, and each wait of its front. While the front waits, it sends the replies so far and passes messages on.</summary>
+internal sealed class ClientChannels(Fronts fronts, Session session, ShardChannel own, Alarm alarm, FrontOutput output, MessageOutlet messages) : IDisposable
+{
+    private readonly List<ShardChannel> _all = [own];
+
+    // The shards that have not answered in time since the client's last bytes came. The rest of a pipeline does not wait as long again.
+    private Dictionary<ulong, string?>? _problems;
+
+    // As the other sessions have them.
+    private ClientLogin? _login;
+    private int _protocol;
+
+    public Sockets.SocketLoop Loop => alarm.Loop;
+
+    /// <summary>Null: no blocked command is in flight.</summary>
+    public BlockedWait? Blocked { get; set; }
+
+    /// <summary>Any thread; about.</summary>
+    public long HeldBytes { get; private set; }
+
+    /// <summary>The channel for the next command.</summary>
+    /// <returns>Null: <see cref="OpenAsync"/> must make one.</returns>
+    public ShardChannel? Find(ulong shard, Purpose purpose = Purpose.Commands)
+    {
+        foreach (var channel in _all)
+        {
+            if (channel.Shard == shard && channel.Purpose == purpose)
+            {
+                var isUsable = channel == own || channel.IsVital || !(channel.End.IsClosed || (channel.End.IsRetired && !channel.IsWatching));
+                return isUsable ? channel : null;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Finds or opens a channel. No reply may be due on an earlier one to that shard.</summary>
+    /// <returns>Null: no member answers, and <see cref="Unreachable"/> says so.</returns>
+    public async ValueTask<ShardChannel?> OpenAsync(ulong shard, Purpose purpose = Purpose.Commands)
+    {
+        if (Find(shard, purpose) is { } open)
+        {
+            return open;
+        }
+
+        CloseAll(earlier => earlier.Shard == shard && earlier.Purpose == purpose);
+        var channel = new ShardChannel(shard, purpose, alarm);
+        var began = Stopwatch.GetTimestamp();
+        string? problem = null;
+        while (!fronts.TryOpen(channel, alarm.Loop, session.Connection.Socket, session.Info.RemoteAddress, session.Info.LocalAddress))
+        {
+            var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
+            if (_problems?.ContainsKey(shard) == true)
+            {
+                return null;
+            }
+
+            if (!await TryWaitAsync(attempt, fronts.Patience - Stopwatch.GetElapsedTime(began)))
+            {
+                (_problems ??= [])[shard] = problem;
+                return null;
+            }
+
+            problem = await attempt ?? problem;
+        }
+
+        _all.Add(channel);
+        Introduce(channel);
+        return channel;
+    }
+
+    /// <summary>The error after <see cref="OpenAsync"/> has failed.</summary>
+    public ReadOnlySpan<byte> Unreachable(ulong shard) => output.ErrorOfShards(FrontErrors.Unreachable(fronts.Routes.NameOf(shard), _problems![shard]));
+
+    public void Close(ShardChannel channel)
+    {
+        _ = _all.Remove(channel);
+        channel.Close();
+    }
+
+    public void CloseAll(Func<ShardChannel, bool> isMeant) => _all.FindAll(channel => channel != own && isMeant(channel)).ForEach(Close);
+
+    public void NoteInput() => _problems = null;
+
+    /// <summary>Sends the commands that were added to any channel.</summary>
+    public void Flush()
+    {
+        // The own session runs within its call, so the others come first.
+        for (var i = _all.Count - 1; i >= 0; i--)
+        {
+            _all[i].Flush();
+        }
+    }
+
+    /// <summary>Gives the other sessions the client's login and protocol, if these have changed. No reply may be due.</summary>
+    public void FollowLogin()
+    {
+        if (ReferenceEquals(_login, session.Connection.Login) && _protocol == session.Info.Protocol)
+        {
+            return;
+        }
+
+        var hasOtherUser = _login?.User != session.Connection.Login.User;
+        _login = session.Connection.Login;
+        _protocol = session.Info.Protocol;
+        if ((hasOtherUser && _all.Exists(static channel => channel.IsMonitoring)) || (!session.Client.IsLoggedIn && _all.Exists(static channel => channel.IsVital)))
+        {
+            throw new FrontClosedException("it listens, and has lost its login");
+        }
+
+        CloseAll(static channel => !channel.IsVital && !channel.IsWatching);
+        foreach (var channel in _all.Where(channel => channel != own && !channel.IsMonitoring))
+        {
+            channel.SendSetup(LoginFor(channel));
+            channel.Flush();
+        }
+    }
+
+    /// <summary>Gives the sessions at the other shards a CLIENT TRACKING that the own one has accepted.</summary>
+    public void FollowTracking(TrackingOptions? added)
+    {
+        foreach (var channel in _all.Where(channel => channel != own && channel.Purpose == Purpose.Commands))
+        {
+            channel.IsVital = added is not null;
+            channel.SendSetup(TrackingWords.Encode(added));
+            channel.Flush();
+        }
+    }
+
+    /// <summary>Waits for the next reply, or for a piece of it.</summary>
+    /// <returns>Neither <see cref="Arrival.Nothing"/> nor <see cref="Arrival.Message"/>.</returns>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<Arrival> NextAsync(ShardChannel channel, Cut cut)
+    {
+        while (true)
+        {
+            var arrival = channel.Peek(cut);
+            if (arrival == Arrival.Message)
+            {
+                messages.Pass(channel, channel.Current);
+                channel.Take();
+                continue;
+            }
+
+            if (arrival == Arrival.Closed && (channel == own || channel.IsVital || output.IsWithinReply))
+            {
+                throw new FrontClosedException("its session has ended");
+            }
+
+            if (arrival != Arrival.Nothing)
+            {
+                return arrival;
+            }
+
+            Blocked?.Look(channel, alarm);
+            if (session.Info.Ended.IsCancellationRequested)
+            {
+                channel.NoteClientEnded();
+            }
+
+            await PauseAsync(awaited: channel);
+        }
+    }
+
+    /// <returns>False: the time is over.</returns>
+    public async ValueTask<bool> TryWaitAsync(Task task, TimeSpan time)
+    {
+        if (time <= TimeSpan.Zero)
+        {
+            return false;
+        }
+
+        await WaitAsync(task.WaitAsync(time));
+        return task.IsCompleted;
+    }
+
+    /// <summary>Waits for the task's end, and leaves its outcome to the caller.</summary>
+    public async ValueTask WaitAsync(Task task)
+    {
+        alarm.SetAfter(task);
+        while (!task.IsCompleted)
+        {
+            await PauseAsync(awaited: null);
+        }
+    }
+
+    public async ValueTask<T> WaitAsync<T>(Task<T> task)
+    {
+        await WaitAsync((Task)task);
+        return await task;
+    }
+
+    /// <summary>Sends what the client can have now, and waits until anything happens.</summary>
+    /// <param name="awaited">The caller looks at this channel itself.</param>
+    /// <param name="isIdle">The front waits for its client.</param>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask PauseAsync(ShardChannel? awaited, bool isIdle = false)
+    {
+        var hasMore = PassMessages(awaited, isIdle);
+        if (output.HasUnflushed)
+        {
+            await output.FlushAsync();
+        }
+
+        if (session.Connection.Output.Closed || (session.Connection.Gone.IsCancellationRequested && Blocked is not null && awaited != own))
+        {
+            throw new FrontClosedException("it was cut off");
+        }
+
+        if (!hasMore)
+        {
+            session.Connection.Channel!.IsServedElsewhere = !isIdle || messages.IsListening;
+            await alarm.WaitAsync();
+        }
+    }
+
+    public void Dispose() => _all.ForEach(static channel => channel.Close());
+
+    /// <returns>True: the output is full, and there may be more.</returns>
+    public bool PassMessages(ShardChannel? awaited, bool isIdle)
+    {
+        var heldBytes = 0L;
+        var hasMore = false;
+        foreach (var channel in _all)
+        {
+            heldBytes += channel.End.HeldBytes;
+            if (channel != awaited && !output.IsWithinReply && (channel.IsVital || (channel == own && (isIdle || session.Client.IsTracking))))
+            {
+                hasMore |= PassMessagesOf(channel, isIdle);
+            }
+        }
+
+        HeldBytes = heldBytes;
+        return hasMore;
+    }
+
+    private bool PassMessagesOf(ShardChannel channel, bool isIdle)
+    {
+        Arrival arrival;
+        while ((arrival = channel.Peek(Cut.Pieces)) == Arrival.Message)
+        {
+            messages.Pass(channel, channel.Current);
+            channel.Take();
+            if (output.IsFull)
+            {
+                return true;
+            }
+        }
+
+        // A shard ends a subscription of its own accord when the channel's slot has left.
+        var isLost = arrival == Arrival.Closed ? isIdle || channel != own : arrival == Arrival.Reply && isIdle;
+        return isLost || channel.SetupError is not null ? throw new FrontClosedException("a session that it listens to has ended") : false;
+    }
+
+    private void Introduce(ShardChannel channel)
+    {
+        channel.SendSetup(LoginFor(channel));
+        if (channel.Purpose == Purpose.Commands && session.Info.Tracking?.Options is { } tracking)
+        {
+            channel.IsVital = true;
+            channel.SendSetup(TrackingWords.Encode(tracking));
+        }
+    }
+
+    private byte[] LoginFor(ShardChannel channel)
+    {
+        var login = session.Connection.Login;
+        var protocol = channel.Purpose == Purpose.Messages ? 3 : session.Info.Protocol;
+        return ChannelWords.Encode(
+            ChannelWords.Login,
+            ChannelWords.Of(login.User.Name),
+            ChannelWords.Of(login.PasswordHash ?? ""),
+            login.IsConfirmed ? ClientLogin.PasswordsOf(login.User.Rights) : [],
+            ChannelWords.Of((ulong)protocol));
+    }
+}
+
+/// <summary>CLIENT TRACKING for a session at another shard. It sends its invalidations to the front, which knows the REDIRECT.</summary>
+internal static class TrackingWords
+{
+    /// <param name="options">Null: OFF.</param>
+    public static byte[] Encode(TrackingOptions? options)
+    {
+        List<byte[]> words = [ChannelWords.Of("CLIENT"), ChannelWords.Of("TRACKING"), ChannelWords.Of(options is null ? "OFF" : "ON")];
+        (TrackingModes Mode, string Word)[] modes =
+            [(TrackingModes.Broadcast, "BCAST"), (TrackingModes.OptIn, "OPTIN"), (TrackingModes.OptOut, "OPTOUT"), (TrackingModes.NoLoop, "NOLOOP")];
+        words.AddRange(modes.Where(mode => options?.Has(mode.Mode) == true).Select(static mode => ChannelWords.Of(mode.Word)));
+        foreach (var prefix in options?.Prefixes.Where(static prefix => prefix.Length > 0) ?? [])
+        {
+            words.AddRange(ChannelWords.Of("PREFIX"), prefix);
+        }
+
+        return CommandArgs.Encode([.. words]);
+    }
+}

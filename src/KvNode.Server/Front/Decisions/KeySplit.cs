@@ -1,0 +1,108 @@
+using System.Buffers.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Front;
+
+/// <summary>A command for the keys of one slot.</summary>
+/// <param name="Keys">The numbers of its keys among those of the whole command.</param>
+internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys);
+
+/// <summary>Cuts a command such as MGET or DEL into one for each slot, and joins their replies.</summary>
+/// <remarks>A part has one slot and not one shard, so that no move can come between its keys.</remarks>
+internal static class KeySplit
+{
+    /// <param name="args">Its keys have one slot, or its row <see cref="Crossings.extension(Crossing).MaySplit"/>.</param>
+    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args)
+    {
+        if (!spec.Crossing.MaySplit)
+        {
+            return [new SlotPart(ClusterSlots.Of(spec, args), args.Raw.ToArray(), [])];
+        }
+
+        var (first, step) = (spec.Keys.First, spec.Keys.Step);
+        var bySlot = new OrderedDictionary<int, List<int>>();
+        var count = 0;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            var slot = ClusterSlots.Of(args[at]);
+            if (!bySlot.TryGetValue(slot, out var keys))
+            {
+                bySlot[slot] = keys = [];
+            }
+
+            keys.Add(count++);
+        }
+
+        var parts = new List<SlotPart>();
+        var end = first + (count * step);
+        using var part = new RespWriter();
+        foreach (var (slot, keys) in bySlot)
+        {
+            part.Reset();
+            part.ArrayHeader(args.Count - ((count - keys.Count) * step));
+            WriteWords(part, args, 0, first);
+            foreach (var key in keys)
+            {
+                WriteWords(part, args, first + (key * step), first + ((key + 1) * step));
+            }
+
+            WriteWords(part, args, end, args.Count);
+            parts.Add(new SlotPart(slot, part.Written.ToArray(), keys));
+        }
+
+        return [.. parts];
+    }
+
+    /// <summary>Writes the reply of the whole command. The error of a part stands for all.</summary>
+    public static void Join(CommandSpec spec, SlotPart[] parts, ReadOnlyMemory<byte>[] replies, RespWriter reply)
+    {
+        var failed = Array.FindIndex(replies, static part => part.Span[0] == '-');
+        if (failed >= 0 || parts.Length == 1 || spec.Crossing == Crossing.SplitOk)
+        {
+            reply.Raw(replies[Math.Max(failed, 0)].Span);
+        }
+        else if (spec.Crossing == Crossing.SplitSum)
+        {
+            reply.Integer(replies.Sum(static part => IntegerIn(part.Span)));
+        }
+        else
+        {
+            var values = new ReadOnlyMemory<byte>[parts.Sum(static part => part.Keys.Count)];
+            foreach (var (part, ofPart) in parts.Zip(replies))
+            {
+                foreach (var (key, value) in part.Keys.Zip(ElementsOf(ofPart)))
+                {
+                    values[key] = value;
+                }
+            }
+
+            reply.ArrayHeader(values.Length);
+            Array.ForEach(values, value => reply.Raw(value.Span));
+        }
+    }
+
+    /// <param name="reply">An integer, or the header of an array.</param>
+    public static long IntegerIn(ReadOnlySpan<byte> reply) => Utf8Parser.TryParse(reply[1..], out long number, out _) ? number : 0;
+
+    /// <param name="array">A whole reply.</param>
+    public static List<ReadOnlyMemory<byte>> ElementsOf(ReadOnlyMemory<byte> array)
+    {
+        var elements = new List<ReadOnlyMemory<byte>>();
+        for (var rest = array[(array.Span.IndexOf((byte)'\n') + 1)..]; !rest.IsEmpty; rest = rest[elements[^1].Length..])
+        {
+            elements.Add(rest[..ReplyReader.LengthOfFirst(rest.Span)]);
+        }
+
+        return elements;
+    }
+
+    private static void WriteWords(RespWriter part, CommandArgs args, int first, int end)
+    {
+        for (var i = first; i < end; i++)
+        {
+            part.Bulk(args[i]);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+namespace KvNode.Server.Front;
+
+/// <summary>What has become of a <see cref="Request"/>.</summary>
+internal enum Fate : byte
+{
+    /// <summary>It is to be sent, for the first time or again.</summary>
+    Unsent,
+
+    Sent,
+
+    /// <summary>It has its reply, which may be an error.</summary>
+    Answered,
+
+    /// <summary>It has certainly not run: its slot has moved, or no session has seen it.</summary>
+    Refused,
+
+    /// <summary>Its channel has closed before the reply. It may have run, or may still run.</summary>
+    Lost,
+
+    /// <summary>It has had no effect, and cannot be repeated, because a command after it may have run.</summary>
+    Overtaken,
+}
+
+/// <summary>One command, one part of a command, or one transaction on its way through the front. A mutable struct: keep it in its <see cref="Pipeline"/>.</summary>
+internal struct Request()
+{
+    public const int NoSlot = -1;
+
+    /// <summary><see cref="NoSlot"/>: its <see cref="Shard"/> is fixed.</summary>
+    public int Slot { get; init; } = NoSlot;
+
+    public ulong Shard { get; set; }
+
+    public bool IsWrite { get; set; }
+
+    /// <summary>It keeps its order only with the requests of its own slot.</summary>
+    public bool IsLoose { get; init; }
+
+    /// <summary>It reads the keys that it names and nothing else, so a probe of these keys covers it.</summary>
+    public bool IsPlainRead { get; init; }
+
+    /// <summary>EVALSHA, whose script another shard may have.</summary>
+    public bool NamesScript { get; set; }
+
+    /// <summary>The client wants no reply.</summary>
+    public bool IsMuted { get; init; }
+
+    /// <summary>So many replies come before the one that counts, such as those of MULTI and of the queued commands.</summary>
+    public int LeadingReplies { get; init; }
+
+    public Fate Fate { get; set; }
+}

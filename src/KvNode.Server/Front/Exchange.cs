@@ -1,0 +1,263 @@
+using System.Runtime.CompilerServices;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Front;
+
+/// <summary>One attempt of some requests: sends each to its shard, and finds out its <see cref="Fate"/>. It repeats nothing.</summary>
+internal sealed class Exchange(Fronts fronts, Session session, ClientChannels channels, FrontOutput output, MessageOutlet messages)
+{
+    // Messages wait for the replies that the pipeline keeps.
+    private bool _holdsMessages;
+
+    /// <summary>The error of the last session that did not accept the client; null: there was none since the caller cleared it.</summary>
+    public byte[]? SetupError { get; set; }
+
+    public async ValueTask RunAsync(Pipeline pipeline)
+    {
+        await SendAsync(pipeline, 0, pipeline.Count);
+        await CollectAsync(pipeline, 0, pipeline.Count);
+    }
+
+    /// <summary>Sends the unsent ones to their <see cref="Request.Shard"/>. One whose shard does not answer gets the error.</summary>
+    /// <param name="earlier">Its requests are in flight, so a shard of theirs keeps its channel.</param>
+    public async ValueTask SendAsync(Pipeline pipeline, int first, int end, params Pipeline[] earlier)
+    {
+        // A channel that closes meanwhile must still get the rest of its run. A second one would change the order.
+        var (lastShard, last) = (0UL, (ShardChannel?)null);
+        Dictionary<ulong, ShardChannel>? used = earlier.Length > 0 ? ChannelsOf(earlier) : null;
+        for (var i = first; i < end; i++)
+        {
+            if (pipeline[i].Fate != Fate.Unsent)
+            {
+                continue;
+            }
+
+            var shard = pipeline[i].Shard;
+            if (last is not null && shard != lastShard)
+            {
+                (used ??= [])[lastShard] = last;
+                last = null;
+            }
+
+            lastShard = shard;
+            last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
+            if (last is null)
+            {
+                pipeline.Answer(i, channels.Unreachable(shard));
+                pipeline[i].IsWrite = false;
+                continue;
+            }
+
+            Send(pipeline, i, last);
+        }
+
+        channels.Flush();
+    }
+
+    /// <summary>Sends a request on a channel of the caller's choice, who flushes it.</summary>
+    public void Send(Pipeline pipeline, int index, ShardChannel channel)
+    {
+        pipeline.Send(index, channel);
+        if (channel.Shard != ShardRoutes.Own)
+        {
+            _ = session.Services.Stats.Front.Forwarded.Add();
+        }
+    }
+
+    /// <summary>Waits for the replies of the sent ones, and keeps them in the pipeline.</summary>
+    /// <param name="emits">A reply goes to the client instead, if all before it have.</param>
+    /// <param name="bytesMax">Once the kept replies are longer, the remaining requests count as refused. For reads only.</param>
+    /// <exception cref="FrontClosedException">The kept replies are beyond the client's limit.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask CollectAsync(Pipeline pipeline, int first, int end, bool emits = false, long bytesMax = long.MaxValue)
+    {
+        for (var i = first; i < end; i++)
+        {
+            if (emits)
+            {
+                EmitAnswered(pipeline, i);
+            }
+
+            if (pipeline[i].Fate != Fate.Sent)
+            {
+                continue;
+            }
+
+            var channel = pipeline.ChannelOf(i)!;
+            var leadingError = pipeline[i].LeadingReplies > 0 ? await SkipLeadingAsync(channel, pipeline[i].LeadingReplies) : null;
+            var isDirect = emits && pipeline.Emitted == i;
+            while (pipeline[i].Fate == Fate.Sent)
+            {
+                var arrival = await channels.NextAsync(channel, Cut.Pieces);
+                if (arrival == Arrival.Closed)
+                {
+                    NoteLoss(pipeline, i, channel);
+                    break;
+                }
+
+                if (channel.IsWithinReply || channel.Current[0] != '-' || !TryTakeError(pipeline, i, channel, leadingError))
+                {
+                    TakePiece(pipeline, i, channel.Current, arrival == Arrival.Reply, isDirect, bytesMax);
+                }
+
+                channel.Take();
+                if (output.IsFull)
+                {
+                    await output.FlushAsync();
+                }
+            }
+        }
+    }
+
+    /// <summary>Gives the client the kept replies, as far as they follow each other before this index.</summary>
+    public void EmitAnswered(Pipeline pipeline, int end)
+    {
+        for (; pipeline.Emitted < end && pipeline[pipeline.Emitted].Fate == Fate.Answered; pipeline.Emitted++)
+        {
+            output.IsMuted = pipeline[pipeline.Emitted].IsMuted;
+            output.Reply(pipeline.ReplyOf(pipeline.Emitted).Span);
+        }
+    }
+
+    /// <summary>The client has all replies that were kept, or they are dropped.</summary>
+    public void ReleaseMessages()
+    {
+        if (_holdsMessages)
+        {
+            _holdsMessages = false;
+            messages.Release();
+        }
+    }
+
+    private static Dictionary<ulong, ShardChannel> ChannelsOf(Pipeline[] pipelines)
+    {
+        var used = new Dictionary<ulong, ShardChannel>();
+        foreach (var pipeline in pipelines)
+        {
+            for (var i = 0; i < pipeline.Count; i++)
+            {
+                if (pipeline[i].Fate == Fate.Sent)
+                {
+                    used[pipeline[i].Shard] = pipeline.ChannelOf(i)!;
+                }
+            }
+        }
+
+        return used;
+    }
+
+    /// <summary>The requests so far need not wait for a shard that is down.</summary>
+    private ValueTask<ShardChannel?> OpenAsync(ulong shard)
+    {
+        if (shard != ShardRoutes.Own && fronts.Links.Find(shard, channels.Loop) is null)
+        {
+            channels.Flush();
+        }
+
+        return channels.OpenAsync(shard);
+    }
+
+    /// <returns>The first error among them; null: there is none, or the channel has closed.</returns>
+    private async ValueTask<byte[]?> SkipLeadingAsync(ShardChannel channel, int replies)
+    {
+        byte[]? error = null;
+        for (var i = 0; i < replies && await channels.NextAsync(channel, Cut.Whole) == Arrival.Reply; i++)
+        {
+            if (channel.Current[0] == '-')
+            {
+                error ??= channel.Current.ToArray();
+            }
+
+            channel.Take();
+        }
+
+        return error;
+    }
+
+    /// <returns>False: the client gets the error as it is.</returns>
+    private bool TryTakeError(Pipeline pipeline, int index, ShardChannel channel, byte[]? leadingError)
+    {
+        var error = leadingError ?? channel.Current;
+        if (FrontErrors.IsRefusal(error))
+        {
+            NoteRefusal(channel, error);
+            pipeline[index].Fate = Fate.Refused;
+            return true;
+        }
+
+        if (leadingError is not null && channel.Current.StartsWith("-EXECABORT "u8))
+        {
+            // The front has said QUEUED, so the client learns the cause only now.
+            pipeline.Answer(index, [.. "-EXECABORT Transaction discarded because of: "u8, .. leadingError.AsSpan(1)]);
+            return true;
+        }
+
+        if (pipeline[index].NamesScript && error.StartsWith("-NOSCRIPT "u8))
+        {
+            pipeline.Answer(index, error);
+            pipeline[index].Fate = Fate.Refused;
+            return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Takes the hint of a MOVED.</summary>
+    public void NoteRefusal(ShardChannel channel, ReadOnlySpan<byte> error)
+    {
+        channel.MustResume = true;
+        if (FrontErrors.IsMoved(error) && fronts.Routes.Learn(error) is { } member && member.Shard == channel.Shard)
+        {
+            fronts.Links.Prefer(member.Shard, member.Address);
+        }
+    }
+
+    private void TakePiece(Pipeline pipeline, int index, ReadOnlySpan<byte> piece, bool isEnd, bool isDirect, long bytesMax)
+    {
+        var isDropped = pipeline.ReplyBytes > bytesMax;
+        if (isDirect)
+        {
+            output.IsMuted = pipeline[index].IsMuted;
+            output.Reply(piece, isEnd);
+            pipeline.Emitted += isEnd ? 1 : 0;
+        }
+        else if (!isDropped)
+        {
+            Keep(pipeline, index, piece);
+        }
+
+        if (isEnd)
+        {
+            pipeline[index].Fate = isDropped && !isDirect ? Fate.Refused : Fate.Answered;
+        }
+    }
+
+    private void Keep(Pipeline pipeline, int index, ReadOnlySpan<byte> piece)
+    {
+        if (pipeline.ReplyBytes + (long)piece.Length > Math.Min(session.Services.Options.OutputBufferBytesMax, Protocol.ProtocolLimits.ReplyBytesMax))
+        {
+            _ = Interlocked.Increment(ref session.Services.Stats.ClientsClosedByLimit);
+            throw new FrontClosedException("output buffer limit reached");
+        }
+
+        if (!_holdsMessages && session.Client.IsTracking)
+        {
+            _holdsMessages = true;
+            messages.Hold();
+        }
+
+        pipeline.AddToReply(index, piece);
+    }
+
+    private void NoteLoss(Pipeline pipeline, int index, ShardChannel channel)
+    {
+        SetupError = channel.SetupError ?? SetupError;
+        var hasNotRun = channel.HasNotSeen(pipeline.OffsetOf(index)) || channel.IsLoginRefused;
+        pipeline[index].Fate = hasNotRun ? Fate.Refused : Fate.Lost;
+        if (!hasNotRun && channels.Blocked is not null)
+        {
+            // As at a node that has lost its leader. A worker connects again, and many would end at an error.
+            throw new FrontClosedException("the link of its blocked command broke");
+        }
+    }
+}

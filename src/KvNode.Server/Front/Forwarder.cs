@@ -1,0 +1,124 @@
+using System.Runtime.CompilerServices;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Front;
+
+/// <summary>Takes a pipeline to the shards run by run, and repeats what the <see cref="RunRules"/> allow, until each request has a reply.</summary>
+internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels channels, Exchange exchange, FrontOutput output)
+{
+    /// <param name="emits">The client gets the replies. Otherwise the pipeline keeps them all.</param>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask RunAsync(Pipeline pipeline, bool emits)
+    {
+        Patience? patience = null;
+        var triedEnd = 0;
+        for (var first = 0; first < pipeline.Count;)
+        {
+            if (session.Services.Node.Pause.IsOn)
+            {
+                await WaitOutPauseAsync(pipeline, first);
+            }
+
+            if (emits && first >= triedEnd && RunRules.PlanSnapshot(pipeline.Requests[first..], fronts.Routes.OwnerOf) is > 0 and var reads)
+            {
+                triedEnd = first + reads;
+                await TrySnapshotAsync(pipeline, first, triedEnd);
+            }
+
+            var end = first + RunRules.PlanRun(pipeline.Requests[first..], fronts.Routes.OwnerOf);
+            await exchange.SendAsync(pipeline, first, end);
+            await exchange.CollectAsync(pipeline, first, end, emits);
+            if (AreAnswered(pipeline, first, end))
+            {
+                patience = null;
+            }
+            else
+            {
+                await SettleAsync(pipeline, first, end, patience ??= new Patience(channels, fronts.Patience));
+            }
+
+            while (first < pipeline.Count && pipeline[first].Fate == Fate.Answered)
+            {
+                first++;
+            }
+
+            if (emits)
+            {
+                exchange.EmitAnswered(pipeline, first);
+                if (first >= end)
+                {
+                    exchange.ReleaseMessages();
+                }
+            }
+        }
+    }
+
+    private static bool AreAnswered(Pipeline pipeline, int first, int end)
+    {
+        foreach (var request in pipeline.Requests[first..end])
+        {
+            if (request.Fate != Fate.Answered)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private async ValueTask TrySnapshotAsync(Pipeline pipeline, int first, int end)
+    {
+        exchange.EmitAnswered(pipeline, first);
+        var snapshot = new KeySnapshot(fronts, exchange);
+        if (!await snapshot.TryReadAsync(pipeline, first, end, FrontLimits.SnapshotReplyBytesMax) || snapshot.Error is not null)
+        {
+            pipeline.Reset(first, end);
+        }
+    }
+
+    /// <summary>Leaves each request of the run answered or unsent.</summary>
+    private async ValueTask SettleAsync(Pipeline pipeline, int first, int end, Patience patience)
+    {
+        await ScriptCopies.BringMissingAsync(fronts, channels, pipeline, first, end);
+        var mayRepeat = RunRules.Settle(pipeline.Requests[first..end]) && await patience.TryRepeatAsync();
+        channels.Blocked?.IsRepeated = true;
+        for (var i = first; i < end; i++)
+        {
+            var fate = pipeline[i].Fate;
+            if (fate == Fate.Lost)
+            {
+                pipeline.Answer(i, output.ErrorOfShards(FrontErrors.Unknown));
+            }
+            else if (fate == Fate.Overtaken && pipeline.ReplyOf(i).Span.StartsWith("-NOSCRIPT "u8))
+            {
+                // Clients know what to do about that.
+                pipeline[i].Fate = Fate.Answered;
+            }
+            else if (fate == Fate.Overtaken || (fate == Fate.Unsent && !mayRepeat))
+            {
+                pipeline.Answer(i, exchange.SetupError ?? output.ErrorOfShards(fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
+                pipeline[i].IsWrite = false;
+            }
+        }
+
+        exchange.SetupError = null;
+    }
+
+    /// <summary>CLIENT PAUSE holds this node's clients, wherever their keys are.</summary>
+    private async ValueTask WaitOutPauseAsync(Pipeline pipeline, int first)
+    {
+        var pause = session.Services.Node.Pause;
+        var hasWrites = false;
+        var hasOtherShards = false;
+        for (var i = first; i < pipeline.Count; i++)
+        {
+            hasWrites |= pipeline[i].IsWrite && pipeline[i].Slot != Request.NoSlot;
+            hasOtherShards |= pipeline[i].Slot != Request.NoSlot && fronts.Routes.OwnerOf(pipeline[i].Slot) != ShardRoutes.Own;
+        }
+
+        while (hasOtherShards && pause.Holds(hasWrites))
+        {
+            _ = await channels.WaitAsync(pause.WaitAsync(session.Connection.Gone).AsTask());
+        }
+    }
+}

@@ -1,0 +1,43 @@
+using KvNode.Commands.Table;
+using KvNode.Server.Execution;
+
+namespace KvNode.Server.Front;
+
+/// <summary>The errors of the front, and the kinds of those that shards give it.</summary>
+internal static class FrontErrors
+{
+    public const string Unknown = "UNKNOWN the link to another shard broke, the write may or may not take effect";
+
+    public const string Overtaken = "TRYAGAIN The command was not executed, because its shard changed while later commands of the pipeline ran";
+
+    public const string StillMoving = "TRYAGAIN The command was not executed, because its slot is being handed over between shards";
+
+    public const string StillChanging = "TRYAGAIN The keys changed during each attempt to read them from several shards; give them one hash tag, or list them in loose-keys";
+
+    public const string Ownerless = "CLUSTERDOWN Hash slot not served";
+
+    public const string CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, such as {user:1}";
+
+    public const string NotLoose =
+        "CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, or list their prefix in the setting loose-keys to let the write be split";
+
+    public static string NotLooseDeletion(CommandSpec spec) =>
+        $"CROSSSLOT {spec.Name} is not atomic over shards; it is split only if the setting loose-keys has {(spec.Name == "PDEL" ? "its prefix" : "*")}";
+
+    public static string Unreachable(string shard, string? problem) => $"CLUSTERDOWN No member of shard {shard} answers ({problem ?? "it is silent"})";
+
+    public static string OfDataPort(CommandSpec spec) => $"ERR '{spec.DisplayName}' would cover one shard only; send it to the data port of each shard";
+
+    public static string InTransaction(CommandSpec spec) => $"ERR '{spec.DisplayName}' is not allowed in a transaction over shards";
+
+    public static string PartlyDone(ReadOnlySpan<byte> error) =>
+        $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {System.Text.Encoding.UTF8.GetString(error[1..^2])}";
+
+    public static bool IsMoved(ReadOnlySpan<byte> reply) => reply.StartsWith("-MOVED "u8);
+
+    /// <summary>The shard has not run the command, and the front should send it again.</summary>
+    public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(Sessions.RunOrder.Again);
+
+    /// <summary>The error is about the shard or the user, and not about the keys.</summary>
+    public static bool IsOfShard(ReadOnlySpan<byte> reply) => OutcomeError.IsUnavailable(reply) || reply.StartsWith("-TRYAGAIN "u8) || reply.StartsWith("-NOPERM "u8);
+}

@@ -1,0 +1,69 @@
+namespace KvNode.Server.Front;
+
+/// <summary>The bounds of the front. The buffers of a client's channels also count for <c>--all-clients-buffer</c>, at both ends.</summary>
+internal static class FrontLimits
+{
+    /// <summary>One end of a channel may send so much that the other end has not asked for yet.</summary>
+    public const int WindowBytes = 1024 * KiB;
+
+    /// <summary>A frame of a link has at most so many bytes of one channel.</summary>
+    public const int FrameBytesMax = 64 * KiB;
+
+    /// <summary>A link takes no more data while so much is unsent. The rest stays with its channels, and so counts for their clients.</summary>
+    public const int LinkBytesMax = 1024 * KiB;
+
+    /// <summary>The memory of an idle channel's session.</summary>
+    public const int ChannelBytes = 4 * KiB;
+
+    /// <summary>The memory of a queued command or a subscription, beside its bytes.</summary>
+    public const int QueuedCommandBytes = 96;
+
+    /// <summary>Each end of a link sends something within so many milliseconds.</summary>
+    public const int BeatMilliseconds = 500;
+
+    /// <summary>A link ends after so many beats without a byte.</summary>
+    public const int SilentBeatsMax = 4;
+
+    /// <summary>A front closes a link after so many beats without a channel.</summary>
+    public const int IdleBeatsMax = 120;
+
+    /// <summary>A node that stops waits until its links have carried no command for so long, and for <see cref="LeaveMillisecondsMax"/> at most.</summary>
+    public const int LeaveQuietMilliseconds = 50;
+
+    public const int LeaveMillisecondsMax = 2000;
+
+    /// <summary>A longer reply goes to the client in pieces. If its link breaks meanwhile, the connection ends.</summary>
+    public const int WholeReplyBytesMax = 64 * KiB;
+
+    /// <summary>The front takes no further command into a pipeline of so many commands, or of <see cref="PipelineBytesMax"/>.</summary>
+    public const int PipelineRequestsMax = 4096;
+
+    public const int PipelineBytesMax = 1024 * KiB;
+
+    /// <summary>Pipelined reads are tried as one snapshot if they change the shard so often. The snapshot costs two rounds.</summary>
+    public const int SnapshotTurnsMin = 3;
+
+    /// <summary>They go run by run if their replies are longer.</summary>
+    public const int SnapshotReplyBytesMax = 4096 * KiB;
+
+    /// <summary>So many KEYS of one node hold a view at the shards while they wait for each other's first round.</summary>
+    public const int ProbedListingsMax = 16;
+
+    /// <summary>The front skips so many unneeded keys of a shard's page. For more it closes the channel.</summary>
+    public const int SkippedKeysMax = 4096;
+
+    /// <summary>A request begins again at once so often, and then pauses for up to <see cref="RepeatPauseMillisecondsMax"/>.</summary>
+    public const int PromptRepeatsMax = 4;
+
+    public const int RepeatPauseMillisecondsMax = 16;
+
+    /// <summary>The pause between two calls of a shard that does not answer, and between two attempts to end a client's wait there.</summary>
+    public const int CallPauseMilliseconds = 50;
+
+    /// <summary>A plain INFO shows counts of the other shards' keys that are at most so old, if they answer within <see cref="CountsWaitMilliseconds"/>.</summary>
+    public const int CountsAgeMillisecondsMax = 1000;
+
+    public const int CountsWaitMilliseconds = 250;
+
+    private const int KiB = 1024;
+}

@@ -1,0 +1,80 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Front;
+
+/// <summary>The front must end its client's connection. The replies so far still leave.</summary>
+internal sealed class FrontClosedException(string reason) : IOException(reason);
+
+/// <summary>The way from a front to its client. The front waits for a slow client, and so holds up only the channels of that client.</summary>
+internal sealed class FrontOutput(PipeWriter writer, ClientInfo client, FrontStats stats) : IDisposable
+{
+    private readonly RespWriter _own = new(firstBytes: 256) { Client = client };
+    private long _unflushed;
+
+    /// <summary>The client wants no reply to the present command. It gets messages all the same.</summary>
+    public bool IsMuted { get; set; }
+
+    /// <summary>The client has the first part of a reply, so no message and no error can follow now.</summary>
+    public bool IsWithinReply { get; private set; }
+
+    public bool HasUnflushed => _unflushed > 0;
+
+    public bool IsFull => _unflushed >= FrontLimits.WholeReplyBytesMax;
+
+    /// <summary>An empty writer for a reply of the front's own. It is valid until the next call.</summary>
+    public RespWriter BeginOwn()
+    {
+        _own.Reset();
+        _own.Protocol = client.Protocol;
+        return _own;
+    }
+
+    /// <summary>An error that one cluster would not have given. It is valid as <see cref="BeginOwn"/> is.</summary>
+    public ReadOnlySpan<byte> ErrorOfShards(string text)
+    {
+        _ = Interlocked.Increment(ref stats.Errors);
+        RespError.Say(BeginOwn(), text);
+        return _own.Written;
+    }
+
+    public void Reply(ReadOnlySpan<byte> bytes, bool isEnd = true)
+    {
+        IsWithinReply = !isEnd;
+        if (!IsMuted)
+        {
+            Write(bytes);
+        }
+    }
+
+    /// <summary>Writes bytes that answer no command, or that the client gets in every reply mode.</summary>
+    public void Message(ReadOnlySpan<byte> bytes) => Write(bytes);
+
+    /// <summary>Writes a push of RESP3 in the client's protocol.</summary>
+    public void Push(ReadOnlySpan<byte> push)
+    {
+        Write(client.Protocol == 3 ? ">"u8 : "*"u8);
+        Write(push[1..]);
+    }
+
+    /// <exception cref="FrontClosedException">The client has gone.</exception>
+    public async ValueTask FlushAsync()
+    {
+        _unflushed = 0;
+        if ((await writer.FlushAsync()).IsCompleted)
+        {
+            throw new FrontClosedException("it has gone");
+        }
+    }
+
+    public void Dispose() => _own.Dispose();
+
+    private void Write(ReadOnlySpan<byte> bytes)
+    {
+        writer.Write(bytes);
+        _unflushed += bytes.Length;
+    }
+}

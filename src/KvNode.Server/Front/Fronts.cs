@@ -1,0 +1,119 @@
+using System.Collections.Concurrent;
+using KvNode.Raft.Transport;
+using KvNode.Server.Sessions;
+using KvNode.Sockets;
+using Microsoft.AspNetCore.Connections;
+
+namespace KvNode.Server.Front;
+
+/// <summary>All that the fronts of one node share, and the called end of other nodes' links. Any thread.</summary>
+internal sealed class Fronts : IFronts, IDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly ConcurrentDictionary<Link, bool> _accepted = new();
+
+    public Fronts(SessionServices services, ClientList clients, ILogger log, CallShard call)
+    {
+        Services = services with { Table = services.Table.With(new ChannelCommands(services).Rows), IsBalancerPort = true };
+        ClientTable = services.Table;
+        Clients = clients;
+        Logger = log;
+        Routes = new ShardRoutes(services);
+        Links = new ShardLinks(Routes, call, _stopping.Token);
+        Calls = new ShardCalls(this);
+        Users = new OtherUsers(this);
+        Counts = new OtherCounts(this);
+    }
+
+    public SessionServices Services { get; }
+
+    /// <summary>Without the <see cref="ChannelCommands"/>.</summary>
+    public Commands.Table.CommandTable ClientTable { get; }
+
+    public ClientList Clients { get; }
+
+    public ILogger Logger { get; }
+
+    public ShardRoutes Routes { get; }
+
+    public ShardLinks Links { get; }
+
+    public ShardCalls Calls { get; }
+
+    public OtherUsers Users { get; }
+
+    public OtherCounts Counts { get; }
+
+    /// <summary>See <see cref="FrontLimits.ProbedListingsMax"/>. It has no wait handle, and a client may release it after the node's end.</summary>
+    public SemaphoreSlim ProbedListings { get; } = new(FrontLimits.ProbedListingsMax);
+
+    /// <summary>So long a request waits for a shard, or begins again: <c>--leader-wait</c>.</summary>
+    public TimeSpan Patience => Services.Options.HandOverWait;
+
+    public IFront Create(ConnectionContext connection) => new ClientFront(this, connection);
+
+    /// <summary>Opens a channel to a new session, without a round trip.</summary>
+    /// <param name="socket">Of the client; null: the node itself asks.</param>
+    /// <returns>False: <see cref="ShardLinks.ConnectAsync"/> must come first.</returns>
+    public bool TryOpen(ShardChannel channel, SocketLoop loop, PolledSocket? socket, string remoteAddress, string localAddress)
+    {
+        if (channel.Shard != ShardRoutes.Own)
+        {
+            channel.End = Links.Find(channel.Shard, loop)?.TryOpen(channel, remoteAddress, localAddress)!;
+            return channel.End is not null;
+        }
+
+        var (front, session) = MemoryChannelEnd.CreatePair();
+        front.User = channel;
+        channel.End = front;
+        _ = ChannelSession.ServeAsync(this, session, socket, remoteAddress, localAddress);
+        return true;
+    }
+
+    /// <summary>Serves the link of another shard's node, and ends after its sessions.</summary>
+    public async Task ServeLinkAsync(PeerChannel connection, CancellationToken stopping)
+    {
+        var socket = (connection as AcceptedPeer)?.Socket;
+        var sessions = new ConcurrentDictionary<ChannelEnd, Task>();
+        var link = new Link(connection, socket?.Loop ?? SocketLoop.At(0), (end, remote, local) =>
+        {
+            var serving = sessions[end] = ChannelSession.ServeAsync(this, end, socket, remote, local);
+            serving.GetAwaiter().UnsafeOnCompleted(() => sessions.TryRemove(end, out _));
+        });
+        _accepted[link] = true;
+        await link.RunAsync(stopping);
+        _ = _accepted.TryRemove(link, out _);
+        await Task.WhenAll(sessions.Values);
+    }
+
+    /// <summary>Once a second.</summary>
+    public void Poll()
+    {
+        _ = Routes.CheckLayout();
+        Links.Poll();
+        Users.Poll();
+    }
+
+    /// <summary>Sends the other nodes' fronts to another member before this one stops. Their writes in flight would get UNKNOWN.</summary>
+    /// <remarks>The caller admits no further link.</remarks>
+    public async Task LeaveAsync()
+    {
+        var endMs = Environment.TickCount64 + FrontLimits.LeaveMillisecondsMax;
+        foreach (var link in _accepted.Keys)
+        {
+            link.Retire();
+        }
+
+        while (Environment.TickCount64 < endMs && !_accepted.IsEmpty)
+        {
+            await Task.Delay(FrontLimits.LeaveQuietMilliseconds);
+            if (!Clients.OwesRepliesToFronts && _accepted.Keys.All(static link => Environment.TickCount64 - link.LastDataMs >= FrontLimits.LeaveQuietMilliseconds))
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>Closes the links that this node has opened. Its clients have gone.</summary>
+    public void Dispose() => _stopping.Cancel();
+}

@@ -1,0 +1,53 @@
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Front;
+
+/// <summary>Asks the other shards for the numbers of their keys, which INFO adds to those of this one. Any thread.</summary>
+/// <remarks>Client libraries send INFO when they connect. So it never fails for another shard: one that is down keeps its last counts.</remarks>
+internal sealed class OtherCounts(Fronts fronts)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ulong, KeyspaceCounts> _byShard = [];
+    private Task _recent = Task.CompletedTask;
+    private long _recentBeganMs = long.MinValue / 2;
+
+    /// <param name="isExact">The client has named the section.</param>
+    public Task RefreshAsync(bool isExact)
+    {
+        if (isExact)
+        {
+            return FetchAsync(isExact, fronts.Patience);
+        }
+
+        lock (_lock)
+        {
+            if (_recent.IsCompleted && Environment.TickCount64 - _recentBeganMs > FrontLimits.CountsAgeMillisecondsMax)
+            {
+                _recentBeganMs = Environment.TickCount64;
+                _recent = FetchAsync(isExact, TimeSpan.FromMilliseconds(FrontLimits.CountsWaitMilliseconds));
+            }
+
+            return _recent;
+        }
+    }
+
+    private async Task FetchAsync(bool isExact, TimeSpan timeout)
+    {
+        await Task.Yield();
+        var others = fronts.Routes.Others.ToArray();
+        ulong[] asked = [.. others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
+        var replies = await fronts.Calls.AskEachAsync(asked, ChannelWords.Encode(ChannelWords.Counts, ChannelWords.Of(isExact ? 1UL : 0)), timeout);
+        lock (_lock)
+        {
+            foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
+            {
+                var numbers = KeySplit.ElementsOf(reply).ConvertAll(static element => (long)ChannelWords.NumberIn(new ReplyReader(element.Span).ReadText()));
+                _byShard[shard] = new KeyspaceCounts(numbers[0], numbers[1], numbers[2], numbers[3]);
+            }
+
+            fronts.Services.Stats.Front.KeysElsewhere = others.Select(shard => _byShard.GetValueOrDefault(shard.Id)).OfType<KeyspaceCounts>()
+                .Aggregate(new KeyspaceCounts(0, 0, 0, 0), static (sum, counts) => sum.Add(counts));
+        }
+    }
+}

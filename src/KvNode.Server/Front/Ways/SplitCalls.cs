@@ -1,0 +1,135 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Front;
+
+/// <summary>Runs a command or a transaction whose keys have several slots, as one part for each slot.</summary>
+/// <remarks>Reads are one snapshot. Loose keys need none, and only they may be written so.</remarks>
+internal sealed class SplitCalls(FrontParts front)
+{
+    private static readonly byte[] Exec = ChannelWords.Encode("EXEC");
+
+    /// <summary>Its row <see cref="Crossings.extension(Crossing).MaySplit"/>, and it reads or has only loose keys.</summary>
+    public async ValueTask RunAsync(PendingCommand command, bool isLoose)
+    {
+        var parts = KeySplit.Cut(command.Spec, command.Args);
+        var isWrite = command.Spec is WriteCommand;
+        using var pipeline = PipelineOf(parts, isWrite, isLoose);
+        if (await TryRunAsync(pipeline, isLoose) && !(isWrite && TryAnswerFailure(pipeline)))
+        {
+            var reply = front.Output.BeginOwn();
+            KeySplit.Join(command.Spec, parts, [.. parts.Select((_, i) => pipeline.ReplyOf(i))], reply);
+            front.Output.Reply(reply.Written);
+        }
+    }
+
+    /// <summary>A transaction of plain reads.</summary>
+    public async ValueTask ReadAsync(IReadOnlyList<PendingCommand> commands, bool isLoose)
+    {
+        var parts = commands.Select(static command => KeySplit.Cut(command.Spec, command.Args)).ToArray();
+        using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
+        if (!await TryRunAsync(pipeline, isLoose))
+        {
+            return;
+        }
+
+        var next = 0;
+        if (Enumerable.Range(0, pipeline.Count).Select(pipeline.ReplyOf).FirstOrDefault(static reply => FrontErrors.IsOfShard(reply.Span)) is { IsEmpty: false } error)
+        {
+            front.Output.Reply(error.Span);
+            return;
+        }
+
+        Join(commands, parts, _ => pipeline.ReplyOf(next++));
+    }
+
+    /// <summary>A transaction of loose keys becomes one transaction for each slot.</summary>
+    public async ValueTask WriteAsync(IReadOnlyList<PendingCommand> commands)
+    {
+        var parts = commands.Select(static command => KeySplit.Cut(command.Spec, command.Args)).ToArray();
+        var bySlot = parts.SelectMany(static ofCommand => ofCommand).GroupBy(static part => part.Slot).ToArray();
+        using var pipeline = new Pipeline();
+        foreach (var ofSlot in bySlot)
+        {
+            var request = new Request { Slot = ofSlot.Key, IsWrite = true, IsLoose = true, LeadingReplies = ofSlot.Count() + 1 + (front.Caching.Length > 0 ? 1 : 0) };
+            _ = pipeline.Add(request, Exec, [.. front.Caching, .. ChannelWords.MultiCommand, .. ofSlot.SelectMany(static part => part.Raw)]);
+        }
+
+        await front.Forwarder.RunAsync(pipeline, emits: false);
+        if (!TryAnswerFailure(pipeline))
+        {
+            var replies = bySlot.Index().ToDictionary(static slot => slot.Item.Key, slot => new Queue<ReadOnlyMemory<byte>>(KeySplit.ElementsOf(pipeline.ReplyOf(slot.Index))));
+            Join(commands, parts, part => replies[part.Slot].Dequeue());
+        }
+    }
+
+    private Pipeline PipelineOf(IEnumerable<SlotPart> parts, bool isWrite, bool isLoose)
+    {
+        var pipeline = new Pipeline();
+        foreach (var part in parts)
+        {
+            _ = pipeline.Add(new Request { Slot = part.Slot, IsWrite = isWrite, IsLoose = isLoose, LeadingReplies = front.Caching.Length > 0 ? 1 : 0 }, part.Raw, front.Caching);
+        }
+
+        return pipeline;
+    }
+
+    /// <returns>False after the client has got an error.</returns>
+    private async ValueTask<bool> TryRunAsync(Pipeline pipeline, bool isLoose)
+    {
+        if (isLoose)
+        {
+            await front.Forwarder.RunAsync(pipeline, emits: false);
+            return true;
+        }
+
+        var patience = front.NewPatience();
+        do
+        {
+            pipeline.Restart(front.Routes.OwnerOf);
+            var snapshot = new KeySnapshot(front.Fronts, front.Exchange);
+            if (await snapshot.TryReadAsync(pipeline, 0, pipeline.Count))
+            {
+                if (snapshot.Error is { } error)
+                {
+                    front.Output.Reply(error);
+                }
+
+                return snapshot.Error is null;
+            }
+        }
+        while (await patience.TryRepeatAsync());
+
+        front.Output.Reply(front.Exchange.SetupError ?? front.ErrorOf(FrontErrors.StillChanging));
+        return false;
+    }
+
+    /// <summary>An error of a write says that it had no effect. So the client gets a part's error only if no part can have had one.</summary>
+    private bool TryAnswerFailure(Pipeline parts)
+    {
+        var replies = Enumerable.Range(0, parts.Count).Select(parts.ReplyOf).ToArray();
+        var failed = Array.FindAll(replies, static reply => reply.Span[0] == '-');
+        if (failed.Length == 0)
+        {
+            return false;
+        }
+
+        var hasNoEffect = failed.Length == replies.Length && !Array.Exists(failed, static reply => reply.Span.StartsWith("-UNKNOWN "u8));
+        front.Output.Reply(hasNoEffect ? failed[0].Span : front.ErrorOf(FrontErrors.PartlyDone(failed[0].Span)));
+        return true;
+    }
+
+    /// <param name="replyOf">It is called for each part, in their order.</param>
+    private void Join(IReadOnlyList<PendingCommand> commands, SlotPart[][] parts, Func<SlotPart, ReadOnlyMemory<byte>> replyOf)
+    {
+        var reply = front.Output.BeginOwn();
+        reply.ArrayHeader(commands.Count);
+        foreach (var (command, ofCommand) in commands.Zip(parts))
+        {
+            KeySplit.Join(command.Spec, ofCommand, Array.ConvertAll(ofCommand, part => replyOf(part)), reply);
+        }
+
+        front.Output.Reply(reply.Written);
+    }
+}

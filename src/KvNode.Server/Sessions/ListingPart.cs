@@ -1,0 +1,73 @@
+using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>One shard's part of a front's KEYS. A verdict precedes the reply, so that the front can stream a list of any length.</summary>
+/// <remarks>
+/// <para>The list comes from the view of the first round. The second round passes a read barrier and ends the probe, so the walk may take as long as
+/// it needs. ON THE WIRE:</para>
+/// <code>
+/// verdict = null                      nothing of the list is known to be current
+///         / [ slots, null ]           the list is current, and has the keys of these slots
+///         / [ slots, key ]            it is current before this key
+/// </code>
+/// </remarks>
+/// <param name="probe">Null: the front needs only the slots, and the list comes from a new view.</param>
+internal sealed class ListingPart(SessionServices services, RangeProbe? probe) : IDisposable
+{
+    private StoreReadView? _view;
+    private long? _endMs;
+    private bool _isViewStale;
+
+    public bool IsProbed => probe is not null;
+
+    /// <summary>The probe hears of all that this view lacks.</summary>
+    public void Keep(StoreReadView view) => _view = view;
+
+    /// <summary>Follows the read barrier.</summary>
+    public void EndProbe()
+    {
+        if (probe is not null && _endMs is null)
+        {
+            services.Executor.Watches.Probes.Remove(probe);
+            _endMs = services.Store.ClockMs;
+        }
+    }
+
+    /// <returns>The caller disposes it.</returns>
+    public StoreReadView TakeView(Reader reader)
+    {
+        // A KEYS that has met a hand-over runs again.
+        _isViewStale = IsProbed && _view is null;
+        var view = _view ?? reader.OpenView();
+        _view = null;
+        return view;
+    }
+
+    /// <param name="view">It has counted the keys of the reply.</param>
+    public byte[] Verdict(StoreReadView view)
+    {
+        using var verdict = new RespWriter();
+        if (probe is not null && (_isViewStale || probe.HasAnyChange || view.EarliestExpiryMs <= _endMs))
+        {
+            verdict.NullArray();
+            return verdict.Written.ToArray();
+        }
+
+        verdict.ArrayHeader(2);
+        verdict.Bulk(SlotTexts.TextOf(ReadProbe.ServedBy(SlotTable.In(view))));
+        var change = probe?.FindFirstChange(view, _endMs!.Value);
+        verdict.BulkOrNull(change is not null, change);
+        return verdict.Written.ToArray();
+    }
+
+    public void Dispose()
+    {
+        EndProbe();
+        _view?.Dispose();
+        _view = null;
+    }
+}
