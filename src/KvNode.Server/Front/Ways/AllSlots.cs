@@ -109,7 +109,7 @@ internal sealed class AllSlots(FrontParts front)
     private static bool CoverOnce(SlotSet needed, IEnumerable<byte[]> checks)
     {
         var served = checks.Select(SlotsIn).ToArray();
-        return !served.Contains(null) && SnapshotRules.CoverOnce(needed, served!);
+        return Array.TrueForAll(served, static slots => slots is not null) && SnapshotRules.CoverOnce(needed, served!);
     }
 
     private static SlotSet? SlotsIn(byte[] reply) => reply is [(byte)'$', not (byte)'-', ..] ? SlotTexts.Parse(new ReplyReader(reply).ReadText()) : null;
