@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 
 namespace KvNode.Commands.Settings;
@@ -6,6 +7,8 @@ namespace KvNode.Commands.Settings;
 internal sealed class KeyPrefixes
 {
     public const string Problem = "each word must be a key's beginning with one * at its end, such as cache:*";
+
+    private static readonly SearchValues<char> NotLiteral = SearchValues.Create("*?[\\\r\n");
 
     private readonly byte[][] _prefixes;
 
@@ -24,7 +27,7 @@ internal sealed class KeyPrefixes
     public static KeyPrefixes? Parse(string text)
     {
         var words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        if (!Array.TrueForAll(words, static word => word[^1] == '*' && !word.AsSpan(..^1).ContainsAny("*?[\\\r\n")))
+        if (!Array.TrueForAll(words, static word => word[^1] == '*' && !word.AsSpan(..^1).ContainsAny(NotLiteral)))
         {
             return null;
         }
