@@ -44,7 +44,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             if (last is null)
             {
                 pipeline.Answer(i, channels.Unreachable(shard));
-                pipeline[i].IsWrite = false;
+                pipeline[i].HasFailed = true;
                 continue;
             }
 

@@ -93,11 +93,12 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             {
                 // Clients know what to do about that.
                 pipeline[i].Fate = Fate.Answered;
+                pipeline[i].HasFailed = true;
             }
             else if (fate == Fate.Overtaken || (fate == Fate.Unsent && !mayRepeat))
             {
                 pipeline.Answer(i, exchange.SetupError ?? output.ErrorOfShards(fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
-                pipeline[i].IsWrite = false;
+                pipeline[i].HasFailed = true;
             }
         }
 

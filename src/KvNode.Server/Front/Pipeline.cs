@@ -94,6 +94,7 @@ internal sealed class Pipeline : IDisposable
         foreach (ref var request in Requests[first..end])
         {
             request.Fate = Fate.Unsent;
+            request.HasFailed = false;
         }
     }
 
@@ -104,6 +105,7 @@ internal sealed class Pipeline : IDisposable
         foreach (ref var request in Requests)
         {
             request.Fate = Fate.Unsent;
+            request.HasFailed = false;
             request.Shard = ownerOf(request.Slot);
         }
     }

@@ -49,4 +49,7 @@ internal struct Request()
     public int LeadingReplies { get; init; }
 
     public Fate Fate { get; set; }
+
+    /// <summary>Its reply is an error that says that it has had no effect. That is final, also if a request before it is sent again.</summary>
+    public bool HasFailed { get; set; }
 }

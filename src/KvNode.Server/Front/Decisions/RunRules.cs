@@ -59,7 +59,7 @@ internal static class RunRules
             {
                 request.Fate = later.IsOrderedWith(request) ? Fate.Overtaken : Fate.Unsent;
             }
-            else if (request.Fate != Fate.Overtaken && (request.IsWrite || later.IsOrderedWith(request)))
+            else if (request.Fate != Fate.Overtaken && !request.HasFailed && (request.IsWrite || later.IsOrderedWith(request)))
             {
                 // A read before such a write cannot be repeated either.
                 later.Add(request);
@@ -70,7 +70,7 @@ internal static class RunRules
         var hasRepeated = false;
         foreach (ref var request in run)
         {
-            if (request.Fate == Fate.Unsent || (request is { Fate: Fate.Answered, IsWrite: false } && repeated.IsOrderedWith(request)))
+            if (request.Fate == Fate.Unsent || (request is { Fate: Fate.Answered, IsWrite: false, HasFailed: false } && repeated.IsOrderedWith(request)))
             {
                 request.Fate = Fate.Unsent;
                 repeated.Add(request);
