@@ -70,8 +70,9 @@ internal sealed class ShardLinks(ShardRoutes routes, CallShard call, Cancellatio
         }
 
         // A member that has gone silent would cost seconds, so it comes last.
+        var silent = line.Link is { HasGoneSilent: true } ? line.Address : null;
         string? problem = null;
-        foreach (var member in known.Members.OrderBy(member => member.Address != line.Preferred).ThenBy(member => member.Address == line.Suspect))
+        foreach (var member in known.Members.OrderBy(member => member.Address == silent).ThenBy(member => member.Address != line.Preferred))
         {
             try
             {
@@ -79,9 +80,8 @@ internal sealed class ShardLinks(ShardRoutes routes, CallShard call, Cancellatio
                 line.Address = member.Address;
                 line.Leader = known.Members[0].Address;
                 line.Preferred = null;
-                line.Suspect = null;
                 line.Link = link;
-                _ = RunAsync(link, line, member.Address);
+                _ = link.RunAsync(stopping);
                 return null;
             }
             catch (Exception e) when (e is IOException or OperationCanceledException)
@@ -91,15 +91,6 @@ internal sealed class ShardLinks(ShardRoutes routes, CallShard call, Cancellatio
         }
 
         return problem;
-    }
-
-    private async Task RunAsync(Link link, Line line, string address)
-    {
-        await link.RunAsync(stopping);
-        if (link.HasGoneSilent)
-        {
-            line.Suspect = address;
-        }
     }
 
     private sealed class Line
@@ -115,7 +106,5 @@ internal sealed class ShardLinks(ShardRoutes routes, CallShard call, Cancellatio
         public string? Leader { get; set; }
 
         public string? Preferred { get; set; }
-
-        public string? Suspect { get; set; }
     }
 }
