@@ -81,6 +81,9 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
     private async ValueTask<Outcome> BeginProbedAsync()
     {
+        // Other clients wait for this one's turn, so the front must have nothing to send to it meanwhile. It may read nothing.
+        await front.Output.FlushAsync();
+        front.Messages.Hold();
         var turns = front.Fronts.ProbedListings;
         var turn = turns.WaitAsync();
         try
@@ -92,6 +95,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
         {
             // The client may have gone before its turn.
             turn.GetAwaiter().UnsafeOnCompleted(() => turns.Release());
+            front.Messages.Release();
         }
     }
 
