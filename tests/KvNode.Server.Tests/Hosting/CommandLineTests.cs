@@ -296,7 +296,6 @@ public sealed class CommandLineTests
     [InlineData("--join [::]:4920", "has no host")]
     [InlineData("--follower leader", "forward, try, moved")]
     [InlineData("--balancer-addr :1 --follower try", "needs --follower forward")]
-    [InlineData("--balancer-addr :1 --meet wait", "does not work with --cluster-mode")]
     [InlineData("--leader-wait -1", "--leader-wait")]
     [InlineData("--election-timeout 1", "--election-timeout")]
     [InlineData("--log-keep 1mb", "--log-keep")]
@@ -306,6 +305,11 @@ public sealed class CommandLineTests
     [InlineData("--hold-cluster-level 1.2.0", "'1.2.0' is not a cluster level")]
     public void WrongArgumentsAreRefusedAndNamed(string arguments, string named) =>
         Assert.Contains(named, Refusal(arguments), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("--balancer-addr :1 --cluster-mode")]
+    [InlineData("--balancer-addr :1 --meet wait")]
+    public void AShardMayHaveABalancerPort(string arguments) => Assert.NotNull(Options(arguments).Balancer);
 
     [Fact]
     public void EmptyDataDirectoryIsRefused()

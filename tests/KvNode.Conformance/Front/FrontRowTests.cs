@@ -1,0 +1,153 @@
+using System.Text.RegularExpressions;
+using KvNode.Cluster.Tests;
+using KvNode.Conformance.SameAsRedis;
+using KvNode.Testing;
+
+namespace KvNode.Conformance.Front;
+
+/// <summary>Through a front of three shards, each command answers as at one standalone node, or with a refusal that <see cref="Comparison"/> lists.</summary>
+public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<FrontFixture>
+{
+    private const string Content = "KEYS * WITHVALUES; DBSIZE";
+
+    // The replies of these tell of the node, its clock or chance. Only their type is compared.
+    private static readonly string[] OfNode = ["INFO", "TIME", "HELLO", "RANDOMKEY", "SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "LOLWUT"];
+
+    // The replies of these have times or revisions. Their numbers are not compared.
+    private static readonly string[] Timed = ["TTL", "PTTL", "HTTL", "HPTTL", "GETREV"];
+
+    private readonly ShardSet _shards = fixture.Shards;
+
+    [Theory]
+    [InlineData("{a}", 2)]
+    [InlineData("{c}", 3)]
+    [InlineData("", 3)]
+    public void EachRowAnswersAsAtOneNode(string tag, int protocol)
+    {
+        fixture.Reset(isLoose: true);
+        using var other = new Codis.FakeTarget(Codis.FakeTarget.TakeAll).Start();
+        var standalone = fixture.ConnectStandalone(protocol);
+        var comparison = new Comparison(_shards.Front(protocol: protocol), standalone, mayCrossSlots: tag.Length == 0);
+        standalone.Expect("FUNCTION FLUSH", "+OK");
+        var words = new RowWords(standalone);
+        var keys = WriteRowCases.Keys.Replace("\n", "; ", StringComparison.Ordinal);
+        foreach (var line in RowCases.Of(fixture.ConnectStandalone()))
+        {
+            var hasKeys = RowCases.Written.Contains(line);
+            if (hasKeys)
+            {
+                comparison.Run([.. Tagged(line.Contains("FUNCTION", StringComparison.Ordinal) ? $"FUNCTION FLUSH; {keys}" : keys, tag).Select(words.Of)]);
+            }
+
+            var filled = line.Replace("<other>", $"127.0.0.1 {other.Port}", StringComparison.Ordinal).Replace(RowCases.AnyWord, "0", StringComparison.Ordinal)
+                .Replace($" {RowCases.MoreWords}", "", StringComparison.Ordinal).Replace("<slot>", "1", StringComparison.Ordinal);
+            foreach (var command in Tagged(filled, tag))
+            {
+                comparison.Run([words.Of(command)], hasKeys ? Comparable : static (_, reply) => reply[0] == '-' ? reply : reply[..1]);
+            }
+
+            if (hasKeys)
+            {
+                comparison.Run([.. Content.Split("; ").Select(Script.Words)]);
+            }
+        }
+
+        Console.WriteLine(string.Join(' ', comparison.Refused.Distinct()));
+        Assert.True(comparison.Differences.Count == 0, string.Join('\n', comparison.Differences));
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    public void TheScriptsOfEachFamilyAnswerAsAtOneNode(int protocol, bool isLoose)
+    {
+        List<string> differences = [];
+        var scripts = Family.All.SelectMany(static family => family.ScriptOracles.SelectMany(family.ScriptsBeside)).Distinct().Where(static script => !OfOneNode().IsMatch(script));
+        foreach (var script in scripts)
+        {
+            fixture.Reset(isLoose);
+            if (HasOwnDialogue().IsMatch(script))
+            {
+                var found = Script.Run(_shards.FrontPort(1), script, protocol);
+                var wanted = Script.Run(fixture.Standalone.Port, script, protocol);
+                if (found != wanted && !Comparison.Refusal().IsMatch(found) && !Comparison.CrossSlot().IsMatch(found))
+                {
+                    differences.Add($"{script}\n  node  {Comparison.Print(wanted)}\n  front {Comparison.Print(found)}");
+                }
+
+                continue;
+            }
+
+            var comparison = new Comparison(_shards.Front(protocol: protocol), fixture.ConnectStandalone(protocol), mayCrossSlots: true);
+            comparison.Run([.. script.Split(';', StringSplitOptions.TrimEntries).Select(Script.Words)], Comparable);
+            differences.AddRange(comparison.Differences.Take(2));
+        }
+
+        Assert.True(differences.Count == 0, string.Join('\n', differences));
+    }
+
+    [Theory]
+    [InlineData("", 2, false)]
+    [InlineData("", 3, true)]
+    [InlineData("{a}", 3, false)]
+    public void RandomPipelinesAnswerAsAtOneNode(string tag, int protocol, bool isLoose) => Seeds.Run($"{nameof(RandomPipelinesAnswerAsAtOneNode)}({tag}, {protocol})", random =>
+    {
+        List<string> differences = [];
+        var end = DateTime.UtcNow + Soak.Time(TimeSpan.Zero);
+        do
+        {
+            foreach (var family in Family.All.Where(static family => family.Random.Length > 0))
+            {
+                fixture.Reset(isLoose);
+                var comparison = new Comparison(_shards.Front(random.Next(3), protocol), fixture.ConnectStandalone(protocol), mayCrossSlots: tag.Length == 0);
+                string[] forms = [.. family.Random.Where(static form => !form.Contains("{database}", StringComparison.Ordinal) || form.StartsWith('F'))];
+                for (var i = 0; i < 10 && comparison.Differences.Count == 0; i++)
+                {
+                    comparison.Run([.. Pipeline(forms, random).Select(command => Script.Words(RandomKey().Replace(command, tag + "$0")))], Comparable);
+                }
+
+                Assert.True(comparison.Compared > comparison.Refused.Count, family.Name);
+                differences.AddRange(comparison.Differences.Take(1));
+            }
+        }
+        while (DateTime.UtcNow < end);
+
+        Assert.True(differences.Count == 0, string.Join('\n', differences));
+    });
+
+    private static IEnumerable<string> Pipeline(string[] forms, Random random)
+    {
+        string[] Draw(int count) => [.. Enumerable.Range(0, count).Select(_ => Script.Fill(forms[random.Next(forms.Length)], random))];
+
+        // A refusal or a time within the reply of EXEC could not be told from a difference.
+        var queued = Draw(random.Next(1, 4)).Where(static command => !Timed.Concat(OfNode).Contains(command.Split(' ')[0]));
+        return [.. Draw(random.Next(1, 25)), "MULTI", .. queued, "EXEC", .. Draw(random.Next(5)), .. Content.Split("; ")];
+    }
+
+    private static string[] Tagged(string script, string tag) => OneLetter().Replace(script, match => tag + match.Value).Split("; ");
+
+    private static string Comparable(RespArgument[] command, string reply) => Comparison.NameOf(command) switch
+    {
+        _ when reply[0] == '-' => reply,
+        var name when OfNode.Contains(name) => reply[..1],
+        var name when Timed.Contains(name) => Number().Replace(reply, ":0"),
+        _ => reply,
+    };
+
+    [GeneratedRegex("(?<=[ <])[a-eg-z](?=[ ;>]|$)")]
+    private static partial Regex OneLetter();
+
+    [GeneratedRegex(@"(?<= )k\d+\b")]
+    private static partial Regex RandomKey();
+
+    [GeneratedRegex(@"(?<=^|\n):\d+")]
+    private static partial Regex Number();
+
+    // These name other servers or databases, or count the connections of a node.
+    [GeneratedRegex(@"REPLICAOF|FAILOVER|MIGRATE|MEET|CLIENT KILL TYPE|SELECT [1-9]|SWAPDB", RegexOptions.IgnoreCase)]
+    private static partial Regex OfOneNode();
+
+    // These have several connections, or not one reply for each command.
+    [GeneratedRegex(@"\d> |SUBSCRIBE|CLIENT REPLY|QUIT|MONITOR", RegexOptions.IgnoreCase)]
+    private static partial Regex HasOwnDialogue();
+}
