@@ -206,7 +206,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             return Step.Next;
         }
 
-        if (spec is LocalCommand { IsIndependent: true } && front.Caching.Length == 0)
+        if (spec is LocalCommand { IsIndependent: true, Crossing: not Crossing.Transaction } && front.Caching.Length == 0)
         {
             _ = _pipeline.Add(new Request { IsLoose = true, IsMuted = _isMuted }, args.Raw);
             return Step.Next;
