@@ -60,6 +60,10 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             else if (_alone is { } command)
             {
                 await RunAloneAsync(command);
+                if (front.Session.Connection.ClosesAfterReply)
+                {
+                    step = Step.Close;
+                }
             }
 
             if (step != Step.Drain)
