@@ -10,7 +10,8 @@ namespace KvNode.Server.Front;
 /// <summary>The channels of one client, and each wait of its front. While the front waits, it sends the replies so far and passes messages on.</summary>
 internal sealed class ClientChannels(Fronts fronts, Session session, ShardChannel own, Alarm alarm, FrontOutput output, MessageOutlet messages) : IDisposable
 {
-    private readonly List<ShardChannel> _all = [own];
+    // It is replaced and never changed, because other threads measure it.
+    private volatile ShardChannel[] _all = [own];
 
     // The shards that have not answered in time since the client's last bytes came. The rest of a pipeline does not wait as long again.
     private Dictionary<ulong, string?>? _problems;
@@ -25,7 +26,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     public BlockedWait? Blocked { get; set; }
 
     /// <summary>Any thread; about.</summary>
-    public long HeldBytes { get; private set; }
+    public long HeldBytes => _all.Sum(static channel => channel.End.HeldBytes);
 
     /// <summary>The channel for the next command.</summary>
     /// <returns>Null: <see cref="OpenAsync"/> must make one.</returns>
@@ -73,7 +74,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             problem = await attempt ?? problem;
         }
 
-        _all.Add(channel);
+        _all = [.. _all, channel];
         Introduce(channel);
         return channel;
     }
@@ -83,11 +84,11 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
     public void Close(ShardChannel channel)
     {
-        _ = _all.Remove(channel);
+        _all = Array.FindAll(_all, other => other != channel);
         channel.Close();
     }
 
-    public void CloseAll(Func<ShardChannel, bool> isMeant) => _all.FindAll(channel => channel != own && isMeant(channel)).ForEach(Close);
+    public void CloseAll(Func<ShardChannel, bool> isMeant) => Array.ForEach(Array.FindAll(_all, channel => channel != own && isMeant(channel)), Close);
 
     public void NoteInput() => _problems = null;
 
@@ -95,7 +96,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     public void Flush()
     {
         // The own session runs within its call, so the others come first.
-        for (var i = _all.Count - 1; i >= 0; i--)
+        for (var i = _all.Length - 1; i >= 0; i--)
         {
             _all[i].Flush();
         }
@@ -112,7 +113,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         var hasOtherUser = _login?.User != session.Connection.Login.User;
         _login = session.Connection.Login;
         _protocol = session.Info.Protocol;
-        if ((hasOtherUser && _all.Exists(static channel => channel.IsMonitoring)) || (!session.Client.IsLoggedIn && _all.Exists(static channel => channel.IsVital)))
+        if ((hasOtherUser && Array.Exists(_all, static channel => channel.IsMonitoring)) || (!session.Client.IsLoggedIn && Array.Exists(_all, static channel => channel.IsVital)))
         {
             throw new FrontClosedException("it listens, and has lost its login");
         }
@@ -223,23 +224,20 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         }
     }
 
-    public void Dispose() => _all.ForEach(static channel => channel.Close());
+    public void Dispose() => Array.ForEach(_all, static channel => channel.Close());
 
     /// <returns>True: the output is full, and there may be more.</returns>
     public bool PassMessages(ShardChannel? awaited, bool isIdle)
     {
-        var heldBytes = 0L;
         var hasMore = false;
         foreach (var channel in _all)
         {
-            heldBytes += channel.End.HeldBytes;
             if (channel != awaited && !output.IsWithinReply && (channel.IsVital || (channel == own && (isIdle || session.Client.IsTracking))))
             {
                 hasMore |= PassMessagesOf(channel, isIdle);
             }
         }
 
-        HeldBytes = heldBytes;
         return hasMore;
     }
 
