@@ -79,7 +79,16 @@ internal static class ConfigCommands
         return row;
     }
 
-    private static void Get(ref LocalContext cx) => WriteMatching(ref cx, first: 2, AllSettings(cx.Node));
+    private static void Get(ref LocalContext cx)
+    {
+        var settings = AllSettings(cx.Node);
+        if (cx.Client.Info.IsAtBalancerPort)
+        {
+            settings = Array.ConvertAll(settings, static setting => setting.Key == "cluster-enabled" ? KeyValuePair.Create(setting.Key, "no") : setting);
+        }
+
+        WriteMatching(ref cx, first: 2, settings);
+    }
 
     /// <param name="first">The arguments from this one on are patterns for the names.</param>
     public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings)
