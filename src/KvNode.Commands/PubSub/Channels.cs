@@ -101,8 +101,9 @@ internal sealed class Channels
 
     /// <summary>Takes a message for everybody who listens now.</summary>
     /// <param name="kind">Of a channel.</param>
+    /// <param name="isRelayed">Another shard has passed it on.</param>
     /// <returns>How often it will be delivered, at all nodes.</returns>
-    public long Publish(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
+    public long Publish(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, bool isRelayed = false)
     {
         if (_count == 0)
         {
@@ -114,6 +115,7 @@ internal sealed class Channels
             var published = Post(kind, channel, message, out var receivers);
             if (published is not null)
             {
+                published.IsRelayedEvent = isRelayed && KeyEvents.IsEventChannel(channel);
                 _applied.Add(published);
                 _hasUnreleased = true;
             }

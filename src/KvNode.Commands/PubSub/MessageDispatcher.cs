@@ -49,7 +49,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
             channels.CopySubscriptions(topic, _subscriptions);
             foreach (var subscription in _subscriptions)
             {
-                if (subscription.Since < posting.Number)
+                if (subscription.Since < posting.Number && !(posting.IsRelayedEvent && subscription.Owner.Subscriber.HearsEventsOfAllShards))
                 {
                     Gather(new Delivery(subscription, posting));
                 }

@@ -23,6 +23,9 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>It is for the other shards, and has no topics.</summary>
     public bool IsForShards { get; init; }
 
+    /// <summary>Another shard has passed it on, and its channel is one of keyspace events.</summary>
+    public bool IsRelayedEvent { get; set; }
+
     /// <summary>Too much waits: its subscribers are cut off, so that they know that they have missed something.</summary>
     public bool IsLost { get; private set; }
 

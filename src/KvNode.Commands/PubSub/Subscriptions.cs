@@ -6,6 +6,9 @@ namespace KvNode.Commands.PubSub;
 /// <summary>The connection of a client that subscribes.</summary>
 internal interface ISubscriber
 {
+    /// <summary>A front subscribes to the channels of keyspace events at each shard. So it gets their messages from the shard that has published them.</summary>
+    bool HearsEventsOfAllShards => false;
+
     /// <summary>Sends messages, in their order. The dispatcher's thread; must not block.</summary>
     void Push(ReadOnlySpan<Delivery> deliveries);
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.PubSub.Events;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
@@ -21,9 +22,6 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
     public ulong MessageShard { get; set; }
 
     public long HeldBytes => _heldBytes;
-
-    /// <summary>The name is that of a channel on which each shard tells of its own keys.</summary>
-    public static bool IsEventChannel(ReadOnlySpan<byte> name) => name.StartsWith("__keyspace@"u8) || name.StartsWith("__keyevent@"u8);
 
     /// <summary>Messages wait from now until the matching <see cref="Release"/>. An invalidation must not pass the reply with the old value, nor a message
     /// the confirmation of its subscription.</summary>
@@ -76,7 +74,7 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
             _ = reader.ReadText();
         }
 
-        return kind[0] == 's' || IsEventChannel(reader.ReadText());
+        return kind[0] == 's' || KeyEvents.IsEventChannel(reader.ReadText());
     }
 
     private void PassInvalidation(ShardChannel from, ReadOnlySpan<byte> push)

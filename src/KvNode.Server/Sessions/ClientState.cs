@@ -63,6 +63,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <summary>A front gets each invalidation as a push, and puts it into the form that its client needs.</summary>
     int ITrackingOutput.Protocol => Channel is null ? Protocol : 3;
 
+    bool ISubscriber.HearsEventsOfAllShards => Channel is not null;
+
     /// <inheritdoc cref="ClientConnection.Channel"/>
     public SessionChannel? Channel => _connection.Channel;
 

@@ -72,7 +72,7 @@ internal sealed class MessageRelay(IFeatureHost host)
         for (var i = 1; i + 1 < cx.Args.Count; i += 2)
         {
             cx.State.Sink?.Publish(cx.Args[i], cx.Args[i + 1]);
-            _ = cx.Channels.Publish(TopicKind.Channel, cx.Args[i], cx.Args[i + 1]);
+            _ = cx.Channels.Publish(TopicKind.Channel, cx.Args[i], cx.Args[i + 1], isRelayed: true);
         }
 
         cx.Reply.Ok();

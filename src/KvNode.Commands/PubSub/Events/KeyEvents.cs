@@ -28,6 +28,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     // The name of the channel of the present event.
     private readonly ArrayBufferWriter<byte> _channel = new();
 
+    /// <summary>The name is that of a channel on which each shard tells of its own keys.</summary>
+    public static bool IsEventChannel(ReadOnlySpan<byte> name) => name.StartsWith("__keyspace@"u8) || name.StartsWith("__keyevent@"u8);
+
     /// <summary>The classes of events that the cluster wants; none without a kind of channel.</summary>
     public KeyEventKinds Kinds
     {

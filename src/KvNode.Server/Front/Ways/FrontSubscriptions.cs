@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
@@ -53,7 +54,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
     private static bool HearsEvents(TopicKind kind, byte[] name)
     {
         var prefix = kind == TopicKind.Pattern ? SnapshotRules.PrefixOf(name) : name;
-        return kind != TopicKind.ShardChannel && (MessageOutlet.IsEventChannel(prefix)
+        return kind != TopicKind.ShardChannel && (KeyEvents.IsEventChannel(prefix)
             || (kind == TopicKind.Pattern && ("__keyspace@"u8.StartsWith(prefix) || "__keyevent@"u8.StartsWith(prefix))));
     }
 
