@@ -42,6 +42,11 @@ internal sealed class FrontTransaction(FrontParts front)
         {
             RespError.Say(reply, FrontErrors.InTransaction(spec));
         }
+        else if (front.Routes.IsSharded && spec.ShardRefusal?.Invoke(args) is { } refusal)
+        {
+            // Its shard would refuse it only at EXEC, while the other parts of a split transaction run.
+            RespError.Say(reply, refusal);
+        }
         else if (HeldBytes + args.Raw.Length > front.Session.Services.RespLimits.CommandBytesMax)
         {
             reply.Error("ERR the transaction is longer than the allowed maximum"u8);
