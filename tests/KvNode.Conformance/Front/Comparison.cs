@@ -22,7 +22,7 @@ internal sealed partial class Comparison(RespClient front, RespClient standalone
     [GeneratedRegex("""
         -ERR\ '[^']+'\ (would\ cover\ one\ shard\ only|is\ not\ allowed\ in\ a\ transaction\ over\ shards)
         | -EXECABORT\ .*is\ not\ allowed\ in\ a\ transaction\ over\ shards
-        | -ERR\ \w+\ is\ not\ allowed\ in\ cluster\ mode | -ERR\ Copying\ to\ another\ database
+        | -ERR\ [^\r]+\ is\ not\ allowed\ in\ (cluster\ mode|a\ shard) | -ERR\ Copying\ to\ another\ database
         | -ERR\ Script\ attempted\ to\ (run|access\ a\ key,) | -CROSSSLOT\ \w+\ is\ not\ atomic
         | -ERR\ (BY|GET)\ option\ of\ SORT\ denied
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture)]

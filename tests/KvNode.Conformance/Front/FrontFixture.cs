@@ -32,8 +32,9 @@ public sealed class FrontFixture : IDisposable
     public void Reset(bool isLoose = false)
     {
         Shards.CloseClients();
-        Shards.Front().Expect($"CONFIG SET loose-keys *; FLUSHALL; CONFIG SET loose-keys {(isLoose ? "*" : "''")}", "+OK +OK +OK");
-        ConnectStandalone().Expect("FLUSHALL", "+OK");
+        RespClient[] nodes = [Shards.Data(0), Shards.Data(1), Shards.Data(2), ConnectStandalone()];
+        Array.ForEach(nodes, node => node.Post($"CONFIG SET loose-keys {(isLoose ? "*" : "''")}; FLUSHALL"));
+        Array.ForEach(nodes, static node => node.ExpectNext("+OK", "+OK"));
         Shards.CloseClients();
     }
 

@@ -112,6 +112,7 @@ public sealed class FrontKeyTests
         front.Expect("CONFIG SET loose-keys l:*; SET kept 1; MSET l:{a} 1 l:{b} 2 l:{c} 3 l:{a} 4; MGET l:{a} l:{b} l:{c}", "+OK +OK +OK ['4', '2', '3']");
         front.Expect("MULTI; INCR l:{a}; MSET l:{b} 7 l:{a} 8; INCR l:{a}; MGET l:{a} l:{b}; EXEC", "+OK +QUEUED +QUEUED +QUEUED +QUEUED [:5, +OK, :9, ['9', '7']]");
         front.Expect("TOUCH l:{a} l:{b}; DEL l:{a} l:{b} l:{a} l:none; MSET l:{a} 1 l:{b} 1; PDEL l:*; KEYS *", ":2 :2 +OK :3 ['kept']");
+        front.ExpectMatch("MULTI; SET l:{a} 1; SORT l:{b} GET x*; EXEC; KEYS *", @"^\+OK \+QUEUED -ERR GET option .* -EXECABORT .* \['kept'\]$");
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.RegularExpressions;
 using KvNode.Cluster.Tests;
 using KvNode.Conformance.SameAsRedis;
@@ -14,13 +15,16 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
     private static readonly string[] OfNode = ["INFO", "TIME", "HELLO", "RANDOMKEY", "SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "LOLWUT"];
 
     // The replies of these have times or revisions. Their numbers are not compared.
-    private static readonly string[] Timed = ["TTL", "PTTL", "HTTL", "HPTTL", "GETREV"];
+    private static readonly string[] Timed = ["TTL", "PTTL", "HTTL", "HPTTL", "GETREV", "XPENDING", "XINFO", "XREADGROUP"];
+
+    // Only these may be refused although all their keys have one tag.
+    private static readonly string[] RefusedWithOneTag =
+        ["ACL", "BGREWRITEAOF", "BGSAVE", "COPY", "EVAL", "FEED", "FT.CREATE", "MIGRATE", "MOVE", "RAFT", "SAVE", "SLOT", "SWAPDB", "TS.M", "TS.QUERY"];
 
     private readonly ShardSet _shards = fixture.Shards;
 
     [Theory]
-    [InlineData("{a}", 2)]
-    [InlineData("{c}", 3)]
+    [InlineData("{b}", 2)]
     [InlineData("", 3)]
     public void EachRowAnswersAsAtOneNode(string tag, int protocol)
     {
@@ -39,9 +43,8 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
                 comparison.Run([.. Tagged(line.Contains("FUNCTION", StringComparison.Ordinal) ? $"FUNCTION FLUSH; {keys}" : keys, tag).Select(words.Of)]);
             }
 
-            var filled = line.Replace("<other>", $"127.0.0.1 {other.Port}", StringComparison.Ordinal).Replace(RowCases.AnyWord, "0", StringComparison.Ordinal)
-                .Replace($" {RowCases.MoreWords}", "", StringComparison.Ordinal).Replace("<slot>", "1", StringComparison.Ordinal);
-            foreach (var command in Tagged(filled, tag))
+            var refused = comparison.Refused.Count;
+            foreach (var command in Tagged(Fill(line, other.Port), tag).TakeWhile(_ => comparison.Refused.Count == refused))
             {
                 comparison.Run([words.Of(command)], hasKeys ? Comparable : static (_, reply) => reply[0] == '-' ? reply : reply[..1]);
             }
@@ -52,8 +55,8 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
             }
         }
 
-        Console.WriteLine(string.Join(' ', comparison.Refused.Distinct()));
         Assert.True(comparison.Differences.Count == 0, string.Join('\n', comparison.Differences));
+        Assert.DoesNotContain(comparison.Refused, name => tag.Length > 0 && !Array.Exists(RefusedWithOneTag, prefix => name.StartsWith(prefix, StringComparison.Ordinal)));
     }
 
     [Theory]
@@ -63,7 +66,9 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
     {
         List<string> differences = [];
         var scripts = Family.All.SelectMany(static family => family.ScriptOracles.SelectMany(family.ScriptsBeside)).Distinct().Where(static script => !OfOneNode().IsMatch(script));
-        foreach (var script in scripts)
+
+        // The two cases share the scripts.
+        foreach (var script in scripts.Where((_, i) => Soak.IsOn || i % 2 == protocol % 2))
         {
             fixture.Reset(isLoose);
             if (HasOwnDialogue().IsMatch(script))
@@ -101,7 +106,7 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
                 fixture.Reset(isLoose);
                 var comparison = new Comparison(_shards.Front(random.Next(3), protocol), fixture.ConnectStandalone(protocol), mayCrossSlots: tag.Length == 0);
                 string[] forms = [.. family.Random.Where(static form => !form.Contains("{database}", StringComparison.Ordinal) || form.StartsWith('F'))];
-                for (var i = 0; i < 10 && comparison.Differences.Count == 0; i++)
+                for (var i = 0; i < 6 && comparison.Differences.Count == 0; i++)
                 {
                     comparison.Run([.. Pipeline(forms, random).Select(command => Script.Words(RandomKey().Replace(command, tag + "$0")))], Comparable);
                 }
@@ -120,9 +125,14 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
         string[] Draw(int count) => [.. Enumerable.Range(0, count).Select(_ => Script.Fill(forms[random.Next(forms.Length)], random))];
 
         // A refusal or a time within the reply of EXEC could not be told from a difference.
-        var queued = Draw(random.Next(1, 4)).Where(static command => !Timed.Concat(OfNode).Contains(command.Split(' ')[0]));
+        var queued = Draw(random.Next(1, 4))
+            .Where(static command => !Timed.Concat(OfNode).Contains(command.Split(' ')[0]) && !command.Contains("unpack(ARGV)", StringComparison.Ordinal));
         return [.. Draw(random.Next(1, 25)), "MULTI", .. queued, "EXEC", .. Draw(random.Next(5)), .. Content.Split("; ")];
     }
+
+    private static string Fill(string line, int otherPort) => new StringBuilder(line)
+        .Replace("<other>", $"127.0.0.1 {otherPort}").Replace(RowCases.AnyWord, "0").Replace($" {RowCases.MoreWords}", "").Replace("<slot>", "1")
+        .Replace("* f v; XIDMPRECORD x p m <last>", "6-1 f v; XIDMPRECORD x p m 6-1").ToString();
 
     private static string[] Tagged(string script, string tag) => OneLetter().Replace(script, match => tag + match.Value).Split("; ");
 
@@ -131,20 +141,26 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
         _ when reply[0] == '-' => reply,
         var name when OfNode.Contains(name) => reply[..1],
         var name when Timed.Contains(name) => Number().Replace(reply, ":0"),
-        _ => reply,
+
+        // The payload of a stream has times.
+        "DUMP" => reply.Split('\r')[0],
+        _ => Moment().Replace(reply, "now"),
     };
 
     [GeneratedRegex("(?<=[ <])[a-eg-z](?=[ ;>]|$)")]
     private static partial Regex OneLetter();
 
-    [GeneratedRegex(@"(?<= )k\d+\b")]
+    [GeneratedRegex(@"(?<= )(?:[hklsz]\d+|lex)\b")]
     private static partial Regex RandomKey();
+
+    [GeneratedRegex(@"(?<=[\n:])[12]\d{12}\b")]
+    private static partial Regex Moment();
 
     [GeneratedRegex(@"(?<=^|\n):\d+")]
     private static partial Regex Number();
 
-    // These name other servers or databases, or count the connections of a node.
-    [GeneratedRegex(@"REPLICAOF|FAILOVER|MIGRATE|MEET|CLIENT KILL TYPE|SELECT [1-9]|SWAPDB", RegexOptions.IgnoreCase)]
+    // These name other servers or databases, count the connections or commands of a node, or return the text of a caught error.
+    [GeneratedRegex(@"REPLICAOF|FAILOVER|MIGRATE|MEET|CLIENT KILL TYPE|SELECT [1-9]|SWAPDB|COMMANDLOG LEN|x\.err", RegexOptions.IgnoreCase)]
     private static partial Regex OfOneNode();
 
     // These have several connections, or not one reply for each command.

@@ -64,7 +64,7 @@ public sealed class FrontSetupTests
         using var shards = new ShardSet(2, static _ => ["--leader-wait", "500"]);
         var front = shards.Front(0);
         front.Until("SET a 1; SET b 2; CONFIG SET loose-keys *", "+OK +OK +OK");
-        var name = shards.Data(1).Call("CLUSTER", "MYSHARDID").Text[^16..];
+        var name = shards.Data(1).Call("CLUSTER", "MYSHARDID").Text[..16];
         shards.Nodes[1].Kill9();
         front.ExpectMatch("GET b; GET a; KEYS *; SCAN 0; DBSIZE; MGET a b; FLUSHALL; GET b", "^'2' (-CLUSTERDOWN .*){6} '2'$");
         front.ExpectMatch("ACL SETUSER late on >one ~* +@all", $"^-UNKNOWN .*safe to repeat: {name}$");
