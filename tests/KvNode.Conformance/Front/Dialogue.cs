@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using KvNode.Conformance.SameAsRedis;
 using KvNode.Testing;
 
@@ -27,13 +28,16 @@ internal static class Dialogue
     public static void ExpectMatch(this RespClient client, string script, string pattern)
     {
         var replies = client.Ask(script);
-        Assert.True(System.Text.RegularExpressions.Regex.IsMatch(replies, pattern, default, RedisServers.Patience), $"{script}\n wanted {pattern}\n found  {replies}");
+        Assert.True(Regex.IsMatch(replies, pattern, default, RedisServers.Patience), $"{script}\n wanted {pattern}\n found  {replies}");
     }
 
     public static void ExpectNext(this RespClient client, params string[] values) => AssertEqual(string.Join(' ', values), client.Next(values.Length));
 
     public static void Until(this RespClient client, string script, string replies) =>
         RedisServers.Until(() => client.Ask(script) == replies, () => $"{script}: {client.Ask(script)}");
+
+    public static void UntilMatch(this RespClient client, string script, string pattern) =>
+        RedisServers.Until(() => Regex.IsMatch(client.Ask(script), pattern, default, RedisServers.Patience), () => $"{script}: {client.Ask(script)}");
 
     /// <summary>A number of INFO.</summary>
     public static long Count(this RespClient client, string field) => long.Parse(

@@ -94,6 +94,17 @@ public sealed class FrontConnectionTests
     }
 
     [Fact]
+    public void ABlockedClientThatEndsItsInputGetsTheEarlierReplies()
+    {
+        var front = _shards.Front();
+        _ = front.Post("INCR b; BLPOP a 0");
+        _shards.Data(2).UntilCount("blocked_clients", 1);
+        front.Socket.Shutdown(SocketShutdown.Send);
+        Assert.StartsWith(":1\r\n", Encoding.ASCII.GetString(front.ReadToEnd()), StringComparison.Ordinal);
+        _shards.Data(2).UntilCount("blocked_clients", 0);
+    }
+
+    [Fact]
     public void TheTimeoutClosesOnlyIdleClients()
     {
         var (subscriber, blocked, watching) = (_shards.Front(), _shards.Front(), _shards.Front());
@@ -149,7 +160,7 @@ public sealed class FrontConnectionTests
         {
             var user = _shards.Front(shard);
             user.Expect("AUTH half one", "+OK");
-            RedisServers.Until(() => user.Ask("SET b 1").StartsWith("-NOPERM ", StringComparison.Ordinal));
+            user.UntilMatch("SET b 1", "^-NOPERM ");
             user.Expect("GET c", "nil");
         }
 

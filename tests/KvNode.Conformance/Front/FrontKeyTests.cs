@@ -88,6 +88,18 @@ public sealed class FrontKeyTests
     }
 
     [Fact]
+    public void ATransactionAndAnMgetMayBeLongerThanTheWindowOfAChannel()
+    {
+        const int Count = 6000;
+        var front = _shards.Front();
+        var filler = new string('k', 400);
+        var replies = front.Ask($"MULTI; {string.Join("; ", Enumerable.Range(0, Count).Select(i => $"SET {{a}}{filler}{i} {filler}"))}; EXEC");
+        Assert.EndsWith($"+QUEUED [{string.Join(", ", Enumerable.Repeat("+OK", Count))}]", replies, StringComparison.Ordinal);
+        var values = front.Call(["MGET", .. Enumerable.Range(0, Count).SelectMany(i => (RespArgument[])[$"{{a}}{filler}{i}", $"none:{i}"])]);
+        Assert.Equal(Enumerable.Range(0, Count).SelectMany(_ => (string[])[filler, ""]), values.Texts(), StringComparer.Ordinal);
+    }
+
+    [Fact]
     public void AWriteOverSlotsIsRefusedWithTheNameOfTheSetting()
     {
         var front = _shards.Front();

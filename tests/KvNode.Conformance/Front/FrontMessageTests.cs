@@ -141,6 +141,36 @@ public sealed class FrontMessageTests
     }
 
     [Fact]
+    public void ASubscriberThatReadsNothingIsDisconnected()
+    {
+        var (subscriber, front) = (_shards.Front(), _shards.Front(2));
+        _ = subscriber.Ask("SUBSCRIBE flood");
+        front.Expect(@"CONFIG SET client-output-buffer-limit pubsub\x202mb\x200\x200", "+OK");
+        var message = new byte[256 * 1024];
+        var sent = 0;
+        while (sent < 400 && front.Call("PUBLISH", "flood", message).Integer == 1)
+        {
+            sent++;
+        }
+
+        front.Expect(@"CONFIG SET client-output-buffer-limit pubsub\x2032mb\x208mb\x2060", "+OK");
+        Assert.InRange(sent, 1, 399);
+        Assert.InRange(subscriber.ReadToEnd().Length, 0, sent * (message.Length + 64L));
+    }
+
+    [Fact]
+    public void ACachingClientLearnsThatItsRedirectHasGone()
+    {
+        var (caching, listening, front) = (_shards.Front(protocol: 3), _shards.Front(protocol: 3), _shards.Front());
+        var id = listening.Call("CLIENT", "ID").Text;
+        caching.Expect($"CLIENT TRACKING ON REDIRECT {id}; GET a", "+OK _");
+        listening.Dispose();
+        front.Until($"CLIENT LIST ID {id}", "''");
+        front.Expect("SET a 1", "+OK");
+        caching.ExpectNext($">['tracking-redir-broken', :{id}]");
+    }
+
+    [Fact]
     public void AFlushInvalidatesAllKeys()
     {
         var caching = _shards.Front(protocol: 3);

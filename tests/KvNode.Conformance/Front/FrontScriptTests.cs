@@ -24,7 +24,7 @@ public sealed class FrontScriptTests
         other.Expect($"INCR {key}", ":2");
         front.Expect($"MULTI; INCR {key}; EXEC; WATCH {key}; UNWATCH", "+OK +QUEUED nil* +OK +OK");
         other.Expect($"INCR {key}", ":3");
-        front.Expect($"MULTI; INCR {key}; EXEC; WATCH {key}; HELLO x", "+OK +QUEUED [:4] +OK -ERR Protocol version is not an integer or out of range");
+        front.Expect($"MULTI; INCR {key}; EXEC; WATCH {key}; AUTH default any", "+OK +QUEUED [:4] +OK +OK");
         other.Expect($"INCR {key}", ":5");
         front.Expect("MULTI; PING; EXEC", "+OK +QUEUED nil*");
     }
@@ -123,7 +123,11 @@ public sealed class FrontScriptTests
         _ = waiting.Post("BLPOP {a}list 0");
         watching.Expect("SET a 1; WATCH a", "+OK +OK");
         _shards.Data(2).UntilCount("blocked_clients", 1);
+        var (timed, subscriber) = (_shards.Front(), _shards.Front());
+        _ = (subscriber.Ask("SSUBSCRIBE a"), timed.Post("BLPOP {a}empty 1"));
         _shards.Move("a", source: 2, target: 0);
+        timed.ExpectNext("nil*");
+        Assert.Empty(subscriber.ReadToEnd());
         _shards.Data(0).UntilCount("blocked_clients", 1);
         _shards.Front(2).Expect("INCR a", ":2");
         watching.Expect("MULTI; INCR a; EXEC; GET a", "+OK +QUEUED nil* '2'");

@@ -50,10 +50,12 @@ public sealed class FrontSetupTests
     [Fact]
     public void AShardThatIsHeldAtLevel5GivesAClearError()
     {
-        using var shards = new ShardSet(2, static shard => shard == 1 ? ["--hold-cluster-level", "5", "--leader-wait", "60000"] : ["--leader-wait", "3000"]);
+        using var shards = new ShardSet(2, static _ => ["--hold-cluster-level", "5", "--leader-wait", "500"]);
+        Assert.Equal(0, shards.Nodes[0].Terminate());
+        shards.Restart(0, static word => word == "5" ? "0" : word);
         var front = shards.Front(0);
-        front.Expect("SET b 1", "+OK");
-        Assert.All(["SET a 1", "MGET a b", "KEYS *"], command => front.ExpectMatch(command, "^-CLUSTERDOWN .*level 6"));
+        front.Until("SET b 1", "+OK");
+        Assert.All(["SET a 1", "MGET a b", "KEYS *"], command => front.UntilMatch(command, "^-CLUSTERDOWN .*level 5.* needs 6"));
         shards.Front(1).ExpectMatch("PING; GET a", @"^\+PONG -CLUSTERDOWN .*level 6");
         shards.Data(1).Expect("GET a", "nil");
     }

@@ -76,11 +76,12 @@ public sealed class ShardSet : IDisposable
     }
 
     /// <summary>Starts a shard's node again at its ports, after its end.</summary>
-    public void Restart(int shard)
+    /// <param name="change">Gives each argument its new form.</param>
+    public void Restart(int shard, Converter<string, string>? change = null)
     {
         var ended = _nodes[shard];
         ended.Dispose();
-        _nodes[shard] = NodeProcess.Spawn(ended.Options, ended.Port);
+        _nodes[shard] = NodeProcess.Spawn(ended.Options with { Arguments = Array.ConvertAll(ended.Options.Arguments, change ?? (static word => word)) }, ended.Port);
         _nodes[shard].WaitUntilReady(RedisServers.Patience);
     }
 
