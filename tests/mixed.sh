@@ -14,7 +14,7 @@ source tests/processes.sh
 source tests/report.sh
 
 mixed=$root/artifacts/mixed
-libraries=/usr/aarch64-linux-gnu
+sysroot=/usr/aarch64-linux-gnu
 
 unpack_program() {
     [ -n "${KVNODE_ARM64_DEB:-}" ] || ./build.sh release arm64 || return
@@ -32,11 +32,11 @@ write_launchers() {
     install /dev/stdin "$mixed/kvnode" <<EOS || return
 #!/bin/sh
 [ -z "\$LD_PRELOAD" ] || LD_PRELOAD="$mixed/\${LD_PRELOAD##*/}"
-exec "$qemu" -L $libraries "$mixed/package/usr/bin/kvnode" "\$@"
+exec "$qemu" -L $sysroot "$mixed/package/usr/bin/kvnode" "\$@"
 EOS
     install /dev/stdin "$mixed/kvnode-16k" <<EOS
 #!/bin/sh
-LD_PRELOAD="$mixed/pages.so" exec "$qemu" -L $libraries "$mixed/package/usr/bin/kvnode" "\$@"
+LD_PRELOAD="$mixed/pages.so" exec "$qemu" -L $sysroot "$mixed/package/usr/bin/kvnode" "\$@"
 EOS
 }
 

@@ -65,6 +65,9 @@ public interface IReplicatedStateMachine
     /// </summary>
     string? WriteRefusal { get; }
 
+    /// <summary>With less free disk the machine may refuse writes. So the copy of a snapshot for a follower leaves this much. Any thread.</summary>
+    long ReservedDiskBytes => 0;
+
     /// <summary>The <see cref="WriteRefusal"/> spares the payloads that <see cref="TryAdmit"/> chooses, such as those that free space. Any thread.</summary>
     bool AdmitsSomeWrites => false;
 

@@ -23,10 +23,17 @@ public sealed class SmallDiskTests
     {
         using var cluster = Harness.Cluster.Start(3, new ClusterOptions { DiskSize = "120m" });
         var behind = LeaveBehind(cluster, keys: 750);
-        behind.Start();
-        cluster.WaitUntil(
-            () => AllLogs(cluster).Contains("its disk has no room for the snapshot", StringComparison.Ordinal),
-            "the leader does not say what is wrong");
+        using (var disk = new LeastFreeSpace(cluster.WaitForLeader().Data))
+        {
+            behind.Start();
+            cluster.WaitUntil(
+                () => AllLogs(cluster).Contains("its disk has no room for the snapshot", StringComparison.Ordinal),
+                "the leader does not say what is wrong");
+
+            // Its attempt at a copy stays out of the reserve, or it would refuse the writes of its clients meanwhile.
+            Assert.InRange(disk.Bytes, (120 << 20) / 10, long.MaxValue);
+        }
+
         var log = behind.Process.LogWith("this node stays behind");
         Console.WriteLine(log);
         Assert.Matches(@"warning 2501 this node stays behind: the state that node \w+ sends takes 7\d{7} bytes of disk or more, and \d{8} bytes are missing", log);
@@ -66,6 +73,34 @@ public sealed class SmallDiskTests
         {
             random.NextBytes(value);
             Assert.Equal("+OK", client.Text("SET", $"k{i:d4}", value));
+        }
+    }
+
+    /// <summary>Looks at a disk each millisecond.</summary>
+    private sealed class LeastFreeSpace : IDisposable
+    {
+        private readonly Thread _thread;
+        private volatile bool _isOver;
+        private long _bytes = long.MaxValue;
+
+        public LeastFreeSpace(string directory)
+        {
+            _thread = new Thread(() =>
+            {
+                for (var drive = new DriveInfo(directory); !_isOver; Thread.Sleep(1))
+                {
+                    Volatile.Write(ref _bytes, Math.Min(_bytes, drive.AvailableFreeSpace));
+                }
+            });
+            _thread.Start();
+        }
+
+        public long Bytes => Volatile.Read(ref _bytes);
+
+        public void Dispose()
+        {
+            _isOver = true;
+            _thread.Join();
         }
     }
 }

@@ -3,7 +3,8 @@ using KvNode.Native;
 namespace KvNode.Raft.Snapshots;
 
 /// <summary>The room on a disk. A snapshot leaves some of it free, because log and store grow meanwhile.</summary>
-public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
+/// <param name="reservedBytes">A further bound on what stays free; null: none.</param>
+public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look, Func<long>? reservedBytes = null)
 {
     private const long ReserveBytesMax = 512L << 20;
     private const int ReserveParts = 20;
@@ -16,7 +17,7 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
         get
         {
             var (free, total) = look();
-            return free - Math.Min(ReserveBytesMax, total / ReserveParts);
+            return free - Math.Max(Math.Min(ReserveBytesMax, total / ReserveParts), reservedBytes?.Invoke() ?? 0);
         }
     }
 
@@ -25,4 +26,7 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
         var drive = new Volume(directory);
         return new DiskRoom(() => (drive.FreeBytes, drive.TotalBytes));
     }
+
+    /// <summary>The same disk for a file that must leave at least so much free.</summary>
+    public DiskRoom Leaving(Func<long> bytes) => new(look, bytes);
 }

@@ -108,6 +108,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? WriteRefusal => store.WriteRefusal;
 
+    /// <summary>Half a reserve more, because the log and the store grow while a copy is made.</summary>
+    public long ReservedDiskBytes => store.Reserve.Bytes * 3 / 2;
+
     public bool AdmitsSomeWrites => store.Reserve.AdmitsDeletions;
 
     public bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term)

@@ -233,7 +233,7 @@ internal sealed class OutgoingTransfers(
             {
                 // Another attempt at a copy would fill the disk, and so end the transfer that goes without one.
                 var path = IsSendingWithoutCopy() ? null : Path.Combine(directory, $"{OutgoingPrefix}{++_copies}");
-                _shared = new OutgoingSnapshot(path, machine.OpenSnapshotForPeer(), term, room);
+                _shared = new OutgoingSnapshot(path, machine.OpenSnapshotForPeer(), term, room.Leaving(() => machine.ReservedDiskBytes));
                 how = "";
             }
 
