@@ -118,7 +118,7 @@ make_program() {
     libraries=$(linked_libraries)
     # MSBuild does not watch these libraries. It would keep the linked program, and its wrapper of OpenSSL.
     [ "$libraries" = "$(cat "$linked_stamp" 2>/dev/null)" ] || rm -rf "$linked_program" "$native_objects/libs"
-    say "compiling to native code (a minute or two)"
+    say "compiling to native code for $machine (some minutes)"
     quietly dotnet_tool publish "$root/src/KvNode.Server" "${options[@]}" --output "$native" -p:ReleaseKind=native || {
         # The compiler writes this file despite its errors, and the next build would link it.
         rm -f "$native_objects/native/kvnode.o"
@@ -344,6 +344,7 @@ make_release() {
     fi
     version=$("$host_program" --version)
     version=${version#kvnode }
+    say "packing the program for $machine"
     make_image_context "$new/image" "$new/kvnode"
     make_tarball "$version"
     make_deb "$version" || die 1 "the Debian package failed (see above)"
