@@ -117,6 +117,13 @@ internal sealed class ReadProbes : IChangedKeys
     /// <summary>An entry has changed the slot table. A key may change at another shard, and its slot may come back.</summary>
     public void NoteSlots(SlotTable? table)
     {
+#if PLANTED_BUGS
+        if (PlantedInFront.Is(FrontBug.RoundTwoIgnoresSlots))
+        {
+            return;
+        }
+
+#endif
         using var locked = _lock.EnterScope();
         foreach (var probe in _all)
         {

@@ -36,6 +36,9 @@ internal static class RunRules
                 }
             }
 
+#if PLANTED_BUGS
+            ordered = PlantedInFront.Is(FrontBug.NoWaitAtShardChange) ? null : ordered;
+#endif
             if (!request.IsLoose && request.Shard != (ordered ??= request.Shard))
             {
                 return i;
@@ -55,6 +58,10 @@ internal static class RunRules
         for (var i = run.Length - 1; i >= 0; i--)
         {
             ref var request = ref run[i];
+#if PLANTED_BUGS
+            later = PlantedInFront.Is(FrontBug.AlwaysRepeats) ? default : later;
+            request.Fate = PlantedInFront.Is(FrontBug.RepeatsLostWrites) && request.Fate == Fate.Lost ? Fate.Refused : request.Fate;
+#endif
             if (request.Fate == Fate.Refused || request is { Fate: Fate.Lost, IsWrite: false })
             {
                 request.Fate = later.IsOrderedWith(request) ? Fate.Overtaken : Fate.Unsent;

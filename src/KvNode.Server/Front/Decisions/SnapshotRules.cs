@@ -24,6 +24,9 @@ internal static class SnapshotRules
     /// <summary>Each needed slot was served by exactly one part. During a move, no part may have a slot, or two may.</summary>
     public static bool CoverOnce(SlotSet needed, IEnumerable<SlotSet> parts)
     {
+#if PLANTED_BUGS
+        needed = PlantedInFront.Is(FrontBug.IgnoresCoverage) ? SlotSet.Empty : needed;
+#endif
         var left = needed;
         foreach (var part in parts)
         {
