@@ -1,0 +1,258 @@
+using System.Diagnostics;
+using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
+using static KvNode.Cluster.Tests.Harness.Cluster;
+
+namespace KvNode.Cluster.Tests;
+
+/// <summary>Plain clients at the balancer ports of three shards, while slots move, leaders fail and links break. tests/soak.sh repeats that on nine nodes.</summary>
+public sealed class FrontFaultTests : IDisposable
+{
+    private const int StableKeys = 120;
+
+    /// <summary>From the first shard to the last. A read then reaches the shards at different times, and writes fit in between.</summary>
+    private const int DelayMilliseconds = 10;
+
+    private static readonly (int First, int Last)[] Quarters = [(0, 4095), (4096, 8191), (8192, 12287), (12288, 16383)];
+
+    private readonly int[] _owners = new int[Quarters.Length];
+    private ShardedCluster _sharded = null!;
+    private FrontLoad _load = null!;
+
+    private enum Fault
+    {
+        Kill,
+        Freeze,
+        BreakLinks,
+        CutShardsApart,
+    }
+
+    public void Dispose()
+    {
+        _load?.Dispose();
+        _sharded?.Dispose();
+    }
+
+    [Fact]
+    public void HistoriesAreLinearizableWhileSlotsMoveAndLeadersFail() => Seeds.Run(nameof(HistoriesAreLinearizableWhileSlotsMoveAndLeadersFail), random =>
+    {
+        Start();
+        RunChapters(random, () =>
+        {
+            var faults = Enum.GetValues<Fault>();
+            random.Shuffle(faults);
+            Array.ForEach(faults, fault => MoveThrough(fault, random));
+        });
+    });
+
+    [Fact]
+    public void MovesAndARestartOfAnotherShardsLeaderGiveNoError() => Seeds.Run(nameof(MovesAndARestartOfAnotherShardsLeaderGiveNoError), random =>
+    {
+        Start(ClusterOptions.LeaderWaitFlag, "50000");
+        RunChapters(random, () =>
+        {
+            for (var i = 0; i < 3; i++)
+            {
+                BeginMove(random)();
+                _load.WaitForRounds(2);
+            }
+
+            var leader = _sharded[1].WaitForLeader();
+            _load.Avoid(leader);
+            Assert.Equal(ExitCodes.Success, leader.Terminate());
+            _load.WaitForRounds(2);
+            Heal();
+            _sharded.Require(_load.ErrorCount == 0, string.Join('\n', _load.Errors));
+        });
+    });
+
+    [Fact]
+    public void AFrontLeavesAFrozenMember()
+    {
+        Start(ClusterOptions.LeaderWaitFlag, "50000");
+        var key = "{bar}key";
+        BusyMachine.RequireInTime(() =>
+        {
+            using var client = FrontLoad.Connect(_sharded[0].Nodes[0]);
+            var leader = _sharded[1].WaitForLeader();
+            Assert.Equal("+OK", client.Text("SET", key, "value"));
+            leader.Pause();
+            var clock = Stopwatch.StartNew();
+            Assert.Equal("value", client.Call("GET", key).Text);
+            var time = clock.Elapsed;
+            Console.WriteLine($"the read took {time.TotalMilliseconds:f0} ms");
+            Heal();
+
+            // A call of the frozen member would cost two more seconds.
+            return [new MeasuredTime("a read beside a frozen leader", time, TimeSpan.FromSeconds(3.9))];
+        });
+    }
+
+    [Fact]
+    public void ClientsThatReadNothingHoldUpNoListing()
+    {
+        const int Stalled = 17;
+        const int Listings = 200;
+        Start();
+        var node = _sharded[0].Nodes[0];
+        using var client = FrontLoad.Connect(node);
+        Assert.Equal("+OK", client.Text("SET", "{bar}long", new string('v', 60_000)));
+        var stalled = Enumerable.Range(0, Stalled).Select(_ => FrontLoad.Connect(node)).ToList();
+        try
+        {
+            foreach (var other in stalled)
+            {
+                other.Socket.ReceiveBufferSize = 4096;
+                other.SendRaw([.. Enumerable.Repeat("KEYS *long WITHVALUES\r\n"u8.ToArray(), Listings).SelectMany(static command => command)]);
+                other.Flush();
+            }
+
+            // Each listing counts four requests for the two other shards. The others have stalled when only this client's count.
+            var quiet = 0;
+            while (quiet < 10)
+            {
+                var before = Forwarded();
+                Assert.Equal(["{bar}long"], client.Call("KEYS", "*long").Texts());
+                quiet = Forwarded() - before <= 4 ? quiet + 1 : 0;
+            }
+        }
+        finally
+        {
+            stalled.ForEach(static other => other.Dispose());
+        }
+
+        long Forwarded() => long.Parse(RaftInfo.Parse(Ask(node, "INFO", "everything").Text).Fields["balancer_forwarded_requests"]);
+    }
+
+    private void Start(params string[] flags)
+    {
+        var options = ShardedCluster.Options with { Arguments = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", .. flags] };
+        _sharded = ShardedCluster.Start(Soak.IsOn ? [3, 3, 3] : [1, 3, 1], options);
+        BeginMove(quarter: 1, target: 1)();
+        BeginMove(quarter: 2, target: 2)();
+        _sharded.WaitUntilAgreed();
+        using var client = FrontLoad.Connect(_sharded[0].Nodes[0]);
+        _sharded.WaitUntil(() => !client.Call("CONFIG", "SET", "loose-keys", "loose:*").IsError, "no setting");
+        Heal();
+    }
+
+    /// <summary>Each chapter has a history of its own.</summary>
+    private void RunChapters(Random random, Action chapter)
+    {
+        string[] stable = [.. Enumerable.Range(0, StableKeys).Select(static i => $"stable:{i:D3}")];
+        using (var client = FrontLoad.Connect(_sharded[0].Nodes[0]))
+        {
+            Array.ForEach(stable, key => _sharded.WaitUntil(() => !client.Call("SET", key, 1).IsError, "no keys"));
+        }
+
+        var clock = Stopwatch.StartNew();
+        var number = 0;
+        do
+        {
+            var load = _load = new FrontLoad(_sharded);
+            var (passing, growing) = (new KeyChain($"passing:{++number}:", window: 6), new KeyChain($"growing:{number}:", window: null));
+            string[] lists = [.. "abcdef".SelectMany(tag => (string[])[$"loose:{number}:{{{tag}}}", $"strict:{number}:{{{tag}}}"])];
+            load.Start(random, new ChainWriter(load, passing), new ChainReader(load, passing), new ChainReader(load, passing));
+            load.Start(random, new ChainWriter(load, growing), new ChainFollower(load, growing));
+            load.Start(random, new ListWriter(load, lists), new StableScanner(load, "stable:*", stable));
+            load.WaitForRounds(2);
+            chapter();
+            load.StopAndCheck();
+            Console.WriteLine($"chapter {number} is right after {clock.Elapsed.TotalSeconds:f0} s");
+        }
+        while (clock.Elapsed < Soak.Time(TimeSpan.Zero));
+    }
+
+    private void MoveThrough(Fault fault, Random random)
+    {
+        var shard = Soak.IsOn ? _sharded[random.Next(3)] : _sharded[1];
+        var victim = shard.WaitForLeader();
+        if (fault == Fault.Freeze)
+        {
+            _load.Avoid(victim);
+        }
+
+        var waitForMove = BeginMove(random);
+        Console.WriteLine($"{fault} at {victim}");
+        Inflict(fault, victim, shard);
+        Heal();
+        waitForMove();
+        _load.WaitForRounds(2);
+    }
+
+    private void Inflict(Fault fault, ClusterNode victim, Harness.Cluster shard)
+    {
+        var others = _sharded.Nodes.Except(shard.Nodes).ToArray();
+        switch (fault)
+        {
+            case Fault.Kill:
+                _load.Doom(victim);
+                victim.Kill9();
+                _load.WaitForRounds(3);
+                break;
+            case Fault.Freeze:
+                victim.Pause();
+                _load.WaitForRounds(3);
+                break;
+            case Fault.BreakLinks:
+                for (var i = 0; i < 4; i++)
+                {
+                    Array.ForEach(others, other => victim.Proxy.Break(other.Index));
+                    _load.WaitForRounds(1);
+                }
+
+                break;
+            default:
+                var errors = _load.ErrorCount;
+                _sharded.Links.Partition(shard.Indices, [.. others.Select(static node => node.Index)]);
+                _load.WaitUntil(() => _load.ErrorCount > errors, "no client notices the partition");
+                break;
+        }
+    }
+
+    private void Heal()
+    {
+        foreach (var shard in _sharded.Shards)
+        {
+            shard.Heal();
+            Array.ForEach([.. shard.Nodes], shard.WaitUntilReachable);
+        }
+
+        foreach (var node in _sharded.Nodes)
+        {
+            _sharded.WaitUntil(() => !Ask(node, "DBSIZE").IsError, $"{node} does not serve");
+        }
+
+        foreach (var (from, to) in _sharded[0].Indices.SelectMany(_ => _sharded[2].Indices, static (from, to) => (from, to)))
+        {
+            _sharded.Links[from, to].DelayMilliseconds = DelayMilliseconds;
+        }
+
+        _load?.Avoid(null);
+    }
+
+    /// <summary>Moves a quarter of the slots from the shard that has two.</summary>
+    /// <inheritdoc cref="BeginMove(int, int)" path="/returns"/>
+    private Action BeginMove(Random random)
+    {
+        var quarters = Enumerable.Range(0, Quarters.Length).Where(quarter => _owners.Count(owner => owner == _owners[quarter]) > 1).ToArray();
+        var moved = quarters[random.Next(quarters.Length)];
+        return BeginMove(moved, (_owners[moved] + random.Next(1, 3)) % 3);
+    }
+
+    /// <returns>It waits for the end of the move.</returns>
+    private Action BeginMove(int quarter, int target)
+    {
+        var (source, (first, last)) = (_sharded[_owners[quarter]], Quarters[quarter]);
+        var id = ShardedCluster.IdOf(_sharded[target].Nodes[0]);
+        _owners[quarter] = target;
+        _sharded.WaitUntil(
+            () => Ask(source.WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", id).Text is var text &&
+                (text == "OK" || text.Contains("already being migrated", StringComparison.Ordinal) || text.Contains("not served", StringComparison.Ordinal)),
+            $"no job for the slots from {first} on");
+        return () => _sharded.WaitUntil(() => Serves(_sharded[target], first) && Moves.Last(source.WaitForLeader(), "state") == "success", $"the slots from {first} on do not move");
+    }
+
+    private static bool Serves(Harness.Cluster shard, int slot) => ShardedCluster.SlotsAt(shard.WaitForLeader(), shard).Split(' ')
+        .Any(range => range.Split('-') is [var first, var last] && int.Parse(first) <= slot && slot <= int.Parse(last));
+}
