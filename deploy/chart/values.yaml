@@ -2,7 +2,7 @@
 
 # Voters of each shard. Three survive the loss of one, and five the loss of two.
 members: 3
-# Several shards are one Redis Cluster, and need clients for that.
+# Plain clients reach all shards at NAME-balancer. At NAME-clients, several shards are one Redis Cluster.
 shards: 1
 # The hook gives each shard without slots an equal share.
 rebalance: true
@@ -106,7 +106,8 @@ nodeAffinity: {}
 tolerations: []
 priorityClassName: ""
 
-# The Service NAME-balancer, where every node appears as a writable master. It is left out with shards, with cluster-mode, and if followers do not forward.
+# The Service NAME-balancer, where every node appears as a writable master. It selects the pods of all shards, and is left out if followers do not forward.
+# With shards or cluster-mode, it is also left out if image.tag names a release before 1.5.0, or if holdClusterLevel is 3 to 5.
 balancer:
   enabled: true
   type: ClusterIP

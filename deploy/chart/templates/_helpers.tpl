@@ -12,9 +12,12 @@
 {{ include "kvnode.name" . }}-clients.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* The name of the Service for --balancer-addr. It is empty if the nodes would refuse that flag. The values of an older chart lack the key. */}}
+{{/*
+The name of the Service for --balancer-addr. It is empty if the nodes would refuse that flag. The values of an older chart lack the key.
+Beside --cluster-mode, releases before 1.5.0 refuse the flag, and shards that are held below level 6 refuse the commands at that port.
+*/}}
 {{- define "kvnode.balancer" -}}
-{{- $variables := dict }}
+{{- $variables := dict "KVNODE_HOLD_CLUSTER_LEVEL" .Values.holdClusterLevel }}
 {{- range $flag, $value := .Values.settings }}
 {{- $_ := set $variables (printf "KVNODE_%s" ($flag | upper | replace "-" "_")) (toString $value | lower) }}
 {{- end }}
@@ -23,7 +26,9 @@
 {{- end }}
 {{- $forwards := eq (dig "KVNODE_FOLLOWER" "forward" $variables) "forward" }}
 {{- $standalone := and (eq (int .Values.shards) 1) (eq (dig "KVNODE_CLUSTER_MODE" "false" $variables) "false") }}
-{{- if and (dig "enabled" true (.Values.balancer | default dict)) $forwards $standalone -}}
+{{- $hold := int (get $variables "KVNODE_HOLD_CLUSTER_LEVEL") }}
+{{- $isOlder := or (regexMatch "^v?1[.][0-4]([^0-9]|$)" (toString .Values.image.tag)) (and (gt $hold 0) (lt $hold 6)) }}
+{{- if and (dig "enabled" true (.Values.balancer | default dict)) $forwards (or $standalone (not $isOlder)) -}}
 {{ include "kvnode.name" . }}-balancer
 {{- end }}
 {{- end }}

@@ -19,7 +19,7 @@ public sealed partial class KubernetesTests
         Assert.Equal("maxmemory\n1000000000", release.Cli(2, "CONFIG", "GET", "maxmemory"));
         Assert.Distinct(Enumerable.Range(0, 3).Select(pod => (release.Pod(pod).Machine[^1] - '0') / 2));
         ExpectRestrictedNamespace(release);
-        ExpectMastersBehindTheBalancer(release);
+        ExpectMastersBehindTheBalancer(release, keys: 0);
 
         using var load = release.StartLoad();
         BusyMachine.RequireInTime(() =>
@@ -66,6 +66,7 @@ public sealed partial class KubernetesTests
         var first = release.Pod(0);
         release.Upgrade("shards=3");
         Assert.Equal(KeysOfShards, ExpectShards(release, 5461, 5461, 5462));
+        ExpectMastersBehindTheBalancer(release, KeysOfShards);
         Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "shards=2").ExitCode);
         Assert.Contains("would stop shard 2, which has slots", release.Kubelet.History.Last().Log, StringComparison.Ordinal);
         Assert.Equal(3, release.Api.List($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets").Length);
@@ -227,13 +228,14 @@ public sealed partial class KubernetesTests
         load.ExpectAllWrites();
     }
 
-    private static void ExpectMastersBehindTheBalancer(Release release)
+    private static void ExpectMastersBehindTheBalancer(Release release, int keys)
     {
         release.Until("the balancer has all pods", () => release.Kubelet.EndpointsOf("kvnode-balancer").Length == 3);
         foreach (var address in release.Kubelet.EndpointsOf("kvnode-balancer"))
         {
             using var client = release.Connector("kvnode-balancer", podPort: 4921)(address);
             Assert.Equal("master", client.Call("ROLE")[0].Text);
+            Assert.Equal(keys, client.Call("KEYS", "key:*").Count);
         }
     }
 
