@@ -71,6 +71,7 @@ need_client_interpreters() {
     # Debian lacks these libraries, so each gets a Python of its own.
     need_oracle REDISVL_PYTHON redisvl 0.16.0 python || true
     need_oracle ARQ_PYTHON arq 0.26.1 python 'python<3.14' || true
+    need_oracle DJANGO_PYTHON django 5.2 python redis-py || true
     # This version fails with the newest Python and Pydantic.
     need_oracle REDIS_OM_PYTHON redis-om 0.3.5 python 'python<3.14' 'pydantic<2.10' || true
 }
