@@ -143,7 +143,8 @@ internal sealed class FrontGate(FrontParts front)
 
         return !HasCaughtUp ? Admission.Doubtful : Refuse(
             reply,
-            $"NOPERM Shard {front.Routes.NameOf(shard)} would refuse user {login.User.Name}: the shards have different users. Repeat the last change of that user, at that shard's data port if need be");
+            $"NOPERM Shard {front.Routes.NameOf(shard)} would refuse user {login.User.Name}: the shards have different users. "
+            + "Repeat the last change of that user, at that shard's data port if need be");
     }
 
     private bool AdmitsHere(CommandSpec spec, RespWriter reply)

@@ -20,7 +20,7 @@ internal sealed class ShardRoutes
     public ShardRoutes(SessionServices services)
     {
         _services = services;
-        _shards = services.Executor.State.Features.OfType<IOtherShards>().FirstOrDefault();
+        _shards = services.Executor.State.OtherShards;
         _hints = new Hints(table: null);
         OwnerOf = slot => Current.Owners[slot];
     }

@@ -29,10 +29,6 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     /// <summary>The clients that count against <c>maxclients</c>. The channels of other nodes' fronts need no descriptor, and their memory bounds them.</summary>
     public int ConnectionCount => Count - Volatile.Read(ref _furtherChannels);
 
-    /// <summary>A command of another node's front runs, and waits for no other client.</summary>
-    public bool OwesRepliesToFronts =>
-        _sessions.Values.Any(static session => session is { Connection: { IsFurtherChannel: true, Replies.Outstanding: > 0 }, Info.Wait: null });
-
     public ClientCounts Counts => _tally.Counts;
 
     /// <summary>Of many clients, it is that of the last <see cref="Sweep"/>.</summary>
@@ -73,6 +69,20 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             // It came in between the decision to stop and the end of listening.
             session.Connection.Stop();
         }
+    }
+
+    /// <summary>A command of another node's front runs, and waits for no other client.</summary>
+    public bool OwesRepliesToFronts()
+    {
+        foreach (var (_, session) in _sessions)
+        {
+            if (session is { Connection: { IsFurtherChannel: true, Replies.Outstanding: > 0 }, Info.Wait: null })
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     public void Remove(Session session) => _ = Take(session.Info.Id);

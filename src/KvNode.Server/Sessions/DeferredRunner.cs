@@ -3,7 +3,6 @@ using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
-using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;

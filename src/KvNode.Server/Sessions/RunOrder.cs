@@ -23,7 +23,6 @@ internal enum RunStep
 /// The front is correct without this class, which only keeps that error rare.</remarks>
 internal sealed class RunOrder(SessionServices services)
 {
-    private readonly IOtherShards? _shards = services.Executor.State.Features.OfType<IOtherShards>().FirstOrDefault();
     private bool _isRefusing;
     private bool _hasWaited;
 
@@ -35,7 +34,7 @@ internal sealed class RunOrder(SessionServices services)
 
     public RunStep Judge(CommandSpec spec, CommandArgs args)
     {
-        var leaving = _shards?.LeavingSlots;
+        var leaving = services.Executor.State.OtherShards?.LeavingSlots;
         if ((leaving is null && _leavingSlot is null && !_isRefusing) || !(spec.HasKeys || spec is WriteCommand))
         {
             return RunStep.Pass;

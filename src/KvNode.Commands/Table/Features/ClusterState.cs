@@ -30,6 +30,7 @@ internal sealed class ClusterState
             feature.AddTo?.Invoke(this);
         }
 
+        OtherShards = _features.OfType<IOtherShards>().SingleOrDefault();
         Indexes = new KeyIndexes([.. _features.Select(static feature => feature.KeyIndex).OfType<IKeyIndex>()]);
         foreach (var feature in _features)
         {
@@ -40,6 +41,9 @@ internal sealed class ClusterState
     public CommandTable Table { get; }
 
     public KeyIndexes Indexes { get; }
+
+    /// <summary>Null in a program without shards.</summary>
+    public IOtherShards? OtherShards { get; }
 
     public SpaceTally Space { get; } = new();
 

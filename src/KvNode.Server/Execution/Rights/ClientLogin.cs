@@ -29,8 +29,12 @@ internal sealed class ClientLogin(User user, string? passwordHash = null)
     public bool IsValid => _isConfirmed || user.Rights.AcceptsHash(passwordHash);
 
     /// <summary>Equal for two users that accept the same logins. ON THE WIRE.</summary>
-    public static byte[] PasswordsOf(UserRights rights) =>
-        SHA256.HashData(Encoding.ASCII.GetBytes($"{rights.IsOn} {rights.HasNoPassword} {string.Join(' ', rights.Passwords.Order(StringComparer.Ordinal))}"));
+    public static byte[] PasswordsOf(UserRights rights)
+    {
+        string[] passwords = [.. rights.Passwords];
+        Array.Sort(passwords, StringComparer.Ordinal);
+        return SHA256.HashData(Encoding.ASCII.GetBytes($"{rights.IsOn} {rights.HasNoPassword} {string.Join(' ', passwords)}"));
+    }
 
     /// <summary>The node of the client's front has confirmed it.</summary>
     public void Confirm() => _isConfirmed = true;

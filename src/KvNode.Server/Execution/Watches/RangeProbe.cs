@@ -76,7 +76,7 @@ internal sealed class RangeProbe : ReadProbe
     public byte[]? FindFirstChange(StoreReadView view, long endMs)
     {
         var matcher = new KeyMatcher(_request.Pattern);
-        var keys = _changed.Keys.ToArray();
+        byte[][] keys = [.. _changed.Keys];
         Array.Sort(keys, (left, right) => _request.Descending ? right.AsSpan().SequenceCompareTo(left) : left.AsSpan().SequenceCompareTo(right));
         return Array.Find(keys, key => matcher.Matches(key) && !view.Hides(key) && (_changed[key] <= endMs || !view.Exists(key)));
     }

@@ -106,7 +106,7 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
         if (reply[0] == '+')
         {
             var options = front.Session.Info.Tracking?.Options;
-            byte[][] added = [.. options?.Prefixes.ExceptBy(before.Select(Convert.ToHexString), Convert.ToHexString) ?? []];
+            byte[][] added = [.. options?.Prefixes.ExceptBy(before.Select(Convert.ToHexString), Convert.ToHexString, StringComparer.Ordinal) ?? []];
             Dispose();
             if (options is null || !options.Has(TrackingModes.Broadcast) || added.Length > 0)
             {

@@ -56,7 +56,7 @@ internal static class ScriptCopies
     public static async Task SpreadAsync(Fronts fronts, PendingCommand lookup)
     {
         ulong[] shards = [ShardRoutes.Own, .. fronts.Routes.Others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id)];
-        foreach (var name in lookup.Args.CopyFrom(2).DistinctBy(Convert.ToHexString))
+        foreach (var name in lookup.Args.CopyFrom(2).DistinctBy(Convert.ToHexString, StringComparer.Ordinal))
         {
             _ = await TryBringAsync(fronts, name, shards);
         }

@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
