@@ -14,8 +14,8 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
     // The replies of these tell of the node, its clock or chance. Only their type is compared.
     private static readonly string[] OfNode = ["INFO", "TIME", "HELLO", "RANDOMKEY", "SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "LOLWUT"];
 
-    // The replies of these have times or revisions. Their numbers are not compared.
-    private static readonly string[] Timed = ["TTL", "PTTL", "HTTL", "HPTTL", "GETREV", "XPENDING", "XINFO", "XREADGROUP"];
+    // The replies of these have times, revisions or random counters. Their numbers are not compared.
+    private static readonly string[] Timed = ["TTL", "PTTL", "HTTL", "HPTTL", "GETREV", "OBJECT", "XPENDING", "XINFO", "XREADGROUP"];
 
     // Only these may be refused although all their keys have one tag.
     private static readonly string[] RefusedWithOneTag =
