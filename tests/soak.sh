@@ -27,6 +27,8 @@
 #                     random commands of each family: the same replies as from redis-server
 #   SameAsRedis.DoubleTextTests
 #                     random doubles: the same text as from redis-server
+#   Front.FrontRowTests
+#                     random pipelines through the front of three shards: the same replies as from one node
 #   StreamStateTests  random stream commands: the same state as in redis-server
 #   ReplicaRowTests   random writes: real replicas have what the node has
 #   CollectionOrderTests   random writes: small values have the order of Redis
@@ -82,7 +84,7 @@ minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests SearchModelTests Containers.KubernetesTests"
 trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
-    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
+    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests Front.FrontRowTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
     SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
