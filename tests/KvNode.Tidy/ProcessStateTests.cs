@@ -28,6 +28,8 @@ public sealed class ProcessStateTests
         ["Resolver.SlowResults"] = "results of the system's resolver, alike for all nodes",
         ["ClusterSettings.s_last"] = PureCache,
         ["CommandBatch.Selects"] = PureCache,
+        ["SlotTexts.Texts"] = PureCache,
+        ["SlotTexts.Sets"] = PureCache,
         ["MovingKeys.Names"] = PureCache,
         ["SlotIndex.s_names"] = PureCache,
         ["ShardMap.Digests"] = PureCache,

@@ -126,9 +126,9 @@ internal sealed record ClusterSettings
         new(
             "loose-keys", "Prefixes such as `cache:*`, whose writes the balancer port may [split over shards](shards.md#loose-keys).",
             static settings => settings.LooseKeys.Text,
-            static (settings, text) => text.Length <= CommandLimits.SettingTextMax && KeyPrefixes.Parse(text) is { } prefixes
+            static (settings, text) => text.Length <= CommandLimits.SettingTextMax && PrefixList.Parse(text) is { } prefixes
                 ? (settings with { LooseKeys = prefixes }, "")
-                : (null, KeyPrefixes.Problem))
+                : (null, PrefixList.Problem))
         {
             Level = ClusterLevel.Sixth,
         },
@@ -311,7 +311,7 @@ internal sealed record ClusterSettings
     public bool SpreadsLeaders { get; private init; } = true;
 
     /// <summary>For these keys, order and atomicity hold only within a slot.</summary>
-    public KeyPrefixes LooseKeys { get; private init; } = KeyPrefixes.None;
+    public PrefixList LooseKeys { get; private init; } = PrefixList.None;
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub.Tracking;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
 
@@ -20,7 +21,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     private ClientLogin? _login;
     private int _protocol;
 
-    public Sockets.SocketLoop Loop => alarm.Loop;
+    public SocketLoop Loop => alarm.Loop;
 
     /// <summary>Null: no blocked command is in flight.</summary>
     public BlockedWait? Blocked { get; set; }

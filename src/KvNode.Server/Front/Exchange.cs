@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using KvNode.Protocol;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -234,7 +235,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
 
     private void Keep(Pipeline pipeline, int index, ReadOnlySpan<byte> piece)
     {
-        if (pipeline.ReplyBytes + (long)piece.Length > Math.Min(session.Services.Options.OutputBufferBytesMax, Protocol.ProtocolLimits.ReplyBytesMax))
+        if (pipeline.ReplyBytes + (long)piece.Length > Math.Min(session.Services.Options.OutputBufferBytesMax, ProtocolLimits.ReplyBytesMax))
         {
             _ = Interlocked.Increment(ref session.Services.Stats.ClientsClosedByLimit);
             throw new FrontClosedException("output buffer limit reached");

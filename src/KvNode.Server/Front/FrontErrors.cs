@@ -1,5 +1,7 @@
+using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
 
@@ -31,12 +33,12 @@ internal static class FrontErrors
     public static string InTransaction(CommandSpec spec) => $"ERR '{spec.DisplayName}' is not allowed in a transaction over shards";
 
     public static string PartlyDone(ReadOnlySpan<byte> error) =>
-        $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {System.Text.Encoding.UTF8.GetString(error[1..^2])}";
+        $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {Encoding.UTF8.GetString(error[1..^2])}";
 
     public static bool IsMoved(ReadOnlySpan<byte> reply) => reply.StartsWith("-MOVED "u8);
 
     /// <summary>The shard has not run the command, and the front should send it again.</summary>
-    public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(Sessions.RunOrder.Again);
+    public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(RunOrder.Again);
 
     /// <summary>The error is about the shard or the user, and not about the keys.</summary>
     public static bool IsOfShard(ReadOnlySpan<byte> reply) => OutcomeError.IsUnavailable(reply) || reply.StartsWith("-TRYAGAIN "u8) || reply.StartsWith("-NOPERM "u8);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
@@ -28,7 +29,7 @@ internal sealed class Fronts : IFronts, IDisposable
     public SessionServices Services { get; }
 
     /// <summary>Without the <see cref="ChannelCommands"/>.</summary>
-    public Commands.Table.CommandTable ClientTable { get; }
+    public CommandTable ClientTable { get; }
 
     public ClientList Clients { get; }
 

@@ -70,7 +70,8 @@ internal sealed class OtherUsers(Fronts fronts)
         }
     }
 
-    private string Differences() => string.Concat(fronts.Routes.Others.Where(static shard => shard.Difference is not null).Select(static shard => $"{shard.Id} {shard.Difference} "));
+    private string Differences() =>
+        string.Concat(fronts.Routes.Others.Where(static shard => shard.Difference is not null).Select(static shard => $"{shard.Id} {shard.Difference} "));
 
     private async Task FetchAfterAsync(Task earlier)
     {

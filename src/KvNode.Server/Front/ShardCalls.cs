@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Protocol.Resp;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
@@ -55,6 +56,6 @@ internal sealed class ShardCalls(Fronts fronts)
 
     /// <summary>Reads the reply of FRONT.STATE.</summary>
     public static Dictionary<string, string> ItemsIn(byte[] reply) => KeySplit.ElementsOf(reply)
-        .Select(static element => Protocol.Resp.ReplyReader.TextOf(element.Span)).Chunk(2)
+        .Select(static element => ReplyReader.TextOf(element.Span)).Chunk(2)
         .ToDictionary(static item => item[0], static item => item[1], StringComparer.Ordinal);
 }

@@ -71,7 +71,8 @@ internal static class FrontCall
             { HeldBy: not null } => $"it is {ShardServer.OnHold}",
             _ when ShardConnection.HoldOf(host) is { } reason => reason,
             _ when map.Find(caller)?.Cluster != cluster => $"it does not know this cluster as shard {ShardRecord.NameOf(caller)}",
-            _ when host.Level < ClusterLevel.Sixth => $"it is at cluster level {host.Level}, and the balancer port needs {ClusterLevel.Sixth}: upgrade its members, and end their holds",
+            _ when host.Level < ClusterLevel.Sixth =>
+                $"it is at cluster level {host.Level}, and the balancer port needs {ClusterLevel.Sixth}: upgrade its members, and end their holds",
             _ => null,
         };
     }

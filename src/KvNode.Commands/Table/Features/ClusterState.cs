@@ -135,7 +135,7 @@ internal sealed class ClusterState
     public Version ReportedVersion { get; private set; } = RedisVersion.Current;
 
     /// <inheritdoc cref="Renames"/>
-    public KeyPrefixes LooseKeys { get; private set; } = KeyPrefixes.None;
+    public PrefixList LooseKeys { get; private set; } = PrefixList.None;
 
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }

@@ -19,7 +19,7 @@ internal struct CallKeys
     /// <summary>There are keys, and all are loose.</summary>
     public readonly bool AreLoose => Slot is not null && !_hasStrictKey;
 
-    public static CallKeys Of(CommandSpec spec, CommandArgs args, KeyPrefixes loose)
+    public static CallKeys Of(CommandSpec spec, CommandArgs args, PrefixList loose)
     {
         var keys = default(CallKeys);
         keys.Add(spec, args, loose);
@@ -30,7 +30,7 @@ internal struct CallKeys
     public static bool IsPlainRead(CommandSpec spec) =>
         spec is ReadCommand { HasKeys: true, Wait: null, Reach.NeedsAllKeys: null, ShardRefusal: null, CursorAt: 0 } && !ScriptCommands.RunsScript(spec);
 
-    public void Add(CommandSpec spec, CommandArgs args, KeyPrefixes loose)
+    public void Add(CommandSpec spec, CommandArgs args, PrefixList loose)
     {
         foreach (var at in new KeyPositions(spec, args))
         {
@@ -43,7 +43,7 @@ internal struct CallKeys
         }
     }
 
-    private void Add(ReadOnlySpan<byte> key, KeyPrefixes loose)
+    private void Add(ReadOnlySpan<byte> key, PrefixList loose)
     {
         var slot = ClusterSlots.Of(key);
         IsCrossSlot |= slot != (Slot ??= slot);

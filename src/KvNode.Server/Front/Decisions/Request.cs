@@ -1,6 +1,6 @@
 namespace KvNode.Server.Front;
 
-/// <summary>What has become of a <see cref="Request"/>.</summary>
+/// <summary>The state of a <see cref="Request"/>.</summary>
 internal enum Fate : byte
 {
     /// <summary>It is to be sent, for the first time or again.</summary>

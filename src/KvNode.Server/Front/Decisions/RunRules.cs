@@ -89,7 +89,7 @@ internal static class RunRules
     }
 
     /// <summary>Finds a stretch of reads that changes the shard so often that one snapshot of all is quicker than run after run.</summary>
-    /// <param name="requests">See <see cref="PlanRun"/>. Those of the stretch get their shards.</param>
+    /// <param name="requests">See <see cref="PlanRun"/>. The reads of the stretch get their shards.</param>
     /// <returns>Its length; 0: there is none at the beginning.</returns>
     public static int PlanSnapshot(Span<Request> requests, Func<int, ulong> ownerOf)
     {

@@ -40,6 +40,8 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
             + (cause is null ? "" : $" ({Encoding.UTF8.GetString(cause.AsSpan(1..^2))})"));
     }
 
+    private string[] UserNames() => [.. command.Args.CopyFrom(2).Take(command.Spec.Name == "ACL|SETUSER" ? 1 : int.MaxValue).Select(Encoding.Latin1.GetString)];
+
     /// <summary>The names of a CONFIG SET.</summary>
     private byte[][] SettingNames() => [.. command.Args.CopyFrom(2).Where(static (_, i) => i % 2 == 0)];
 
@@ -90,7 +92,7 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
     {
         var (kind, names) = command.Spec.Crossing switch
         {
-            Crossing.Users => (ChannelWords.Users, command.Args.CopyFrom(2).Take(command.Spec.Name == "ACL|SETUSER" ? 1 : int.MaxValue).Select(Encoding.Latin1.GetString).ToArray()),
+            Crossing.Users => (ChannelWords.Users, UserNames()),
             Crossing.Functions => (ChannelWords.Functions, [ChannelWords.Functions]),
             Crossing.Settings => (ChannelWords.Settings, [.. SettingNames().Select(static name => ClusterSettings.Find(name)?.Name ?? "")]),
             _ => ("", []),

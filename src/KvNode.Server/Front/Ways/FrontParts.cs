@@ -9,7 +9,7 @@ internal sealed record FrontParts(
 {
     public ShardRoutes Routes => Fronts.Routes;
 
-    public KeyPrefixes LooseKeys => Session.Services.Executor.State.LooseKeys;
+    public PrefixList LooseKeys => Session.Services.Executor.State.LooseKeys;
 
     /// <summary>CLIENT CACHING as the client has sent it before the present command; empty: it has not. Each part of the command needs it.</summary>
     public byte[] Caching { get; set; } = [];

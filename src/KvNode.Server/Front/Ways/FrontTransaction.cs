@@ -1,4 +1,6 @@
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
@@ -205,7 +207,7 @@ internal sealed class FrontTransaction(FrontParts front)
         var queued = _queued!;
         var isSharded = front.Routes.IsSharded;
         var slot = _keys.Slot ?? _watchedSlot;
-        var isPublishing = queued.Exists(static command => command.Spec.Crossing == Crossing.Messages || Commands.Scripting.ScriptCommands.RunsScript(command.Spec));
+        var isPublishing = queued.Exists(static command => command.Spec.Crossing == Crossing.Messages || ScriptCommands.RunsScript(command.Spec));
         slot ??= isPublishing ? 0 : null;
         if (_isRefused)
         {
@@ -287,7 +289,7 @@ internal sealed class FrontTransaction(FrontParts front)
     private async ValueTask BringScriptsAsync(List<PendingCommand> queued)
     {
         var calls = queued.Where(command => front.Routes.IsSharded && NamesScript(command.Spec))
-            .Select(command => (Name: command.Args[1].ToArray(), Shard: front.Routes.OwnerOf(_keys.IsCrossSlot ? Commands.Table.Shards.ClusterSlots.Of(command.Spec, command.Args) : _keys.Slot ?? 0)));
+            .Select(command => (Name: command.Args[1].ToArray(), Shard: front.Routes.OwnerOf(_keys.IsCrossSlot ? ClusterSlots.Of(command.Spec, command.Args) : _keys.Slot ?? 0)));
         foreach (var (name, shard) in calls.DistinctBy(static call => (Convert.ToHexString(call.Name), call.Shard)).ToArray())
         {
             _ = await front.Channels.WaitAsync(ScriptCopies.TryBringAsync(front.Fronts, name, [shard]));

@@ -4,7 +4,7 @@ using System.Text;
 namespace KvNode.Commands.Settings;
 
 /// <summary>A setting that names keys by their beginnings, such as <c>cache:* session:*</c>. It never changes.</summary>
-internal sealed class KeyPrefixes
+internal sealed class PrefixList
 {
     public const string Problem = "each word must be a key's beginning with one * at its end, such as cache:*";
 
@@ -12,19 +12,19 @@ internal sealed class KeyPrefixes
 
     private readonly byte[][] _prefixes;
 
-    private KeyPrefixes(string[] words)
+    private PrefixList(string[] words)
     {
         Text = string.Join(' ', words);
         _prefixes = Array.ConvertAll(words, static word => Encoding.Latin1.GetBytes(word[..^1]));
     }
 
-    public static KeyPrefixes None { get; } = new([]);
+    public static PrefixList None { get; } = new([]);
 
     public string Text { get; }
 
     /// <param name="text">One character for each byte.</param>
     /// <returns>Null: it has the <see cref="Problem"/>.</returns>
-    public static KeyPrefixes? Parse(string text)
+    public static PrefixList? Parse(string text)
     {
         var words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         if (!Array.TrueForAll(words, static word => word[^1] == '*' && !word.AsSpan(..^1).ContainsAny(NotLiteral)))
@@ -32,7 +32,7 @@ internal sealed class KeyPrefixes
             return null;
         }
 
-        return words.Length == 0 ? None : new KeyPrefixes(words);
+        return words.Length == 0 ? None : new PrefixList(words);
     }
 
     /// <summary>The key has one of the prefixes. So do all keys that begin with it.</summary>
