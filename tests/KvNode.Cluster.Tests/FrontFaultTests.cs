@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -14,6 +15,9 @@ public sealed class FrontFaultTests : IDisposable
     private const int DelayMilliseconds = 10;
 
     private static readonly (int First, int Last)[] Quarters = [(0, 4095), (4096, 8191), (8192, 12287), (12288, 16383)];
+
+    /// <summary>A slow machine then gives no error.</summary>
+    private static readonly string[] LongWait = [ClusterOptions.LeaderWaitFlag, "50000"];
 
     private readonly int[] _owners = new int[Quarters.Length];
     private ShardedCluster _sharded = null!;
@@ -36,7 +40,7 @@ public sealed class FrontFaultTests : IDisposable
     [Fact]
     public void HistoriesAreLinearizableWhileSlotsMoveAndLeadersFail() => Seeds.Run(nameof(HistoriesAreLinearizableWhileSlotsMoveAndLeadersFail), random =>
     {
-        Start();
+        Start(members: 3);
         RunChapters(random, () =>
         {
             var faults = Enum.GetValues<Fault>();
@@ -46,17 +50,27 @@ public sealed class FrontFaultTests : IDisposable
     });
 
     [Fact]
-    public void MovesAndARestartOfAnotherShardsLeaderGiveNoError() => Seeds.Run(nameof(MovesAndARestartOfAnotherShardsLeaderGiveNoError), random =>
+    public void MovesGiveNoError() => Seeds.Run(nameof(MovesGiveNoError), random =>
     {
-        Start(ClusterOptions.LeaderWaitFlag, "50000");
+        Start(members: 1, LongWait);
         RunChapters(random, () =>
         {
-            for (var i = 0; i < 3; i++)
+            for (var i = 0; i < 4; i++)
             {
                 BeginMove(random)();
-                _load.WaitForRounds(2);
+                _load.WaitForRounds(8);
             }
 
+            _sharded.Require(_load.ErrorCount == 0, string.Join('\n', _load.Errors));
+        });
+    });
+
+    [Fact]
+    public void ARestartOfAnotherShardsLeaderGivesNoError() => Seeds.Run(nameof(ARestartOfAnotherShardsLeaderGivesNoError), random =>
+    {
+        Start(members: 3, LongWait);
+        RunChapters(random, () =>
+        {
             var leader = _sharded[1].WaitForLeader();
             _load.Avoid(leader);
             Assert.Equal(ExitCodes.Success, leader.Terminate());
@@ -66,16 +80,54 @@ public sealed class FrontFaultTests : IDisposable
         });
     });
 
+    /// <summary>The second round reaches the last shard late. Meanwhile a key comes at the first shard, and then one goes at the last. So both are never absent.</summary>
+    [Fact]
+    public void AReadNoticesAKeyThatGoesBetweenItsRounds()
+    {
+        Start(members: 1, LongWait);
+        using var client = FrontLoad.Connect(_sharded[0].Nodes[0]);
+        using var other = FrontLoad.Connect(_sharded[1].Nodes[0]);
+        var number = 0;
+        foreach (var (read, end) in ((string[])["EXISTS", "KEYS", "HEXISTS"]).SelectMany(static _ => (string[])["DEL", "PEXPIRE", "HPEXPIRE"], static (read, end) => (read, end)))
+        {
+            var (coming, going) = ($"{++number}:{{b}}", $"{number}:{{d}}");
+            Assert.Equal(":1", other.Text("HSET", going, "field", 1));
+            RespArgument[] fields = end == "HPEXPIRE" ? ["FIELDS", 1, "field"] : [];
+            Assert.False(end != "DEL" && other.Call([end, going, 400, .. fields]).IsError);
+            var links = _sharded[2].Indices.Select(index => _sharded.Links[0, index]).ToList();
+            links.ForEach(link => link.HeldAt = Encoding.ASCII.GetBytes($"\n{read}\r"));
+            client.SendRaw(Encoding.ASCII.GetBytes(read switch
+            {
+                "EXISTS" => $"EXISTS {coming} {going}\r\n",
+                "KEYS" => $"KEYS {number}:*\r\n",
+                _ => $"MULTI\r\nHEXISTS {coming} field\r\nHEXISTS {going} field\r\nEXEC\r\n",
+            }));
+            client.Flush();
+            _sharded.WaitUntil(() => links.Exists(static link => link.IsHeld), "the second round does not begin");
+            Assert.Equal(":1", other.Text("HSET", coming, "field", 1));
+
+            // On a slow machine the key may have expired already, and each reply is right.
+            var hasOverlapped = other.Text("EXISTS", going) == ":1";
+            Assert.False(end == "DEL" && other.Call("DEL", going).IsError);
+            _sharded.WaitUntil(() => other.Text("EXISTS", going) == ":0", "the key stays");
+            links.ForEach(static link => link.Heal());
+            var reply = Enumerable.Range(0, read == "HEXISTS" ? 4 : 1).Select(_ => client.Read()).ToArray()[^1];
+            Console.WriteLine($"{read} beside {end}: {reply}, both keys were there: {hasOverlapped}");
+            Assert.False(reply.IsError, reply.Text);
+            Assert.False(hasOverlapped && (reply.Items ?? [reply]).All(static item => item.Text == "0"), $"{read} beside {end} finds neither key");
+        }
+    }
+
     [Fact]
     public void AFrontLeavesAFrozenMember()
     {
-        Start(ClusterOptions.LeaderWaitFlag, "50000");
+        Start(members: 3, LongWait);
         var key = "{bar}key";
         BusyMachine.RequireInTime(() =>
         {
             using var client = FrontLoad.Connect(_sharded[0].Nodes[0]);
             var leader = _sharded[1].WaitForLeader();
-            Assert.Equal("+OK", client.Text("SET", key, "value"));
+            _sharded.WaitUntil(() => !client.Call("SET", key, "value").IsError, "no key");
             leader.Pause();
             var clock = Stopwatch.StartNew();
             Assert.Equal("value", client.Call("GET", key).Text);
@@ -93,7 +145,7 @@ public sealed class FrontFaultTests : IDisposable
     {
         const int Stalled = 17;
         const int Listings = 200;
-        Start();
+        Start(members: 1);
         var node = _sharded[0].Nodes[0];
         using var client = FrontLoad.Connect(node);
         Assert.Equal("+OK", client.Text("SET", "{bar}long", new string('v', 60_000)));
@@ -124,10 +176,11 @@ public sealed class FrontFaultTests : IDisposable
         long Forwarded() => long.Parse(RaftInfo.Parse(Ask(node, "INFO", "everything").Text).Fields["balancer_forwarded_requests"]);
     }
 
-    private void Start(params string[] flags)
+    /// <param name="members">Of the second shard.</param>
+    private void Start(int members, params string[] flags)
     {
         var options = ShardedCluster.Options with { Arguments = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", .. flags] };
-        _sharded = ShardedCluster.Start(Soak.IsOn ? [3, 3, 3] : [1, 3, 1], options);
+        _sharded = ShardedCluster.Start(Soak.IsOn ? [3, 3, 3] : [1, members, 1], options);
         BeginMove(quarter: 1, target: 1)();
         BeginMove(quarter: 2, target: 2)();
         _sharded.WaitUntilAgreed();
@@ -203,11 +256,13 @@ public sealed class FrontFaultTests : IDisposable
 
                 break;
             default:
-                var errors = _load.ErrorCount;
+                var errors = Unreachable();
                 _sharded.Links.Partition(shard.Indices, [.. others.Select(static node => node.Index)]);
-                _load.WaitUntil(() => _load.ErrorCount > errors, "no client notices the partition");
+                _load.WaitUntil(() => Unreachable() > errors, "no client notices the partition");
                 break;
         }
+
+        int Unreachable() => _load.Errors.Where(static error => error.Key.StartsWith("CLUSTERDOWN No member", StringComparison.Ordinal)).Sum(static error => error.Value);
     }
 
     private void Heal()

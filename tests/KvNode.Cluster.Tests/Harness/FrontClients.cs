@@ -31,8 +31,7 @@ internal sealed class ChainWriter(FrontLoad load, KeyChain chain) : IFrontClient
     public void Check(RespClient connection)
     {
         var called = Stopwatch.GetTimestamp();
-        var all = connection.Call("KEYS", chain.Pattern);
-        Assert.False(all.IsError, all.Text);
+        var all = load.ReadAtEnd(connection, "KEYS", chain.Pattern);
         chain.Add(new ChainRead("the last KEYS", called, Stopwatch.GetTimestamp(), static _ => true, [.. all.Texts().Select(chain.NumberOf)]));
         var violation = chain.FindViolation();
         Assert.True(violation is null, violation);
@@ -202,7 +201,7 @@ internal sealed class ChainFollower(FrontLoad load, KeyChain chain) : IFrontClie
 
     public void Check(RespClient connection)
     {
-        _seen.AddRange(ChainReader.ReadPage(load, chain, connection, _seen.LastOrDefault(-1), limit: null, isDescending: false, withValues: false)!);
+        _seen.AddRange(load.ReadAtEnd(connection, "KEYS", chain.Pattern, "PIVOT", chain.NameOf(_seen.LastOrDefault(-1))).Texts().Select(chain.NumberOf));
         Assert.Empty(chain.Made().Except(_seen));
     }
 
@@ -237,7 +236,7 @@ internal sealed class ListWriter(FrontLoad load, string[] keys) : IFrontClient
     {
         foreach (var key in keys)
         {
-            int[] stored = [.. connection.Call("LRANGE", key, 0, -1).Texts().Select(int.Parse)];
+            int[] stored = [.. load.ReadAtEnd(connection, "LRANGE", key, 0, -1).Texts().Select(int.Parse)];
             Assert.Distinct(stored);
             Assert.Equal(Enumerable.Range(0, _pushes.Count).Where(i => _pushes[i] == (key, true)), stored.Where(i => _pushes[i] != (key, null)));
         }
@@ -268,7 +267,7 @@ internal sealed class StableScanner(FrontLoad load, string pattern, string[] key
         Assert.Equal(keys, found);
     }
 
-    public void Check(RespClient connection) => Assert.Equal(keys, connection.Call("KEYS", pattern).Texts());
+    public void Check(RespClient connection) => Assert.Equal(keys, load.ReadAtEnd(connection, "KEYS", pattern).Texts());
 
     public override string ToString() => $"the scanner of {pattern}";
 }

@@ -86,6 +86,14 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
         }
     }
 
+    /// <summary>Reads after the last round. A slow machine can still cost an election.</summary>
+    public RespValue ReadAtEnd(RespClient connection, params RespArgument[] words)
+    {
+        RespValue reply = null!;
+        WaitUntil(() => HasRun(reply = connection.Call(words), isWrite: false) == true, "the last read fails");
+        return reply;
+    }
+
     public void WaitUntil(Func<bool> isSo, string otherwise)
     {
         sharded.WaitUntil(() => _failure is not null || isSo(), otherwise);
@@ -96,7 +104,8 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
     {
         _isStopping = true;
         _runners.ForEach(static runner => runner.Thread!.Join());
-        Console.WriteLine(string.Join('\n', [.. _runners.Select(static runner => $"{runner.Client}, {runner.Rounds} rounds"), .. _errors.Select(static pair => $"{pair.Value} x {pair.Key}")]));
+        _runners.ForEach(static runner => Console.WriteLine($"{runner.Client}, {runner.Rounds} rounds"));
+        Console.WriteLine(string.Join('\n', _errors.Select(static pair => $"{pair.Value} x {pair.Key}")));
         sharded.Require(_failure is null, $"{_failure}");
         using var connection = Connect(sharded.Nodes.First());
         _runners.ForEach(runner => runner.Client.Check(connection));

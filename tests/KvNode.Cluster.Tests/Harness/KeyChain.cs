@@ -92,9 +92,8 @@ internal sealed class KeyChain(string prefix, int? window)
                 return Describe(read, first, last);
             }
 
-            // A read within the writer's pipeline does not prove that a step of unknown outcome is over.
             cuts[read] = cut;
-            returned.Enqueue(_steps.FindLastIndex(cut - 1, step => step.HasRun == true) + 1, read.Returned);
+            returned.Enqueue(cut, read.Returned);
         }
 
         return _steps.Find(step => step is { Deletes: true, HasRun: true } && _steps[_keys[step.Key].Made].HasRun is { } wasMade && wasMade != step.HasFound) is { } wrong
