@@ -107,7 +107,8 @@ internal sealed class Fronts : IFronts, IDisposable
         while (Environment.TickCount64 < endMs && !_accepted.IsEmpty)
         {
             await Task.Delay(FrontLimits.LeaveQuietMilliseconds);
-            if (!Clients.OwesRepliesToFronts() && _accepted.Keys.All(static link => Environment.TickCount64 - link.LastDataMs >= FrontLimits.LeaveQuietMilliseconds))
+            var areQuiet = _accepted.Keys.All(static link => link.IsRetiredAtBothEnds && Environment.TickCount64 - link.LastDataMs >= FrontLimits.LeaveQuietMilliseconds);
+            if (areQuiet && !Clients.OwesRepliesToFronts())
             {
                 return;
             }

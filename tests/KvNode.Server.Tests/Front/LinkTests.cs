@@ -143,6 +143,9 @@ public sealed class LinkTests : IDisposable
 
         Assert.Equal("after"u8.ToArray(), await front.ReadAsync(5));
         Assert.True(front.End.IsRetired);
+        front.Send("late"u8);
+        _ = await session.ReadAsync(4);
+        Assert.True(_callee.IsRetiredAtBothEnds);
         Assert.Null(_caller.TryOpen(new User(), "client:1", "node:2"));
     }
 

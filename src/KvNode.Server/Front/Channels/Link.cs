@@ -19,7 +19,7 @@ namespace KvNode.Server.Front;
 ///   4 Signal   u64: a ChannelSignal
 ///   5 Close    u64: the bytes that the closing end has seen
 ///   6 Beat     nothing
-///   7 Retire   nothing: the called node stops soon
+///   7 Retire   nothing: the called node stops soon. The caller answers with the same frame
 /// </code>
 /// </remarks>
 /// <param name="loop">It sends the frames that come from outside of a pass.</param>
@@ -40,6 +40,7 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
     private ByteBuffer _sending;
     private uint _lastId;
     private volatile bool _isRetired;
+    private volatile bool _isRetiredAtBothEnds;
     private volatile bool _hasSent;
 
     // False only while the link waits for bytes. A session that keeps its thread must not look like silence of the other node.
@@ -61,9 +62,12 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
     /// <summary>It is closed, or takes no new channel.</summary>
     public bool IsRetired => _isRetired;
 
+    /// <summary>The caller knows that the link is retired. Until then its commands may be on their way, however quiet the link seems.</summary>
+    public bool IsRetiredAtBothEnds => _isRetiredAtBothEnds;
+
     public bool HasGoneSilent { get; private set; }
 
-    /// <summary>The <see cref="Environment.TickCount64"/> of the last bytes of a channel, in either direction.</summary>
+    /// <summary>The <see cref="Environment.TickCount64"/> of the last bytes of a channel, in either direction, or of the retirement.</summary>
     public long LastDataMs { get; private set; }
 
     /// <summary>Receives until the link ends, and then closes its channels.</summary>
@@ -192,12 +196,23 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
                 _ = _ends.TryRemove(id, out _);
                 break;
             case Kind.Retire:
-                _isRetired = true;
+                TakeRetirement();
                 break;
             case Kind.Beat:
                 break;
             default:
                 throw new IOException($"a front's link has a frame of kind {(int)kind} that makes no sense");
+        }
+    }
+
+    private void TakeRetirement()
+    {
+        _isRetired = true;
+        LastDataMs = Environment.TickCount64;
+        _isRetiredAtBothEnds = true;
+        if (accept is null)
+        {
+            Send(Kind.Retire, id: 0, []);
         }
     }
 
