@@ -305,7 +305,8 @@ public sealed class FrontFaultTests : IDisposable
             () => Ask(source.WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", id).Text is var text &&
                 (text == "OK" || text.Contains("already being migrated", StringComparison.Ordinal) || text.Contains("not served", StringComparison.Ordinal)),
             $"no job for the slots from {first} on");
-        return () => _sharded.WaitUntil(() => Serves(_sharded[target], first) && Moves.Last(source.WaitForLeader(), "state") == "success", $"the slots from {first} on do not move");
+        return () => _sharded.WaitUntil(
+            () => Serves(_sharded[target], first) && Moves.Last(source.WaitForLeader(), "state") == "success", $"the slots from {first} on do not move");
     }
 
     private static bool Serves(Harness.Cluster shard, int slot) => ShardedCluster.SlotsAt(shard.WaitForLeader(), shard).Split(' ')

@@ -112,10 +112,11 @@ internal sealed class ChainReader(FrontLoad load, KeyChain chain) : IFrontClient
         var sign = isDescending ? -1 : 1;
         Assert.Equal(keys.Distinct().Where(IsAfterPivot).OrderBy(key => sign * key).Take(limit ?? int.MaxValue), keys);
         var present = withValues ? Present(keys, [.. entries.Select(static entry => entry[1])]) : [.. keys];
+        chain.Add(new ChainRead(string.Join(' ', words), called, Stopwatch.GetTimestamp(), IsCovered, present));
+        return keys;
 
         // A short page says that no later key exists.
-        chain.Add(new ChainRead(string.Join(' ', words), called, Stopwatch.GetTimestamp(), key => IsAfterPivot(key) && (keys.Length != limit || sign * key <= sign * keys[^1]), present));
-        return keys;
+        bool IsCovered(int key) => IsAfterPivot(key) && (keys.Length != limit || sign * key <= sign * keys[^1]);
 
         bool IsAfterPivot(int key) => pivot < 0 || sign * key > sign * pivot;
     }

@@ -21,7 +21,10 @@ public sealed class AgreementTests
         foreach (var shards in Outcomes.SelectMany(static first => Outcomes.SelectMany(second => Outcomes.Select(third => new[] { first, second, third }))))
         {
             ShardAnswer[] answers =
-                [.. shards.Select(static (shard, at) => new ShardAnswer((ulong)at, shard.Reply is null ? null : Encoding.ASCII.GetBytes(shard.Reply), shard.SaysState ? shard.State : null))];
+            [
+                .. shards.Select(static (shard, at) =>
+                    new ShardAnswer((ulong)at, shard.Reply is null ? null : Encoding.ASCII.GetBytes(shard.Reply), shard.SaysState ? shard.State : null)),
+            ];
             var missed = Agreement.Missed(answers);
             if (Array.Exists(answers, static answer => answer.HasSucceeded))
             {
