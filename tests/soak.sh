@@ -56,6 +56,7 @@
 #                     linearizable histories, equal states; says failover times.
 #                     KVNODE_FAULTS='lose files,step all clocks' draws only these
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
+#   FrontFaultTests   the same with plain clients at the balancer ports, and with links that break
 #   ZoneNemesisTests  three sites at 2 and 50 ms with 1% loss: kills, partitions, new members and certificates; linearizable histories
 #   OperatorDay.OperatorDayTests
 #                     three and five nodes: restored, lost and damaged volumes, and new addresses; the test follows the advice of the logs.
@@ -84,7 +85,7 @@ trials="LongTrialTests OperatorDay.OperatorDayTests"
 soaks="EqualWorkTests PacingTests KillTests PowerLossTests BridgeTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests CompressionTests GeneratedSplitTests FlippedBitTests StoreSalvageTests RottenRecordTests ExpiryIndexTests
     Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests CollectionOrderTests
     HostileLoginTests SlowReadBoundTests ModuleSizeTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
-    SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
+    SearchApplicationTests FeedDeliveryTests ArqTests LibraryTests BalancerTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests FrontFaultTests ZoneNemesisTests CommandBoundsTests HeavyInputTests Model Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;

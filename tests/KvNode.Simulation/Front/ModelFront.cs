@@ -111,6 +111,10 @@ internal sealed class ModelFront(FrontWorld world, Dice dice)
             {
                 run[i].Fate = Fate.Answered;
             }
+            else if (run[i].Fate == Fate.Unsent)
+            {
+                operations[i].HasSucceeded = null;
+            }
         }
     }
 
