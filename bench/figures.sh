@@ -4,7 +4,7 @@
 # It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
 # artifacts/figures, under the program's checksum. If a part fails, the others still run, but no page is written.
 # A second run measures only the parts that are missing there.
-# With names, it measures and writes only these parts: values etcd replicated apps clients failover latency disk restart types search texts compression shards zones large
+# With names, it measures and writes only these parts: values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large
 #
 #   KVNODE=                          the program; without it, that of ./build.sh release
 #   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
@@ -14,7 +14,7 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
 cd "$root"
 
-all_parts="values etcd replicated apps clients failover latency disk restart types search texts compression shards zones large"
+all_parts="values etcd replicated apps clients failover latency disk restart types search texts compression shards front zones large"
 parts=${*:-$all_parts}
 pages=(docs/performance.md docs/reference/performance.md)
 failed=''
@@ -45,6 +45,7 @@ measure_all() {
     measure texts BASELINE= bench/texts.sh
     measure compression SIZES="2300 30000" bench/compression.sh
     measure shards REPS=1 bench/shards.sh move
+    measure front bench/front.sh
     measure zones BASELINE= bench/zones.sh trips bytes
     measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf
 }
@@ -94,7 +95,7 @@ write_part() { # part
             { table values 1 | without_cpu && about_garnet; } | place throughput
             table values 1 | awk -f bench/ratios.awk >"$outputs/docs/ratios.svg"
             ;;
-        apps | clients | search | texts | zones) table "$1" 1 | place "$1" ;;
+        apps | clients | search | texts | front | zones) table "$1" 1 | place "$1" ;;
         etcd) table etcd 1 "1 4" | place etcd ;;
         replicated)
             table replicated 1 "1 2 3 4 5 6 7" | place replicated

@@ -1,0 +1,149 @@
+#!/usr/bin/env bash
+# What the balancer port of three shards costs. Each shard is one node. bench/front.sh [forward] [pipeline] [page] [follow]
+#   forward    processor time of both nodes for a GET and a SET of 50 clients, beside that at the owner's data port
+#   pipeline   log entries and time for 100 pipelined SETs of random keys, which are loose or not
+#   page       processor time of all nodes for a page of 100 keys by KEYS PIVOT, at each size of the data
+#   follow     a reader follows new keys by KEYS PIVOT, beside a writer at another node
+#
+#   KVNODE=           the program; without it the script builds it
+#   REPS=7            turns; the table has the medians
+#   REQUESTS=50000    GETs or SETs in a turn
+#   PIPELINES=20 PAGES=1000      in a turn
+#   SIZES="10000 1000000"        keys for the pages, in rising order
+#   RATE=1000 FOLLOW_SECONDS=20  writes a second beside the reader, in one run
+set -euo pipefail
+REPS=${REPS:-7}
+GATE_SECONDS=${GATE_SECONDS:-20}
+# shellcheck source=bench/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+
+REQUESTS=${REQUESTS:-50000}
+PIPELINES=${PIPELINES:-20}
+PAGES=${PAGES:-1000}
+SIZES=${SIZES:-10000 1000000}
+RATE=${RATE:-1000}
+FOLLOW_SECONDS=${FOLLOW_SECONDS:-20}
+KEYS=${SIZES##* }
+# shellcheck source=bench/stores.sh
+. bench/stores.sh
+
+shards="shard-1 shard-2 shard-3"
+group[all]=$shards
+group[both]="shard-1 shard-3"
+value=$(printf "%${VALUE_BYTES}s" | tr ' ' x)
+
+is_ready() { ask "$1" dbsize >/dev/null 2>&1; } # node
+
+knows_all() { [ "$(ask "$1" cluster nodes | grep -c 'connected [0-9]')" = 3 ]; } # node
+
+# The third shard has the tag {a}. The balancer port of shard-N has the name front-N.
+start_shards() {
+    local i
+    for i in 1 2 3; do
+        port[shard-$i]=$(free_port)
+        port[front-$i]=$(free_port)
+        launch "shard-$i" "${program[kvnode]}" --addr "127.0.0.1:${port[shard-$i]}" --balancer-addr "127.0.0.1:${port[front-$i]}" \
+            --data "$work/shard-$i" --cluster-mode
+        await "the start of shard-$i" is_ready "shard-$i"
+        ask "shard-$i" cluster addslotsrange $(((i - 1) * 16384 / 3)) $((i * 16384 / 3 - 1)) >/dev/null
+        [ "$i" = 1 ] || ask "shard-$i" cluster meet 127.0.0.1 "${port[shard-1]}" >/dev/null
+    done
+    for i in 1 2 3; do await "the meeting of shard-$i" knows_all "shard-$i"; done
+    for i in 1 2 3; do await "the start of front-$i" is_ready "front-$i"; done
+}
+
+set_loose() { ask front-1 config set loose-keys "$1" >/dev/null; } # prefixes
+
+row() { echo "| $1 | $2 |"; } # name result
+
+median_of() { # rps|p99|cpu name label
+    awk -F, -v name="$2" -v label="$3" "$awk_results END { print median($1, name SUBSEP label) }" "$results"
+}
+
+cpu_row() { # name label direct-label
+    awk -v name="$1" -v cpu="$(median_of cpu both "$2")" -v direct="$(median_of cpu both "$3")" \
+        'BEGIN {printf "| %s | %.1f, or %.2f times as much |\n", name, cpu, cpu / direct}'
+}
+
+measure_forward() {
+    local turn at command
+    redis_load "${port[shard-3]}" 100000 -c 50 -P 16 -r 10000 set '{a}:__rand_int__' "$value" >/dev/null
+    for turn in $(seq "$REPS"); do
+        for at in $(rotated "$turn" "shard-3 front-3 front-1"); do
+            measure both "GET $at" redis_load "${port[$at]}" "$REQUESTS" -c 50 -r 10000 get '{a}:__rand_int__'
+            measure both "SET $at" redis_load "${port[$at]}" "$REQUESTS" -c 50 -r 10000 set '{a}:__rand_int__' "$value"
+        done
+    done
+    for command in GET SET; do
+        row "$command at the owner's data port: CPU us" "$(printf %.1f "$(median_of cpu both "$command shard-3")")"
+        cpu_row "$command at the owner's balancer port: CPU us" "$command front-3" "$command shard-3"
+        cpu_row "$command forwarded to another shard: CPU us of both nodes" "$command front-1" "$command shard-3"
+    done
+}
+
+log_entries() {
+    local shard
+    for shard in $shards; do info "$shard" raft raft_commit_index; done | awk '{sum += $1} END {print sum}'
+}
+
+# The place of the p99 has the log entries of one pipeline in one shard.
+pipeline_load() { # prefix
+    local before line
+    before=$(log_entries)
+    line=$(redis_load "${port[front-1]}" $((100 * PIPELINES)) -c 1 -P 100 -r 100000 set "$1:__rand_int__" "$value") || return
+    awk -F, -v entries=$(($(log_entries) - before)) -v pipelines="$PIPELINES" '{print $1 "," entries / 3 / pipelines "," $3}' <<<"$line"
+}
+
+measure_pipeline() {
+    local prefix
+    local -A names=([loose]="loose keys" [ordered]="other keys")
+    set_loose 'loose:*'
+    for _ in $(seq "$REPS"); do
+        for prefix in loose ordered; do measure all "$prefix" pipeline_load "$prefix"; done
+    done
+    for prefix in loose ordered; do
+        awk -v name="100 pipelined SETs of ${names[$prefix]}" -v entries="$(median_of p99 all "$prefix")" -v rate="$(median_of rps all "$prefix")" \
+            'BEGIN {printf "| %s: log entries in each shard | %.1f |\n| %s: ms | %.1f |\n", name, entries, name, 100 * 1000 / rate}'
+    done
+}
+
+# The keys are loose only while they are loaded, so each page is a snapshot in two rounds.
+measure_page() {
+    local size loaded=0
+    for size in $SIZES; do
+        set_loose 'key:*'
+        load front-1 "$loaded" $((size - 1))
+        loaded=$size
+        set_loose ''
+        [ "$(ask front-1 keys 'key:*' pivot "$(printf 'key:%012d' $((size - 101)))" limit 200 | wc -l)" = 100 ] || give_up "the last page is wrong"
+        for _ in $(seq "$REPS"); do
+            measure all "page $size" redis_load "${port[front-1]}" "$PAGES" -c 4 -r $((size - 100)) keys 'key:*' pivot key:__rand_int__ limit 100
+        done
+        row "a page of 100 among $size keys: CPU us of all nodes" "$(printf %.0f "$(median_of cpu all "page $size")")"
+    done
+}
+
+repeated_reads() { info shard-2 cluster balancer_repeated_reads; }
+
+measure_follow() {
+    local before line writes pages skipped short tryagain worst
+    before=$(repeated_reads)
+    line=$("$work/pivot" "${port[front-1]}" "${port[front-2]}" "$RATE" "$FOLLOW_SECONDS") || give_up "the reader or its writer has failed"
+    IFS=, read -r writes pages skipped short tryagain worst <<<"$line"
+    row "a reader of new keys: writes a second beside it" "$writes"
+    row "its pages, and the reads that began again" "$pages and $(($(repeated_reads) - before))"
+    row "its skipped keys, and its pages that were too short" "$skipped and $short"
+    row "its \`-TRYAGAIN\` errors" "$tryagain"
+    row "its longest wait for a page: ms" "$worst"
+}
+
+parts=${*:-forward pipeline page follow}
+check_words "forward pipeline page follow" "$parts"
+SERVERS=kvnode
+set_up pivot
+c_tools
+start_shards
+row "three shards" result
+row --- ---
+for part in $parts; do "measure_$part"; done
+[ "$failures" = 0 ]
