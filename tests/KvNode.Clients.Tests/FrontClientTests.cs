@@ -53,6 +53,26 @@ public sealed class FrontClientTests(ThreeShards shards) : IClassFixture<ThreeSh
         RequireResultsOfOneNode("node", "socket_io_servers.js");
     }
 
+    /// <summary>The adapter of Socket.IO handles no error of PUBLISH, so its server would end.</summary>
+    [Fact]
+    public void APublishAnswersZeroWhileTheShardOfTheChannelsIsDown()
+    {
+        using var directory = new TempDirectory("publish");
+        var port = Ports.Free();
+        using var first = Nodes.Start(directory.Sub("first"), "--cluster-mode");
+        using var second = Nodes.Start(directory.Sub("second"), "--meet", "wait", "--balancer-addr", $"127.0.0.1:{port}", "--leader-wait", "500");
+        using var admin = second.Connect();
+        using var client = new RespClient(port, Nodes.Patience);
+        ClusterOfThree.Until(() => !admin.Call("CLUSTER", "MEET", "127.0.0.1", first.Port).IsError, "the shards do not meet");
+        ClusterOfThree.Until(() => !client.Call("SET", "key", "value").IsError, "the balancer port does not reach the first shard");
+
+        // The first message is in flight when the link ends, and the second one finds no link.
+        first.Freeze();
+        Assert.Equal(":0", client.Text("PUBLISH", "news", "first"));
+        first.Kill9();
+        Assert.Equal(":0", client.Text("PUBLISH", "news", "second"));
+    }
+
     private static ChildProcess Run(string interpreter, string script, params int[] ports) =>
         Libraries.Run(0, interpreter, script, Array.ConvertAll(ports, static port => $"{port}"));
 

@@ -43,7 +43,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
             if (last is null)
             {
-                pipeline.Answer(i, channels.Unreachable(shard));
+                pipeline.Answer(i, pipeline[i].IsPublish ? FrontErrors.NoReceivers : channels.Unreachable(shard));
                 pipeline[i].HasFailed = true;
                 continue;
             }

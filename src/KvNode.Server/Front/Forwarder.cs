@@ -87,7 +87,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             var fate = pipeline[i].Fate;
             if (fate == Fate.Lost)
             {
-                pipeline.Answer(i, output.ErrorOfShards(FrontErrors.Unknown));
+                pipeline.Answer(i, FailureOf(pipeline[i], FrontErrors.Unknown));
             }
             else if (fate == Fate.Overtaken && pipeline.ReplyOf(i).Span.StartsWith("-NOSCRIPT "u8))
             {
@@ -97,13 +97,15 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             }
             else if (fate == Fate.Overtaken || (fate == Fate.Unsent && !mayRepeat))
             {
-                pipeline.Answer(i, exchange.SetupError ?? output.ErrorOfShards(fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
+                pipeline.Answer(i, exchange.SetupError ?? FailureOf(pipeline[i], fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
                 pipeline[i].HasFailed = true;
             }
         }
 
         exchange.SetupError = null;
     }
+
+    private ReadOnlySpan<byte> FailureOf(Request request, string error) => request.IsPublish ? FrontErrors.NoReceivers : output.ErrorOfShards(error);
 
     /// <summary>CLIENT PAUSE holds this node's clients, wherever their keys are.</summary>
     private async ValueTask WaitOutPauseAsync(Pipeline pipeline, int first)

@@ -239,6 +239,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             IsWrite = spec is not (ReadCommand or LocalCommand),
             IsLoose = keys.AreLoose,
             IsPlainRead = CallKeys.IsPlainRead(spec) && keys.Slot is not null,
+            IsPublish = spec.Routing.Publishes is not null,
             NamesScript = isSharded && FrontTransaction.NamesScript(spec),
             IsMuted = _isMuted,
         };

@@ -21,6 +21,9 @@ internal static class FrontErrors
     public const string NotLoose =
         "CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, or list their prefix in the setting loose-keys to let the write be split";
 
+    /// <summary>In place of an error, for a <see cref="Request.IsPublish"/>.</summary>
+    public static ReadOnlySpan<byte> NoReceivers => ":0\r\n"u8;
+
     public static string NotLooseDeletion(CommandSpec spec) =>
         $"CROSSSLOT {spec.Name} is not atomic over shards; it is split only if the setting loose-keys has {(spec.Name == "PDEL" ? "its prefix" : "*")}";
 

@@ -39,6 +39,9 @@ internal struct Request()
     /// <summary>It reads the keys that it names and nothing else, so a probe of these keys covers it.</summary>
     public bool IsPlainRead { get; init; }
 
+    /// <summary>PUBLISH or SPUBLISH. As at any node, it answers 0 if nobody is known to have got the message, because many programs end on an error.</summary>
+    public bool IsPublish { get; init; }
+
     /// <summary>EVALSHA, whose script another shard may have.</summary>
     public bool NamesScript { get; set; }
 
