@@ -61,7 +61,7 @@ internal static class FeedCommands
                 },
                 CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
             ],
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
     ];
 

@@ -20,7 +20,7 @@ internal static class CursorCommands
             Tips = ["nondeterministic_output", "request_policy:special"],
             CursorAt = 1,
             Reach = new() { HasUnnamedKeys = true },
-            Crossing = Crossing.Scan,
+            Routing = new() { Crossing = Crossing.Scan },
         },
         .. DataTypes.All.Select(static type => type.ScanCommand).OfType<CommandSpec>(),
     ];

@@ -35,7 +35,7 @@ internal static class KeyCommands
             Reach = new() { HasUnnamedKeys = true },
             NeverRidesInBatch = true,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
-            Crossing = Crossing.RandomKey,
+            Routing = new() { Crossing = Crossing.RandomKey },
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
             "Returns the type of a key's value.", Type)
@@ -46,10 +46,9 @@ internal static class KeyCommands
         new ReadCommand("DBSIZE", 1, KeySpec.None, CommandFlags.Fast | CommandFlags.Slow, "server",
             "Returns the number of keys in this connection's database.", Count)
         {
-            Routing = new() { IsStatus = true },
+            Routing = new() { IsStatus = true, Crossing = Crossing.Count },
             Acl = AclCategories.Keyspace,
             Tips = ["request_policy:all_shards", "response_policy:agg_sum"],
-            Crossing = Crossing.Count,
         },
         FlushRow("FLUSHDB", "Deletes every key of this connection's database.", Flush),
         FlushRow("FLUSHALL", "Deletes every key of all databases.", FlushAll),
@@ -66,7 +65,7 @@ internal static class KeyCommands
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.SplitSum,
+            Routing = new() { Crossing = Crossing.SplitSum },
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -77,7 +76,7 @@ internal static class KeyCommands
             Since = since,
             KeyAccess = KeyAccess.ReadOnly,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
-            Crossing = Crossing.SplitSum,
+            Routing = new() { Crossing = Crossing.SplitSum },
         };
 
     private static WriteCommand FlushRow(string name, string summary, WriteHandler run) =>
@@ -92,7 +91,7 @@ internal static class KeyCommands
             Cost = new() { Records = (_, _, view) => KeyRecords.WarmFlush(view, isAll: name == "FLUSHALL") },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Deletion,
+            Routing = new() { Crossing = Crossing.Deletion },
         };
 
     private static void Delete(ref WriteContext cx)

@@ -50,7 +50,7 @@ internal static class MoveCommands
             Reach = new() { LeavesDatabase = static _ => true },
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
-            Crossing = Crossing.Node,
+            Routing = new() { Crossing = Crossing.Node },
         },
     ];
 

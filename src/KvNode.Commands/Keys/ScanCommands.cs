@@ -21,7 +21,7 @@ internal static class ScanCommands
             Tips = ["request_policy:all_shards"],
             Check = KeysOptionsFit,
             Reach = new() { HasUnnamedKeys = true, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8), Right = UnnamedRight.ReadAll },
-            Crossing = Crossing.Listing,
+            Routing = new() { Crossing = Crossing.Listing },
         },
         new WriteCommand("PDEL", 2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
             "Deletes the keys that match a pattern, in one atomic step, and returns their number.", DeletePattern)
@@ -35,7 +35,7 @@ internal static class ScanCommands
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Deletion,
+            Routing = new() { Crossing = Crossing.Deletion },
         },
     ];
 

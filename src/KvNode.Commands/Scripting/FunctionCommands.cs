@@ -44,7 +44,7 @@ internal static class FunctionCommands
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
             Event = KeyEvent.None,
-            Crossing = Crossing.Functions,
+            Routing = new() { Crossing = Crossing.Functions },
         },
         new WriteCommand("FUNCTION|DELETE", 3, KeySpec.None, OfChanges, "scripting", "Deletes a library.", Replicated(Delete))
         {
@@ -53,7 +53,7 @@ internal static class FunctionCommands
             Tips = OfShards,
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Functions,
+            Routing = new() { Crossing = Crossing.Functions },
         },
         new WriteCommand("FUNCTION|FLUSH", -2, KeySpec.None, OfChanges, "scripting", "Deletes all libraries.", Replicated(Flush))
         {
@@ -63,7 +63,7 @@ internal static class FunctionCommands
             Tips = OfShards,
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Functions,
+            Routing = new() { Crossing = Crossing.Functions },
         },
         new WriteCommand("FUNCTION|RESTORE", -3, KeySpec.None, OfChanges | CommandFlags.DenyOutOfSpace, "scripting",
             "Keeps the libraries that FUNCTION DUMP returned, here or at a Redis.", Replicated(FunctionPayload.Restore))
@@ -73,7 +73,7 @@ internal static class FunctionCommands
             Cost = new() { AppliesSlowly = true, Work = CommandCost.OfScript },
             Tips = OfShards,
             Event = KeyEvent.None,
-            Crossing = Crossing.Functions,
+            Routing = new() { Crossing = Crossing.Functions },
         },
     ];
 

@@ -117,7 +117,7 @@ internal static class ScriptCommands
             Check = static (args, reply) => IsShort(args[2], reply),
             Event = KeyEvent.None,
             Space = SpaceUse.Registers,
-            Crossing = Crossing.Scripts,
+            Routing = new() { Crossing = Crossing.Scripts },
         },
         new ReadCommand("SCRIPT|EXISTS", -3, KeySpec.None, CommandFlags.NoScript, "scripting", "Says of each SHA-1 whether EVALSHA would find it.", Exist)
         {
@@ -125,7 +125,7 @@ internal static class ScriptCommands
             Complexity = "O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).",
             HiddenFlags = CommandFlags.ReadOnly,
             Tips = ["request_policy:all_shards", "response_policy:agg_logical_and"],
-            Crossing = Crossing.ScriptLookup,
+            Routing = new() { Crossing = Crossing.ScriptLookup },
         },
         new ReadCommand("SCRIPT|SHOW", 3, KeySpec.None, CommandFlags.NoScript | CommandFlags.Stale, "scripting", "Returns the source that has a SHA-1.", Show)
         {
@@ -133,7 +133,7 @@ internal static class ScriptCommands
             Since = "8.0.0",
             Level = ClusterLevel.Second,
             HiddenFlags = CommandFlags.ReadOnly,
-            Crossing = Crossing.ScriptLookup,
+            Routing = new() { Crossing = Crossing.ScriptLookup },
         },
         new WriteCommand("SCRIPT|FLUSH", -2, KeySpec.None, CommandFlags.NoScript | CommandFlags.AnyKey | CommandFlags.Slow, "scripting",
             "Forgets all scripts.", Flush)
@@ -146,7 +146,7 @@ internal static class ScriptCommands
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Scripts,
+            Routing = new() { Crossing = Crossing.Scripts },
         },
         new LocalCommand("SCRIPT|KILL", 2, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",
             "Answers that no script is running: a script that takes too long ends by itself.",

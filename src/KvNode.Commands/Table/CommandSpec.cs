@@ -18,8 +18,6 @@ internal abstract class CommandSpec(
     // All nodes of a process share the rows.
     private readonly PerNode<CommandStats> _stats = new();
 
-    private readonly Crossing? _crossing;
-
     private CommandSpec? _container;
 
     public string Name { get; } = name;
@@ -78,13 +76,8 @@ internal abstract class CommandSpec(
         }
     }
 
-    /// <summary>How the front runs it over shards. A subcommand has the rule of its container, unless it says otherwise. A row must state one
-    /// if it writes or finds keys without naming them.</summary>
-    public Crossing Crossing
-    {
-        get => _crossing ?? _container?._crossing ?? UsualCrossing;
-        init => _crossing = value;
-    }
+    /// <summary>How the front runs it over shards. A subcommand has the rule of its container, unless its <see cref="Routing"/> says otherwise.</summary>
+    public Crossing Crossing => Routing.Crossing ?? _container?.Routing.Crossing ?? UsualCrossing;
 
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>
     public WaitRule? Wait { get; init; }

@@ -15,6 +15,9 @@ internal readonly struct RoutingRules
     /// <summary>The row whose <see cref="Variant"/> this is, and whose rights and counters it has. Null for the rows of a table.</summary>
     public CommandSpec? StandsFor { get; init; }
 
+    /// <summary>See <see cref="CommandSpec.Crossing"/>. A row must state it if it writes or finds keys without naming them. Null for most.</summary>
+    public Crossing? Crossing { get; init; }
+
     /// <inheritdoc cref="PushRule"/>
     public PushRule? Pushes { get; init; }
 

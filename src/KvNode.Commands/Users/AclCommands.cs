@@ -64,7 +64,7 @@ internal static class AclCommands
             IsSecret = static (_, at) => at > 2,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Users,
+            Routing = new() { Crossing = Crossing.Users },
         },
         new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
             "Deletes users, and closes their connections.", DeleteUsers)
@@ -76,7 +76,7 @@ internal static class AclCommands
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Users,
+            Routing = new() { Crossing = Crossing.Users },
         },
     ];
 
@@ -101,7 +101,7 @@ internal static class AclCommands
             "Makes the users those of this node's --acl-file.", static cx => AclFileCommands.LoadAsync(cx))
         {
             Complexity = "O(N) where N is the number of users.",
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
         new AsyncCommand("ACL|SAVE", 2, KeySpec.None, Admin, "server",
             "Writes the users to this node's --acl-file. The cluster keeps them without it.", static cx => AclFileCommands.SaveAsync(cx))

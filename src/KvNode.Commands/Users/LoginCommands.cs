@@ -15,9 +15,8 @@ internal static class LoginCommands
         {
             Syntax = "[username] password",
             Complexity = "O(N) where N is the number of passwords of the user.",
-            Routing = new() { CatchesUp = static _ => true },
+            Routing = new() { CatchesUp = static _ => true, Crossing = Crossing.Connection },
             IsSecret = static (_, at) => at > 0,
-            Crossing = Crossing.Connection,
         },
     ];
 

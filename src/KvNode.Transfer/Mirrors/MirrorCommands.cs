@@ -26,11 +26,10 @@ internal static class MirrorCommands
             Complexity = "O(N) where N is the number of keys that the other cluster lacks.",
             Reach = new() { NeedsAllKeys = static _ => true },
             Check = Fits,
-            Routing = new() { CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8) },
+            Routing = new() { CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8), Crossing = Crossing.DataPort },
 
             // The address has a password in it.
             IsSecret = static (args, at) => (at == 3 && args.IsBehind(at, "ADD"u8)) || (!Is(args, 2, "EXCHANGE"u8) && args[at].IndexOf("://"u8) >= 0),
-            Crossing = Crossing.DataPort,
         },
     ];
 

@@ -34,7 +34,7 @@ internal static class SourceCommands
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
         new WriteCommand("RAFT|UNFOLLOW", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
             "Keeps the keys of the other Redis, and lets clients write again.", EndFollowing)
@@ -42,7 +42,7 @@ internal static class SourceCommands
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
             Budget = BudgetRule.Exempt,
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
     ];
 

@@ -24,22 +24,20 @@ internal static class ReplicaCommands
         {
             Syntax = "replicationid offset",
             Since = "2.8.0",
-            Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
-            Crossing = Crossing.DataPort,
+            Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("SYNC", 1, Sync, "server", "Makes the connection that of a replica which always needs all keys.",
             static (ref cx) => HandOver(cx.Client, cx.Node, new ReplicaRequest("?", -1, IsOld: true)))
         {
             Since = "1.0.0",
-            Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
-            Crossing = Crossing.DataPort,
+            Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("REPLCONF", -1, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.AllowBusy,
             "server", "Describes the replica that is about to begin.", Describe)
         {
             Syntax = "[option value [option value ...]]",
             Since = "3.0.0",
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
         StreamDump.Row,
     ];

@@ -30,8 +30,7 @@ internal static class StreamDump
         Complexity = "O(N) where N is the size of the values.",
         Level = ClusterLevel.Third,
         Reach = new() { NeedsAllKeys = static _ => true },
-        Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
-        Crossing = Crossing.DataPort,
+        Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
     };
 
     private static void Write(Store store, int database, ReadOnlySpan<byte[]> keys, RespWriter reply)

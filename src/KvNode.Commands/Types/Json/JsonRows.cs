@@ -53,7 +53,7 @@ internal static class JsonRows
             Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Long = namesRoot is null ? null : (ref cx) => WholeDocuments.Begin(ref cx, row!, namesRoot(cx.Args)),
             ReplyBytes = namesRoot is null ? null : (args, view) => namesRoot(args) ? WholeDocuments.BytesOf(row!, args, view) : 0,
-            Crossing = name == "JSON.MGET" ? Crossing.SplitValues : Crossing.OneSlot,
+            Routing = new() { Crossing = name == "JSON.MGET" ? Crossing.SplitValues : Crossing.OneSlot },
         };
         return row;
     }

@@ -26,7 +26,7 @@ internal static class StringCommands
             Complexity = "O(N) where N is the number of keys.",
             Tips = ["request_policy:multi_shard"],
             Long = BeginMultiGet,
-            Crossing = Crossing.SplitValues,
+            Routing = new() { Crossing = Crossing.SplitValues },
         },
         SetRow("MSET", KeyAccess.Update, "all_succeeded", "Sets several keys to their values in one atomic step.", MultiSet),
         SetRow("MSETNX", KeyAccess.Insert, "agg_min", "Sets several keys to their values in one atomic step, if none of them exists.", MultiSetMissing),
@@ -67,7 +67,7 @@ internal static class StringCommands
             Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
             Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
             Event = static (in events) => NotifyEach(events, first: 1, events.Args.Count, hasTime: false),
-            Crossing = name == "MSET" ? Crossing.SplitOk : Crossing.OneSlot,
+            Routing = new() { Crossing = name == "MSET" ? Crossing.SplitOk : Crossing.OneSlot },
         };
 
     private static void Get(ref ReadContext cx)

@@ -21,9 +21,8 @@ internal static class BackupCommand
         "Sends a backup of this node's state to the client, for kvnode backup.", HandOver)
     {
         Complexity = "O(N) where N is the number of keys.",
-        Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
+        Routing = new() { CatchesUp = static _ => true, ReportsLag = true, Crossing = Crossing.DataPort },
         Level = ClusterLevel.Second,
-        Crossing = Crossing.DataPort,
     };
 
     private static void HandOver(ref LocalContext cx)

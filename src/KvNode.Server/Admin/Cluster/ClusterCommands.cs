@@ -20,14 +20,14 @@ internal static class ClusterCommands
         {
             Since = "3.0.0",
             Subcommands = Subcommands(),
-            Crossing = Crossing.Cluster,
+            Routing = new() { Crossing = Crossing.Cluster },
         },
         new LocalCommand("ASKING", 1, CommandFlags.Fast, "cluster", "Does nothing: a slot moves as a whole, so no reply is `-ASK`.",
             InClusterMode((ref LocalContext cx) => cx.Reply.Ok()))
         {
             Since = "3.0.0",
             Acl = AclCategories.Connection,
-            Crossing = Crossing.Cluster,
+            Routing = new() { Crossing = Crossing.Cluster },
         },
     ];
 

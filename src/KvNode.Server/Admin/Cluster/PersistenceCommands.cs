@@ -17,20 +17,18 @@ internal static class PersistenceCommands
             static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Control)))
         {
             Complexity = "O(N) where N is the number of keys.",
-            Routing = new() { CatchesUp = static _ => true },
-            Crossing = Crossing.DataPort,
+            Routing = new() { CatchesUp = static _ => true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("BGSAVE", -1, Admin, "server", "Begins to write a backup of this node's state.", SaveLater)
         {
             Syntax = "[SCHEDULE]",
             Complexity = "O(N) where N is the number of keys.",
-            Routing = new() { CatchesUp = static _ => true },
-            Crossing = Crossing.DataPort,
+            Routing = new() { CatchesUp = static _ => true, Crossing = Crossing.DataPort },
         },
         new LocalCommand("BGREWRITEAOF", 1, Admin, "server", "Begins to flush the store, and to drop the log that it covers.", ShrinkLater)
         {
             Complexity = "O(N) where N is the number of keys not yet flushed.",
-            Crossing = Crossing.DataPort,
+            Routing = new() { Crossing = Crossing.DataPort },
         },
         new LocalCommand("LASTSAVE", 1, CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, "server",
             "Returns when the last backup was made, in seconds since 1970; without one, when the node started.",

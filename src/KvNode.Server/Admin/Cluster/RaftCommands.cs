@@ -30,8 +30,7 @@ internal static class RaftCommands
             "Writes a backup of this node's state to its snapshot directory.", SnapshotAsync)
         {
             Complexity = "O(N) where N is the number of keys.",
-            Routing = new() { CatchesUp = static _ => true },
-            Crossing = Crossing.DataPort,
+            Routing = new() { CatchesUp = static _ => true, Crossing = Crossing.DataPort },
         },
         BackupCommand.Row,
         new AsyncCommand("RAFTSHRINKLOG", 1, KeySpec.None, Recovered | CommandFlags.Admin, "raft",

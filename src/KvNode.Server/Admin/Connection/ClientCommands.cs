@@ -18,7 +18,7 @@ internal static class ClientCommands
         {
             Since = "2.4.0",
             Subcommands = Subcommands(),
-            Crossing = Crossing.Connection,
+            Routing = new() { Crossing = Crossing.Connection },
         },
     ];
 

@@ -39,15 +39,13 @@ internal static class ConnectionCommands
             "Closes the connection after everything asked before has been answered.", Quit)
         {
             IsNeverQueued = true,
-            Routing = new() { IsForSubscribers = true },
-            Crossing = Crossing.Connection,
+            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Connection },
         },
         new LocalCommand("RESET", 1, Handshake, "connection", "Makes this connection as it was when it began.", Reset)
         {
             Since = "6.2.0",
             IsNeverQueued = true,
-            Routing = new() { IsForSubscribers = true },
-            Crossing = Crossing.Connection,
+            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Connection },
         },
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
@@ -61,7 +59,7 @@ internal static class ConnectionCommands
         {
             Since = "3.0.0",
             Acl = AclCategories.Connection,
-            Crossing = Crossing.Connection,
+            Routing = new() { Crossing = Crossing.Connection },
         },
         new LocalCommand("READWRITE", 1, Anytime, "cluster",
             "Ends READONLY: this connection reads at the node's level again.",
@@ -69,7 +67,7 @@ internal static class ConnectionCommands
         {
             Since = "3.0.0",
             Acl = AclCategories.Connection,
-            Crossing = Crossing.Connection,
+            Routing = new() { Crossing = Crossing.Connection },
         },
         Hello(logsIn: true),
     ];
@@ -83,9 +81,8 @@ internal static class ConnectionCommands
     {
         Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
         Since = "6.0.0",
-        Routing = new() { CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null },
+        Routing = new() { CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null, Crossing = Crossing.Connection },
         IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
-        Crossing = Crossing.Connection,
     };
 
     private static void Ping(ref LocalContext cx)

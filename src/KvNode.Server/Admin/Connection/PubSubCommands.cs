@@ -31,11 +31,10 @@ internal static class PubSubCommands
             Since = "2.0.0",
             Complexity = "O(N+M) where N is the number of subscribers and M the number of patterns that any client listens by.",
             Check = static (args, reply) => Fits(args[1], TopicKind.Channel, reply),
-            Routing = new() { Publishes = TopicKind.Channel },
+            Routing = new() { Publishes = TopicKind.Channel, Crossing = Crossing.Messages },
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Messages,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
             "Sends a message to all that listen to the shard channel, at any node.",
@@ -74,8 +73,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
             IsAfterWrites = isAfterWrites,
-            Routing = new() { IsForSubscribers = true },
-            Crossing = Crossing.Subscription,
+            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Subscription },
         };
 
     private static LocalCommand Unsubscribe(string name, string operand, string summary, TopicKind kind) =>
@@ -85,8 +83,7 @@ internal static class PubSubCommands
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            Routing = new() { IsForSubscribers = true },
-            Crossing = Crossing.Subscription,
+            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Subscription },
         };
 
     private static KeySpec KeysOf(TopicKind kind) => kind == TopicKind.ShardChannel ? KeySpec.From(1) : KeySpec.None;
@@ -100,7 +97,7 @@ internal static class PubSubCommands
             (ref LocalContext cx) => cx.Reply.Integer(cx.Node.Channels.Count(TopicKind.Pattern)))
         {
             RunInScript = static (_, view, reply) => reply.Integer(SubscriberRecords.Topics(view, TopicKind.Pattern).Count),
-            Crossing = Crossing.Messages,
+            Routing = new() { Crossing = Crossing.Messages },
         },
         Counts("PUBSUB|NUMSUB", "channel", "Returns the number of subscribers of channels.", "2.8.0", TopicKind.Channel),
         Names("PUBSUB|SHARDCHANNELS", "Lists the shard channels with subscribers.", "7.0.0", TopicKind.ShardChannel),
@@ -115,9 +112,8 @@ internal static class PubSubCommands
             Syntax = "[pattern]",
             Since = since,
             Complexity = "O(N) where N is the number of channels.",
-            Routing = new() { IsRepeatable = true },
+            Routing = new() { IsRepeatable = true, Crossing = CrossingOf(kind) },
             RunInScript = (args, view, reply) => List(args, reply, [.. SubscriberRecords.Topics(view, kind).Keys], view.Meter),
-            Crossing = CrossingOf(kind),
         };
 
     private static LocalCommand Counts(string name, string operand, string summary, string since, TopicKind kind) =>
@@ -127,7 +123,7 @@ internal static class PubSubCommands
             Since = since,
             Complexity = "O(N) where N is the number of names.",
             RunInScript = (args, view, reply) => CountInScript(args, view, reply, kind),
-            Crossing = CrossingOf(kind),
+            Routing = new() { Crossing = CrossingOf(kind) },
         };
 
     private delegate void TopicHandler(ref LocalContext cx, TopicKind kind);

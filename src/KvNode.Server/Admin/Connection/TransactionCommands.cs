@@ -40,7 +40,7 @@ internal static class TransactionCommands
         {
             Since = "2.2.0",
             IsIndependent = true,
-            Crossing = Crossing.Transaction,
+            Routing = new() { Crossing = Crossing.Transaction },
         },
     ];
 

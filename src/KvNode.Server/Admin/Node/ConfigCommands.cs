@@ -61,13 +61,12 @@ internal static class ConfigCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => OwnConfigCommands.NamesOwnSetting(args)
                 || (NamesOnlyChangeable(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null),
-            Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null },
+            Routing = new() { Variant = args => OwnConfigCommands.NamesOwnSetting(args) ? ofNode : null, Crossing = Crossing.Settings },
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
                 || args.IsBehind(at, "rename-command"u8),
             Budget = BudgetRule.Exempt,
             Space = SpaceUse.Frees,
-            Crossing = Crossing.Settings,
         };
         ofNode = new AsyncCommand(row.Name, row.Arity, KeySpec.None, Flags, "server", Summary, OwnConfigCommands.SetAsync)
         {

@@ -18,8 +18,7 @@ internal static class ServerCommands
             Acl = AclCategories.Dangerous,
             Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
             RunInScript = ScriptInfo.Write,
-            Routing = new() { IsStatus = true },
-            Crossing = Crossing.Report,
+            Routing = new() { IsStatus = true, Crossing = Crossing.Report },
         },
         new ReadCommand("TIME", 1, KeySpec.None, Anytime | CommandFlags.Fast, "server",
             "Returns the cluster's time: seconds since 1970, and microseconds.", Time)
