@@ -228,7 +228,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         client.EndForbiddenWait();
         var hasLooked = delayedLook ?? (isFresh || waiter.IsOver ? Task.FromResult(true) : TryLookAgainAsync(command, waiter));
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
-            : new Timer(NodeWork.Guard(_ => _ = TimeOutAsync(waiter, hasLooked, delayed)), state: null, milliseconds, Timeout.Infinite);
+            : new WaitTimer(milliseconds, () => _ = TimeOutAsync(waiter, hasLooked, delayed));
         var reply = await waiter.Reply;
         _waiter = null;
         connection.Backlog?.NoteBlocked(false);

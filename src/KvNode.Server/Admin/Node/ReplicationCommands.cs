@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -164,9 +165,10 @@ internal static class ReplicationCommands
         }
 
         using var wait = cx.BeginWait();
-        var end = timeout == 0 ? long.MaxValue : Environment.TickCount64 + Math.Min(timeout, int.MaxValue);
+        var began = Stopwatch.GetTimestamp();
+        var patience = timeout == 0 ? TimeSpan.MaxValue : TimeSpan.FromMilliseconds(Math.Min(timeout, int.MaxValue));
         var backoff = new Backoff(minMs: 1, maxMs: 16);
-        while (!IsDone() && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested)
+        while (!IsDone() && Stopwatch.GetElapsedTime(began) < patience && !wait.Ended.IsCancellationRequested)
         {
             copies.AskLeader();
             await Task.Delay(backoff.Next(), wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
