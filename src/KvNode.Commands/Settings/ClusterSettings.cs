@@ -124,7 +124,7 @@ internal sealed record ClusterSettings
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
             static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
         new(
-            "loose-keys", "Prefixes such as `cache:*`, whose writes the balancer port may [split over shards](shards.md#loose-keys).",
+            "loose-keys", "Prefixes such as `cache:*`, whose writes the balancer port may [split over shards](../shards.md#loose-keys).",
             static settings => settings.LooseKeys.Text,
             static (settings, text) => text.Length <= CommandLimits.SettingTextMax && PrefixList.Parse(text) is { } prefixes
                 ? (settings with { LooseKeys = prefixes }, "")
