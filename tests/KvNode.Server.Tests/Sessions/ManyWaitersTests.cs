@@ -75,9 +75,8 @@ public sealed class ManyWaitersTests : IDisposable
         using var client = _node.Connect();
         var waiters = Enumerable.Range(0, clients).Select(_ => Block("BLPOP list 0", keyAt: 1, SocketLoop.At(0))).ToList();
         Assert.True(SpinWait.SpinUntil(() => waiters.TrueForAll(static waiter => waiter.IsBlocked) && !_node.Services.Waiting.IsLooking, TimeSpan.FromMinutes(1)));
-        var isReplyOnLoop = waiters[0].Reply.ContinueWith(
-            static _ => SocketLoop.CurrentIndex == 0, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        _ = client.Run($"RPUSH list {new string('v', jobBytes)}");
+        var isReplyOnLoop = waiters[0].Reply.Observe(static () => SocketLoop.CurrentIndex == 0);
+        Assert.Equal(":1", client.Run($"RPUSH list {new string('v', jobBytes)}"));
         Assert.Equal(repliesOnLoop, await isReplyOnLoop.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken));
         Assert.Equal(looksOnLoop, _hasProposedOnLoop);
     }

@@ -65,7 +65,7 @@ public sealed class PopBarrierTests : IDisposable
         _node.Services.PopBarriers.Add(loop).Dispose();
         _node.Services.PopBarriers.Delay = TimeSpan.FromMilliseconds(400);
         using var later = _node.Services.PopBarriers.Add(loop);
-        var isOnLoop = later.Task.ContinueWith(_ => loop.IsCurrent, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        var isOnLoop = later.Task.Observe(() => loop.IsCurrent);
         var wasLate = later.Task.IsCompleted;
         Assert.True(await isOnLoop.WaitAsync(Patience, TestContext.Current.CancellationToken) || wasLate);
     }
