@@ -27,8 +27,12 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
     /// <param name="names">Of one command, or of several of the same row that follow each other.</param>
     public async ValueTask RunAsync(CommandSpec spec, IReadOnlyList<byte[]> names)
     {
-        var kind = spec.Name.Length == (Subscribes(spec) ? "SUBSCRIBE" : "UNSUBSCRIBE").Length ? TopicKind.Channel
-            : spec.Name[0] == 'P' ? TopicKind.Pattern : TopicKind.ShardChannel;
+        var kind = spec.Name switch
+        {
+            "SUBSCRIBE" or "UNSUBSCRIBE" => TopicKind.Channel,
+            "PSUBSCRIBE" or "PUNSUBSCRIBE" => TopicKind.Pattern,
+            _ => TopicKind.ShardChannel,
+        };
         await (Subscribes(spec) ? SubscribeAsync(spec, kind, names) : UnsubscribeAsync(spec, kind, names));
         front.Messages.IsSubscriber = Array.Exists(_names, static ofKind => ofKind.Count > 0);
         if (!front.Messages.IsSubscriber)
@@ -58,7 +62,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
             || (kind == TopicKind.Pattern && ("__keyspace@"u8.StartsWith(prefix) || "__keyevent@"u8.StartsWith(prefix))));
     }
 
-    private Dictionary<byte[], ShardChannel[]> NamesOf(TopicKind kind) => _names[kind == TopicKind.Channel ? 0 : kind == TopicKind.Pattern ? 1 : 2];
+    private Dictionary<byte[], ShardChannel[]> NamesOf(TopicKind kind) => _names[(int)kind];
 
     private async ValueTask SubscribeAsync(CommandSpec spec, TopicKind kind, IReadOnlyList<byte[]> names)
     {
