@@ -52,6 +52,8 @@ public static class DataFiles
     public const string UnusedRevision = "unused-revision";
     public const string Users = "users";
 
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+
     /// <summary>Name, owner, and the effects of forgetting, recovering, restoring and repairing. Each operation deletes in this order.</summary>
     public static IReadOnlyList<DataFile> All { get; } =
     [
@@ -120,7 +122,11 @@ public static class DataFiles
     ];
 
     /// <summary>The time in the name of a folder that is kept for the operator. Such names sort by age.</summary>
-    public static string TimeInName(DateTimeOffset utc) => utc.ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture);
+    public static string TimeInName(DateTimeOffset utc) => utc.ToString(TimeFormat, CultureInfo.InvariantCulture);
+
+    /// <summary>Reads the result of <see cref="TimeInName"/>.</summary>
+    public static bool TryReadTime(ReadOnlySpan<char> text, out DateTimeOffset utc) =>
+        DateTimeOffset.TryParseExact(text, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out utc);
 
     /// <summary>Deletes the files of the chosen rows, durably and in their order.</summary>
     public static void Delete(string dataDirectory, Func<DataFile, bool> isChosen)

@@ -40,6 +40,9 @@ public sealed record StoreStatus
     public required long FlushMicroseconds { get; init; }
     public required long LastFlushUnixMs { get; init; }
 
+    /// <inheritdoc cref="DiskReserve.MissingBytes"/>
+    public long ReserveMissingBytes { get; init; }
+
     /// <summary>The size at which a write buffer is flushed now.</summary>
     public long BufferSizeBytes { get; init; }
 

@@ -38,15 +38,24 @@ public static class SocketOwner
         }
 
         var user = Libc.UserId.ToString(CultureInfo.InvariantCulture);
+        return FindOtherEnd(near, far) is { } row && row[FileAt] != Nobody && (row[UserAt] == user || row[UserAt] == Root);
+    }
+
+    /// <summary>Whether the program at the other end has closed its socket. False if this system cannot tell.</summary>
+    public static bool HasClosed(IPEndPoint near, IPEndPoint far) =>
+        CanTell && File.Exists(Tables[0].File) && (FindOtherEnd(near, far) is not { } row || row[FileAt] == Nobody);
+
+    private static string[]? FindOtherEnd(IPEndPoint near, IPEndPoint far)
+    {
         foreach (var (file, isLong) in Tables)
         {
             if (File.Exists(file) && TextOf(far, isLong) is { } first && TextOf(near, isLong) is { } second && Find(file, $" {first} {second} ") is { } row)
             {
-                return row[FileAt] != Nobody && (row[UserAt] == user || row[UserAt] == Root);
+                return row;
             }
         }
 
-        return false;
+        return null;
     }
 
     private static string[]? Find(string file, string ends)

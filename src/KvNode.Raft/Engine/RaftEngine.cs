@@ -374,7 +374,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Held = seatHost.Held,
                 History = _seats.History,
                 SharedPool = _scope.IsGuest ? _questions.Pool : null,
-                AddressOf = _seats.Book.AddressOf,
+                Seat = _seats.Book,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
                 Now = Now,
                 Warn = text => Noted?.Invoke(true, text),

@@ -6,7 +6,8 @@ namespace KvNode.Raft.Snapshots;
 /// <param name="reservedBytes">A further bound on what stays free; null: none.</param>
 public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look, Func<long>? reservedBytes = null)
 {
-    private const long ReserveBytesMax = 512L << 20;
+    private const long MiB = 1 << 20;
+    private const long ReserveBytesMax = 512 * MiB;
     private const int ReserveParts = 20;
 
     public long FreeBytes => look().FreeBytes;
@@ -17,9 +18,12 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look, Func<
         get
         {
             var (free, total) = look();
-            return free - Math.Max(Math.Min(ReserveBytesMax, total / ReserveParts), reservedBytes?.Invoke() ?? 0);
+            return free - KeptBytesOf(total);
         }
     }
+
+    /// <summary>For an error, because the system shows that space as free.</summary>
+    public string DescribeKept() => $"{(KeptBytesOf(look().TotalBytes) + MiB - 1) / MiB} MiB must stay free for the log and the store";
 
     public static DiskRoom Of(string directory)
     {
@@ -29,4 +33,6 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look, Func<
 
     /// <summary>The same disk for a file that must leave at least so much free.</summary>
     public DiskRoom Leaving(Func<long> bytes) => new(look, bytes);
+
+    private long KeptBytesOf(long totalBytes) => Math.Max(Math.Min(ReserveBytesMax, totalBytes / ReserveParts), reservedBytes?.Invoke() ?? 0);
 }

@@ -35,9 +35,10 @@ public sealed class SnapshotDirectory
     /// left.</summary>
     /// <param name="root">Usually <c>&lt;log-dir&gt;/snapshots</c>. Its parent must exist.</param>
     /// <param name="keep">Snapshots to keep, at least 1.</param>
+    /// <param name="room">Null: the usual bound on the root's disk.</param>
     /// <exception cref="SyncFailedException">The new directory could not be made durable.</exception>
-    public SnapshotDirectory(string root, int keep)
-        : this(root, keep, TimeProvider.System)
+    public SnapshotDirectory(string root, int keep, DiskRoom? room = null)
+        : this(root, keep, TimeProvider.System, room)
     {
     }
 
@@ -112,7 +113,8 @@ public sealed class SnapshotDirectory
                 if (isFull || e is SyncFailedException)
                 {
                     // Nothing depends on files that are gone, so the failed sync is no more than a failed backup.
-                    throw new IOException($"snapshot {id} not written: {(isFull ? $"no space left in '{_root}'" : e.Message)}", e);
+                    var reason = isFull ? $"no space left in '{_root}', where {_room.DescribeKept()}" : e.Message;
+                    throw new IOException($"snapshot {id} not written: {reason}", e);
                 }
 
                 throw;

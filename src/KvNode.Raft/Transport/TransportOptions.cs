@@ -62,7 +62,8 @@ internal sealed record TransportOptions
 
     public TimeSpan BackOffMax { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>A peer that could not be called for so long, and does not call either, is said to be out of reach.</summary>
+    /// <summary>A peer that could not be called for so long, and does not call either, is said to be out of reach.
+    /// A peer that hangs up on each call for so long is said to refuse them.</summary>
     public TimeSpan UnreachableAfter { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Each connection carries a ping so often.</summary>

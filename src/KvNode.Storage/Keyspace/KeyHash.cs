@@ -62,7 +62,7 @@ internal static class KeyHash
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Finish(ulong first, ulong seededLast, int length)
     {
-        // The native program multiplies into 128 bits in software, so the last step stays within 64.
+        // A second Mix would take four multiplications, so the last step stays within 64 bits.
         var hash = Mix(first ^ FirstMask, seededLast) + (ulong)length;
         hash = (hash ^ (hash >> 32)) * Multiplier;
         return hash ^ (hash >> 32);
@@ -85,10 +85,13 @@ internal static class KeyHash
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Word(ref byte start, int offset) => Unsafe.ReadUnaligned<ulong>(ref Unsafe.Add(ref start, offset));
 
+    /// <summary>Folds the product of 128 bits. Its upper half lacks the carry of the lower one, which is at most 2, and which a hash does not need.
+    /// The exact <see cref="Math.BigMul(ulong, ulong, out ulong)"/> takes twice the instructions in the native program, which cannot assume BMI2.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Mix(ulong left, ulong right)
     {
-        var high = Math.BigMul(left, right, out var low);
-        return high ^ low;
+        var (leftHigh, rightHigh) = (left >> 32, right >> 32);
+        var high = (leftHigh * rightHigh) + ((leftHigh * (uint)right) >> 32) + ((rightHigh * (uint)left) >> 32);
+        return high ^ (left * right);
     }
 }

@@ -4,9 +4,18 @@ namespace KvNode.Storage;
 /// The keys that a glob can match: their common literal start, and the smallest range that holds them all.
 /// <see cref="KeyMatcher"/> has the grammar and decides on each key.
 /// </summary>
-/// <remarks>All members are pure and allocate nothing; any thread.</remarks>
+/// <remarks>All members are pure, and only <see cref="PrefixOf"/> allocates; any thread.</remarks>
 public static class KeyPattern
 {
+    /// <summary>All keys that match the pattern begin so.</summary>
+    public static byte[] PrefixOf(ReadOnlySpan<byte> pattern)
+    {
+        var prefix = new byte[pattern.Length];
+        var length = LiteralPrefix(pattern, prefix);
+        Array.Resize(ref prefix, length);
+        return prefix;
+    }
+
     /// <summary>No wildcard: the pattern can match one key only, which <see cref="LiteralPrefix"/> gives.</summary>
     public static bool IsLiteral(ReadOnlySpan<byte> pattern)
     {

@@ -17,12 +17,29 @@ public sealed class LogBrowser
 
     public static bool HasLog(string logDirectory) => Directory.Exists(WalFormat.Folder(logDirectory));
 
+    /// <summary>Finds the log directory for a path that names it, or its folder <c>wal</c>.</summary>
+    /// <returns>Null: no log is there.</returns>
+    public static string? FindLogDirectory(string path)
+    {
+        if (HasLog(path))
+        {
+            return path;
+        }
+
+        // An archive may have the same name.
+        var folder = new DirectoryInfo(Path.TrimEndingDirectorySeparator(path));
+        var isWal = folder is { Name: DataFiles.Log, Exists: true } && folder.EnumerateFiles("*" + WalFormat.SegmentSuffix).Any();
+        return isWal ? folder.Parent?.FullName : null;
+    }
+
     /// <summary>Hands out each entry of a node's log. It takes no lock and changes nothing, so the node may be running.</summary>
     /// <param name="take">The payload is valid during the call. Entries that the node gives up before they are read are left out.</param>
-    /// <param name="damaged">Gets each damage at its place among the entries. The rest of that segment is left out.</param>
+    /// <param name="damaged">Gets each damage at its place among the entries.</param>
+    /// <param name="scavenges">True: the sound frames after damage in its segment count too. They may follow entries that a lost frame has made void,
+    /// so no state may be built on them.</param>
     /// <returns>The entries up to this index were committed. Later ones may be.</returns>
     /// <exception cref="LogCorruptException">The log cannot be read at all, or the node has given up too much of it meanwhile.</exception>
-    public static ulong ReadLog(string logDirectory, Action<LoggedEntry> take, Action<LogCorruptException> damaged)
+    public static ulong ReadLog(string logDirectory, Action<LoggedEntry> take, Action<LogCorruptException> damaged, bool scavenges = false)
     {
         OwnLog.CheckPresent(logDirectory);
         var disk = FileDisk.OpenExisting(WalFormat.Folder(logDirectory));
@@ -33,7 +50,7 @@ public sealed class LogBrowser
         }
         catch (LogCorruptException e) when (e.Segment != 0)
         {
-            return ReadAroundDamage(disk, take, damaged);
+            return ReadAroundDamage(disk, take, damaged, scavenges);
         }
 
         return ReadSound(disk, image, take);
@@ -61,16 +78,19 @@ public sealed class LogBrowser
         return proposals;
     }
 
-    private static ulong ReadAroundDamage(IDisk disk, Action<LoggedEntry> take, Action<LogCorruptException> damaged)
+    internal static ulong ReadAroundDamage(IDisk disk, Action<LoggedEntry> take, Action<LogCorruptException> damaged, bool scavenges)
     {
         var parts = SoundPart.FindAll(disk);
         var logId = parts.Find(static part => part.Image.Used.Count > 0)?.Image.LogId;
         var readable = parts.FindAll(part => part.Image.Used.Count > 0 && part.Image.LogId == logId);
-        foreach (var part in parts)
+        var commit = readable.LastOrDefault()?.Image.Commit ?? 0;
+        foreach (var (at, part) in parts.Index())
         {
-            if (readable.IndexOf(part) is >= 0 and var at)
+            var next = parts.Skip(at + 1).FirstOrDefault(readable.Contains);
+            var rest = scavenges ? SegmentRest.Read(disk, part, next, logId) : null;
+            if (readable.Contains(part))
             {
-                WalReplay.Run(part.Disk, part.Image.LogId, part.Image.Map, 0, part.LastBefore(readable.ElementAtOrDefault(at + 1)), entries =>
+                WalReplay.Run(part.Disk, part.Image.LogId, part.Image.Map, 0, rest?.LastOfPart ?? part.LastBefore(next), entries =>
                 {
                     foreach (ref readonly var entry in entries)
                     {
@@ -83,9 +103,16 @@ public sealed class LogBrowser
             {
                 damaged(damage);
             }
+
+            foreach (var entry in rest?.Entries ?? [])
+            {
+                take(entry);
+            }
+
+            commit = Math.Max(commit, rest?.Commit ?? 0);
         }
 
-        return readable.LastOrDefault()?.Image.Commit ?? 0;
+        return commit;
     }
 
     private static ulong ReadSound(IDisk disk, WalImage image, Action<LoggedEntry> take)

@@ -7,7 +7,8 @@ namespace KvNode.Raft.Engine;
 /// <remarks>The leader goes on meanwhile. So the follower asks for its commit index as a read does, applies the log up to there, and asks again
 /// until such a round is short. Raft thread, except for <see cref="IsLoading"/>.</remarks>
 /// <param name="inform">Gets lines for the log.</param>
-internal sealed class CatchUp(DriverOptions options, Action<string> inform)
+/// <param name="hasLostEntries">True: the log has told the operator of a damaged or restored directory, so it must also say when the node has recovered.</param>
+internal sealed class CatchUp(DriverOptions options, Action<string> inform, Func<bool> hasLostEntries)
 {
     // The pace of a round counts after so many entries, and after this part of the time that a proposal may wait.
     private const int PaceEntriesMin = 4;
@@ -57,6 +58,10 @@ internal sealed class CatchUp(DriverOptions options, Action<string> inform)
         {
             _hasInformed = true;
             inform($"this node is at entry {applied}, behind its leader: clients get -LOADING while it catches up");
+        }
+        else if (IsDone && hasLostEntries())
+        {
+            inform($"this node has caught up at entry {applied}, and serves clients. It has recovered from its damaged or restored directory");
         }
         else if (IsDone && _hasInformed)
         {

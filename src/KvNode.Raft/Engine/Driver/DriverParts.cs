@@ -38,8 +38,11 @@ internal sealed record DriverParts
     /// <summary>Null: the node does not share its thread pool with an application.</summary>
     public PoolWatch? SharedPool { get; init; }
 
+    /// <summary>Null: no member moves, and this node's directory loses no entries.</summary>
+    public SeatBook? Seat { get; init; }
+
     /// <inheritdoc cref="SeatBook.AddressOf"/>
-    public Func<ulong, Membership, string?> AddressOf { get; init; } = static (node, members) => members.Addresses.GetValueOrDefault(node);
+    public string? AddressOf(ulong node, Membership members) => Seat is { } seat ? seat.AddressOf(node, members) : members.Addresses.GetValueOrDefault(node);
 
     /// <summary>This node's clock: milliseconds since 1970. It may be wrong, and jump.</summary>
     public required Func<long> ClockMs { get; init; }

@@ -48,6 +48,7 @@ internal sealed class RaftDriver
     private LogWriter _writer;
     private ulong _lastLeader;
     private ulong _lastTerm;
+    private ulong _ledTerm;
 
     public RaftDriver(DriverOptions options, DriverParts parts, long now)
     {
@@ -60,14 +61,14 @@ internal sealed class RaftDriver
         var machine = parts.Machine;
         var pending = parts.Pending;
 
-        CatchUp = new CatchUp(options, parts.Inform);
+        CatchUp = new CatchUp(options, parts.Inform, () => parts.Seat?.HasLostEntries == true);
         Lag = new LagWatch(options);
         Commits = new CommitWatch(options, pending);
         _time = new TurnTime(options, View, now);
         _cluster = new OwnCluster(_core, _links, parts.AddressOf);
         _clock = new ClusterTime(_core, _cluster, _time, View, _arena, _persist, parts.Apply, machine, parts.ClockMs, parts.Now, parts.Warn);
         _applier = new ApplyScheduler(options, parts.Apply, machine, _mailbox, pending);
-        _retention = new LogRetention(options, _core, _cluster, View, parts.Log, _arena, _persist, machine, _links, parts.Snapshots);
+        _retention = new LogRetention(options, _core, _cluster, _time, View, parts.Log, _arena, _persist, machine, _links, parts.Snapshots);
         _handover = new LeaderHandover(options, _core, _cluster, _time, _persist, machine, _links, parts.Warn, parts.Inform);
         _memories = new MemberMemories(_core.NodeId, options.Memory, _links);
         _changes = new MemberChanges(options, _core, _cluster, _time, Commits, _memories, parts.Start.Level);
@@ -112,8 +113,6 @@ internal sealed class RaftDriver
     private bool IsQuiet => _persist.Refusal is null && _parts.Pending is { Count: 0, IsCommitLate: false } && _mailbox.ProposalCount == 0
         && !_changes.HasNewLevel && !_clock.HoldsWrites;
 
-    private long MemoryBytesMax => 8 * _options.CacheBytesMax;
-
     /// <summary>Does everything that is there to be done now; never blocks but, in a cluster of one, on the log.</summary>
     public void Turn(long now, LogWriter writer = LogWriter.Turn)
     {
@@ -125,7 +124,13 @@ internal sealed class RaftDriver
         if (_time.BeginTicks() is > 0 and var ticks)
         {
             TickCore(ticks);
+            BeginLeadIfElected();
             Tick();
+        }
+        else if (_retention.HasRolled)
+        {
+            PublishPeers();
+            _retention.Trim();
         }
 
         Drain();
@@ -198,6 +203,7 @@ internal sealed class RaftDriver
     {
         while (true)
         {
+            BeginLeadIfElected();
             var ready = _core.TakeReady();
             _steps.Advance(_core.Durable, _core.Commit);
             if (ready.IsEmpty)
@@ -265,6 +271,18 @@ internal sealed class RaftDriver
         }
     }
 
+    /// <summary>Runs before a new leader ticks or sends anything, because both read its clock. A clock that has not begun tells a time near 0.
+    /// This leader or the next one would go on from the time of the last entry, and take the idle time since then for a step of the clocks.</summary>
+    private void BeginLeadIfElected()
+    {
+        if (_core.IsLeader && _ledTerm != _core.Term)
+        {
+            _ledTerm = _core.Term;
+            _handover.OnElected();
+            _clock.OnElected();
+        }
+    }
+
     /// <summary>The peers must know the name of the new term before its first entry.</summary>
     private void GreetIfElected(Ready ready)
     {
@@ -308,7 +326,7 @@ internal sealed class RaftDriver
     /// <summary>The periodic work, once in each turn that has ticks.</summary>
     private void Tick()
     {
-        View.Peers = _core.IsLeader && !IsAlone ? _core.Peers : [];
+        PublishPeers();
         View.Pairs = _core.PairCounts;
         _clock.Correct();
         _clock.MoveIdleLog();
@@ -363,7 +381,7 @@ internal sealed class RaftDriver
     private void ProposeEntries()
     {
         _clock.ProposeStep();
-        while (!_clock.HoldsWrites && _writes.TryGather())
+        while (!_clock.HoldsWrites && !_retention.HoldsWrites && _writes.TryGather())
         {
             var isTaken = _writes.TryPropose(_clock.Stamp(_memories.Least));
             Drain();
@@ -462,7 +480,7 @@ internal sealed class RaftDriver
             var count = item.Message.Entries.Length;
             // A log that cannot be applied must not grow without end: the leader sends again. But where nothing waits to be
             // applied, only more entries can bring the agreement that lets go of those that are there.
-            if (_core.Log.BytesInMemory <= MemoryBytesMax || item.Message.Entry.Index < _core.Log.Last.Index
+            if (_core.Log.BytesInMemory <= _retention.UnappliedBytesMax || item.Message.Entry.Index < _core.Log.Last.Index
                 || _core.Applied == _core.Commit)
             {
                 // The core keeps nothing of entries that begin behind the log's end. Room for them could be used again only when they
@@ -506,6 +524,8 @@ internal sealed class RaftDriver
 
         message.Buffer?.Release();
     }
+
+    private void PublishPeers() => View.Peers = _core.IsLeader && !IsAlone ? _core.Peers : [];
 
     private void PublishView() => View.Publish(_core, _cluster.IsAloneAndCaughtUp);
 
@@ -649,12 +669,6 @@ internal sealed class RaftDriver
         if (leader == _lastLeader && _core.Term == _lastTerm)
         {
             return;
-        }
-
-        if (_core.IsLeader)
-        {
-            _handover.OnElected();
-            _clock.OnElected();
         }
 
         if (leader != _lastLeader || leader != 0)

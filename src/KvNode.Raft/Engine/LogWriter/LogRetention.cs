@@ -9,11 +9,16 @@ namespace KvNode.Raft.Engine;
 /// member that is behind and the archive may need it for longer. A follower that was down for a minute, for example, catches up from the log
 /// if the entries are still there, and else needs a copy of the whole state. Without a bound, a member that never returns would fill the disk.
 /// </summary>
-/// <remarks>Within a turn.</remarks>
+/// <remarks>
+/// <para>On a nearly full disk the log must also leave room for its own next entries, or the node would refuse even deletions. A member that loses
+/// its place in the log then needs a snapshot, for which its disk may have no room either. So the leader first lets its writes wait for that member.</para>
+/// <para>Within a turn.</para>
+/// </remarks>
 internal sealed class LogRetention(
     DriverOptions options,
     RaftCore core,
     OwnCluster cluster,
+    TurnTime time,
     DriverView view,
     WriteAheadLog log,
     EntryArena arena,
@@ -25,7 +30,24 @@ internal sealed class LogRetention(
     // A log of fewer segments would lose one that is not archived each time that it begins a new one.
     private const int ArchiveSegments = 8;
 
+    // The disk is short of room when the log takes more than so many times its free space.
+    private const int LogPerFreeMax = 2;
+
     private ulong _activeSegment;
+    private long _freeBytes = long.MaxValue;
+    private bool _isShortOfRoom;
+
+    // Since then the leader has needed room that a slow member or its own applier will free; null: it has not.
+    private long? _crowdedSince;
+
+    /// <summary>The leader makes no further entry for now.</summary>
+    public bool HoldsWrites { get; private set; }
+
+    /// <summary>The log has begun a segment since the last <see cref="Trim"/>. Large writes can fill a small disk between two ticks.</summary>
+    public bool HasRolled => log.ActiveSegment != _activeSegment;
+
+    /// <summary>A follower takes no further entries while it has more unapplied ones. They take memory, and log that it cannot give up.</summary>
+    public long UnappliedBytesMax => Math.Min(8 * options.CacheBytesMax, _freeBytes / 2);
 
     private ulong ReleasedIndex => options.ReleasedIndex?.Invoke() ?? ulong.MaxValue;
 
@@ -42,13 +64,17 @@ internal sealed class LogRetention(
             CompactCore();
         }
 
-        if (log.ActiveSegment == _activeSegment && persist.Refusal is null)
+        if (!HasRolled && !_isShortOfRoom && persist.Refusal is null)
         {
             return;
         }
 
         _activeSegment = log.ActiveSegment;
-        Retire(slowest);
+        _freeBytes = log.Disk.FreeBytes;
+        _isShortOfRoom = log.Bytes / LogPerFreeMax > _freeBytes;
+        var durable = machine.Durable.Index;
+        HoldWritesIfCrowded(durable);
+        Retire(slowest, durable);
     }
 
     /// <summary>Gives up all log that the state machine has made durable, and that is archived.</summary>
@@ -56,15 +82,22 @@ internal sealed class LogRetention(
     /// <returns>The number of segments.</returns>
     public int RetireAll(ulong indexMax) => RetireThrough(Math.Min(indexMax, Math.Min(machine.Durable.Index, ReleasedIndex)));
 
+    /// <summary>The wait ends after half of <see cref="DriverOptions.LeaderWait"/>, so that no write fails for a member that hangs.</summary>
+    private void HoldWritesIfCrowded(ulong durable)
+    {
+        var isCrowded = _isShortOfRoom && core.IsLeader && !cluster.IsAlone && (SlowestServed() < durable || core.Applied < core.Commit);
+        _crowdedSince = isCrowded ? _crowdedSince ?? time.Now : null;
+        HoldsWrites = time.Now - _crowdedSince < options.LeaderWaitNs / 2;
+    }
+
     /// <summary>
     /// Gives up log that the state machine has made durable and, as a leader knows, all members have. A follower may lead next: it
     /// keeps as much for those that are behind, up to <see cref="DriverOptions.LogBytesMax"/> and the room that the disk has besides.
     /// Beyond that, log is kept for those who are on their way: by another <see cref="DriverOptions.LogBytesMax"/>, or as much as the
-    /// state takes, for as long as what they need is there. Else one snapshot would follow the other while writes go on.
+    /// state takes, for as long as what they need is there and the disk has room. Else one snapshot would follow the other while writes go on.
     /// </summary>
-    private void Retire(ulong slowest)
+    private void Retire(ulong slowest, ulong durable)
     {
-        var durable = machine.Durable.Index;
 #if PLANTED_BUGS
         durable = Planted.Is(Bug.CompactsWhatIsNotDurable) ? Math.Min(core.Applied, core.Durable) : durable;
 #endif
@@ -77,7 +110,7 @@ internal sealed class LogRetention(
         var kept = Affordable(options.LogBytesMax);
         if (log.Bytes - kept is > 0 and var beyond)
         {
-            slowest = beyond <= Math.Max(options.LogBytesMax, machine.StateBytes) ? SlowestOnItsWay() : ulong.MaxValue;
+            slowest = beyond <= Math.Max(options.LogBytesMax, machine.StateBytes) ? SlowestAwaited() : ulong.MaxValue;
             _ = RetireThrough(Math.Min(unneeded, slowest), kept);
             var keptForArchive = Affordable(ArchiveSegments * log.Options.SegmentBytes);
             _ = RetireThrough(Math.Min(durable, slowest), Math.Max(kept, keptForArchive));
@@ -85,7 +118,7 @@ internal sealed class LogRetention(
     }
 
     /// <summary>Old log may take as much of the disk as is free besides, and nothing of a full one.</summary>
-    private long Affordable(long bytes) => persist.Refusal is null ? Math.Min(bytes, log.Disk.FreeBytes) : 0;
+    private long Affordable(long bytes) => persist.Refusal is null ? Math.Min(bytes, _freeBytes) : 0;
 
     private ulong SlowestMatch()
     {
@@ -98,9 +131,20 @@ internal sealed class LogRetention(
         return slowest;
     }
 
-    private ulong SlowestOnItsWay()
+    private ulong SlowestAwaited()
     {
-        var slowest = snapshots.KeepAfter;
+        if (!_isShortOfRoom)
+        {
+            return Math.Min(snapshots.KeepAfter, SlowestServed());
+        }
+
+        return HoldsWrites ? SlowestServed() : ulong.MaxValue;
+    }
+
+    /// <summary>Of the members that are connected, and get their entries from the log.</summary>
+    private ulong SlowestServed()
+    {
+        var slowest = ulong.MaxValue;
         foreach (var peer in view.Peers)
         {
             var isServed = peer.State != PeerState.Snapshot && peer.Match + 1 >= log.FirstIndex;

@@ -38,13 +38,19 @@ internal sealed class QuorumWatch(SeatBook book, SeatHost host)
         var others = me.Members.Addresses.Keys.Where(member => member != me.Node).ToHashSet();
 
         // A member that was restored under a new name has called from there. Its own log names the command, and this node must not advise a new cluster beside it.
-        var addresses = others.Select(member => me.State.SeatOf(member, me.Members)!.Value.Address).Union(book.Callers, StringComparer.Ordinal);
+        var addresses = others.Select(member => me.State.SeatOf(member, me.Members)!.Value.Address).Union(book.Callers, StringComparer.Ordinal).ToList();
         var answers = await Task.WhenAll(addresses.Select(address => host.AskAsync(address, expected: 0, SeatClaim.Identify(book), AskTimeout)));
         var reports = answers.Select(static answer => answer.Report).OfType<SeatReport>();
         List<SeatReport> witnesses = [.. reports.Where(report => others.Contains(report.Node)).DistinctBy(static report => report.Node)];
         if (!host.LacksLeader() || SeatAdvice.HasQuorum(me, me.Members, witnesses) || witnesses.Exists(static witness => witness.Has(WitnessFlags.HasLeader)))
         {
             _notices.Withdraw("", "enough members answer this node again, so run no command here. If no leader comes, follow the advice in their logs");
+        }
+        else if (addresses.FindAll(host.IsLoading) is [_, ..] loading)
+        {
+            // After a restart of all members, one may replay a long log, or start slowly on a busy machine. It is not lost, and may have the newest entries.
+            var names = string.Join(", ", loading.Order(StringComparer.Ordinal));
+            _notices.Say("", $"this node has no quorum yet, and waits for the start of {names}. Run no command here meanwhile", mayPass: true);
         }
         else
         {

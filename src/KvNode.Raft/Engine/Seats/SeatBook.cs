@@ -16,6 +16,7 @@ internal sealed class SeatBook
     private readonly List<string> _callers = [];
     private volatile SeatState _state;
     private volatile bool _isSeated;
+    private volatile bool _hasLostEntries;
 
     /// <param name="start">The node as it starts.</param>
     /// <param name="store">Makes a state durable.</param>
@@ -26,6 +27,9 @@ internal sealed class SeatBook
         _start = start;
         _state = start.State;
         _isSeated = SeatRules.IsSeatedAtStart(start);
+
+        // A node that has got its seat has no note of the loss any more, and may restart before it has the entries again.
+        _hasLostEntries = start.State.Loss != Loss.None || start.State.Floor.Last.Index > start.Last.Index;
     }
 
     public ulong Node => _start.Node;
@@ -39,6 +43,9 @@ internal sealed class SeatBook
     public DirectoryPrint Directory => _start.Directory;
 
     public SeatState State => _state;
+
+    /// <summary>The directory has lacked entries at some time since this start, because it was damaged or restored.</summary>
+    public bool HasLostEntries => _hasLostEntries;
 
     /// <summary>False: the node has no connections for Raft, and does not campaign.</summary>
     public bool IsSeated
@@ -111,6 +118,7 @@ internal sealed class SeatBook
 
             _store(next);
             _state = next;
+            _hasLostEntries |= next.Loss != Loss.None;
             return true;
         }
     }

@@ -11,6 +11,9 @@ internal sealed record SeatHost : IWitnessHost
     // The nodes that have refused the last question to their addresses, because they are of another cluster.
     private readonly ConcurrentDictionary<string, ulong> _outsiders = new(StringComparer.Ordinal);
 
+    // The addresses that have refused the last question, because their nodes were still loading their data.
+    private readonly ConcurrentDictionary<string, bool> _loading = new(StringComparer.Ordinal);
+
     public required NodeIdentity Identity { get; init; }
 
     public required IPeerTransport Links { get; init; }
@@ -47,6 +50,9 @@ internal sealed record SeatHost : IWitnessHost
     public string? FindRecovered(Membership members) =>
         _outsiders.Where(node => node.Value != Identity.NodeId && members.Contains(node.Value)).Select(static node => node.Key).Min(StringComparer.Ordinal);
 
+    /// <summary>The node at this address has answered the last question with a refusal, because it still loads its data.</summary>
+    public bool IsLoading(string address) => _loading.ContainsKey(address);
+
     public Task WaitAsync(TimeSpan time) => Task.Delay(time, RunningTime.Shared, End);
 
     public void PostToCore(Action<RaftCore> use) => Core.Post(use);
@@ -64,6 +70,7 @@ internal sealed record SeatHost : IWitnessHost
             var request = new ControlRequest((byte)AskKind.Claim, claim.Encode(), Identity.NodeId, IsMember: true) { Timeout = patience };
             var reply = await Links.AskAsync(address, request, End, expected);
             _ = _outsiders.TryRemove(address, out _);
+            _ = _loading.TryRemove(address, out _);
             var report = (AskReply)reply.Status switch
             {
                 _ when reply.ClusterId != Identity.ClusterId => null,
@@ -84,6 +91,15 @@ internal sealed record SeatHost : IWitnessHost
             if (e.InnerException is PeerRefusedException { Refusal: PeerRefusal.Cluster, Node: var outsider })
             {
                 _outsiders[address] = outsider;
+            }
+
+            if (e.InnerException is PeerRefusedException { IsLoading: true })
+            {
+                _loading[address] = true;
+            }
+            else
+            {
+                _ = _loading.TryRemove(address, out _);
             }
 
             failed?.Invoke(e is OperationCanceledException ? "it does not answer in time" : e.Message);

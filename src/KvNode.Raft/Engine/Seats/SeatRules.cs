@@ -164,10 +164,23 @@ internal static class SeatRules
 
         if (!IsAtCommittedAddress(me, report))
         {
-            return IsAtKnownSeat(me, report) && !IsRival(me, report);
+            return (IsAtKnownSeat(me, report) && !IsRival(me, report)) || IsLaterMember(me, report, reports);
         }
 
         return IsAtKnownSeat(me, report) || IsMoveConfirmed(me, report, reports);
+    }
+
+    /// <summary>A node that has lost entries may have lost the one that added a member, and yet it needs that member's word. So it believes a witness
+    /// at a committed address who has applied that entry, and who has the member's seat at the address of the entry.</summary>
+    private static bool IsLaterMember(Claimant me, SeatReport member, IReadOnlyList<SeatReport> reports)
+    {
+        return HasLost(me) && !me.Members.Contains(member.Node) && reports.Any(witness => IsBelieved(witness) && KnowsMember(witness));
+
+        bool IsBelieved(SeatReport witness) =>
+            witness.Node != me.Node && IsAtCommittedAddress(me, witness) && IsAtKnownSeat(me, witness) && !me.IsForkOf(witness);
+
+        bool KnowsMember(SeatReport witness) =>
+            witness.Applied > me.Applied && witness.Members.Addresses.GetValueOrDefault(member.Node) == member.Address && witness.HasSeatAt(member.Address);
     }
 
     /// <summary>The member has got a later seat than this node knows, and a witness that takes part says so too.</summary>

@@ -22,6 +22,7 @@ internal sealed class Seats
             Directory = DirectoryPrint.Of(options.DataDirectory),
             State = files.ReadSeats(),
             Members = core.Membership,
+            Last = core.Log.Last,
             MayLoseTail = options.Durability != Durability.High,
             Commands = options.Commands,
         };

@@ -70,4 +70,7 @@ public static class PeerMagic
     public const int Bytes = 8;
 
     public static ReadOnlySpan<byte> Value => [0xAB, (byte)'K', (byte)'V', (byte)'P', (byte)'E', (byte)'E', (byte)'R', 0xBB];
+
+    /// <summary>The reply to a peer at a port that has no transport yet. The peer calls again, and does not report a refusal.</summary>
+    public static byte[] LoadingReply() => PeerHandshake.EncodeLoadingRefusal();
 }

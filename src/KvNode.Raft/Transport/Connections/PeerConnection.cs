@@ -434,7 +434,9 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
             }
         }
 
-        Close(failure.GetBaseException().Message);
+        // The log shows the reason, and .NET's words for a closed socket read like a defect.
+        var cause = failure.GetBaseException();
+        Close(cause is ObjectDisposedException ? failure.Message : cause.Message);
     }
 
     // Under the lock, closed. The socket may still read from a buffer that is under way.

@@ -47,7 +47,8 @@ internal enum PeerRefusal : byte
     /// <summary>Too many connections at this moment.</summary>
     Busy = 7,
 
-    /// <summary>The answering node takes part in no cluster yet: it is being let in, waits for that, or claims its seat.</summary>
+    /// <summary>The answering node takes part in no cluster yet: it is being let in, waits for that, or claims its seat.
+    /// With the node id 0, it is still loading its data.</summary>
     NoCluster = 8,
 
     /// <summary>The caller runs as another user of the machine, and there is no secret that could prove anything.</summary>
@@ -67,7 +68,13 @@ internal sealed class PeerRefusedException(PeerRefusal refusal, string message) 
 
     /// <summary>The id that a called node has named with its refusal; 0: none. It has proven nothing.</summary>
     public ulong Node { get; init; }
+
+    /// <summary>The called node runs, and has not loaded its data yet.</summary>
+    public bool IsLoading { get; init; }
 }
+
+/// <summary>The other end has closed the connection within the handshake, without a reason. A node that stops does that too.</summary>
+internal sealed class PeerHungUpException(string hint) : IOException("the connection ended within the handshake" + hint);
 
 /// <summary>
 /// How two nodes come to know each other, before any frame. All numbers little-endian.
@@ -106,7 +113,7 @@ internal static class PeerHandshake
     private const string CertificateHint = ": that node's log says whether it refused this one's certificate";
 
     // Release 0.1.0 has no cluster level. It sends 0 in its place, and hangs up on any other number.
-    private const string FirstReleaseHint = " (a node of release 0.1.0 does that: this node waits until it is upgraded too)";
+    private const string MemberHint = " (a node does that while it starts or stops, or until it is upgraded from release 0.1.0; so does a proxy without its node)";
 
     private const string ForeignHint = " (a server that is no KvNode 1.1.0 or later does that, and so does one that differs in TLS)";
 
@@ -124,7 +131,7 @@ internal static class PeerHandshake
         var helloBytes = Encode(hello);
         await channel.SendAsync(helloBytes, cancellation);
         var challenge = new byte[ChallengeBytes];
-        var hint = hello.Purpose == PeerPurpose.Foreign ? ForeignHint : FirstReleaseHint;
+        var hint = hello.Purpose == PeerPurpose.Foreign ? ForeignHint : MemberHint;
         await ReceiveAsync(channel, challenge, cancellation, hint + (security.Tls is null ? "" : CertificateHint));
         var called = DecodeChallenge(challenge, hello, security);
         if (!await IsOfOwnUserAsync(channel, security))
@@ -161,6 +168,7 @@ internal static class PeerHandshake
     /// <param name="admit">Asked last, when the caller has proven itself; what is not <see cref="PeerRefusal.None"/> refuses.</param>
     /// <exception cref="PeerProtocolException">The caller is no peer.</exception>
     /// <exception cref="PeerRefusedException">The caller was refused.</exception>
+    /// <exception cref="PeerHungUpException">The caller has left.</exception>
     public static async Task<PeerHello> AnswerAsync(
         PeerChannel channel,
         PeerIdentity self,
@@ -173,7 +181,12 @@ internal static class PeerHandshake
         var (hello, helloBytes) = await ReceiveHelloAsync(channel, self, cancellation);
         onHello(hello);
         var refusal = Judge(hello, self, channel, security);
-        refusal = refusal == PeerRefusal.None && !await IsOfOwnUserAsync(channel, security) ? PeerRefusal.User : refusal;
+        if (refusal == PeerRefusal.None && !await IsOfOwnUserAsync(channel, security))
+        {
+            await RequireCallerAsync(channel);
+            refusal = PeerRefusal.User;
+        }
+
         var challenge = EncodeChallenge(self, refusal, security);
         await channel.SendAsync(challenge, cancellation);
         Check((PeerRefusal)challenge[10]);
@@ -199,6 +212,9 @@ internal static class PeerHandshake
         return hello;
     }
 
+    /// <summary>The answer to any hello while a node loads its data. It names no node and no cluster.</summary>
+    public static byte[] EncodeLoadingRefusal() => EncodeChallenge(new PeerIdentity(0, 0, 0, ""), PeerRefusal.NoCluster, TransportSecurity.None);
+
     // Closes without an answer: who is not on this machine learns nothing from a node that cannot tell friend from foe.
     private static void RequireReach(PeerChannel channel, TransportSecurity security)
     {
@@ -216,6 +232,16 @@ internal static class PeerHandshake
     private static async ValueTask<bool> IsOfOwnUserAsync(PeerChannel channel, TransportSecurity security) =>
         !security.LoopbackOnly || channel is not { Local: IPEndPoint near, Remote: IPEndPoint far }
         || await Task.Run(() => SocketOwner.IsOwn(near, far));
+
+    /// <summary>A node that was frozen finds the hellos of callers that have given up meanwhile. A closed socket has no user, so such a caller
+    /// is not let in. But a refusal would put a warning about another user into the log, so the connection ends like any broken one.</summary>
+    private static async Task RequireCallerAsync(PeerChannel channel)
+    {
+        if (channel is { Local: IPEndPoint near, Remote: IPEndPoint far } && await Task.Run(() => SocketOwner.HasClosed(near, far)))
+        {
+            throw new IOException("the caller has closed the connection");
+        }
+    }
 
     private static bool IsLoopback(EndPoint? remote) =>
         remote is IPEndPoint { Address: var address }
@@ -366,6 +392,11 @@ internal static class PeerHandshake
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[32..]),
             "",
             bytes[56]);
+        if (called.NodeId == 0 && (PeerRefusal)bytes[10] == PeerRefusal.NoCluster)
+        {
+            throw new PeerRefusedException(PeerRefusal.NoCluster, "the node is starting, and still loads its data") { IsLoading = true };
+        }
+
         Check((PeerRefusal)bytes[10], called.NodeId);
         if (hello.Expected != 0 && called.NodeId != hello.Expected)
         {
@@ -418,7 +449,7 @@ internal static class PeerHandshake
             var received = await channel.ReceiveAsync(buffer, cancellation);
             if (received == 0)
             {
-                throw new PeerProtocolException("the connection ended within the handshake" + hint);
+                throw new PeerHungUpException(hint);
             }
 
             buffer = buffer[received..];

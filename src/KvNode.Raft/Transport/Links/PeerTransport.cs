@@ -437,6 +437,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
         using var place = _handshakes.Enter();
         using var either = CancellationTokenSource.CreateLinkedTokenSource(place.End, _stopping.Token);
+        var isOfCluster = false;
         try
         {
             return await PeerHandshake.AnswerAsync(channel, Self, _options.Security, OnHello, Admit, either.Token);
@@ -447,10 +448,16 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
                 ? "too many connections that have not proven anything yet"
                 : "it did not complete the handshake in time");
         }
+        catch (PeerHungUpException e) when (!isOfCluster)
+        {
+            // A member that hangs up is stopping. If it dislikes this node's answer instead, the calls of both nodes report why.
+            throw new PeerProtocolException(e.Message);
+        }
 
         void OnHello(PeerHello hello)
         {
             place.OnHello();
+            isOfCluster = Self.ClusterId != 0 && hello.Caller.ClusterId == Self.ClusterId;
             if (hello.Purpose != PeerPurpose.Messages || (_options.Security.Tls is not null && !channel.IsCertified))
             {
                 return;
@@ -620,6 +627,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         using var either = CancellationTokenSource.CreateLinkedTokenSource(link.Closing, _stopping.Token);
         var attempts = 0;
         var failingSince = 0L;
+        long? hangingUpSince = null;
         using var mark = new MemberMark();
         while (!either.IsCancellationRequested)
         {
@@ -635,9 +643,17 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
             }
 
             long? connectedAt = null;
+            var earlierHangUp = hangingUpSince;
+            hangingUpSince = null;
             try
             {
                 await CallAsync(link, () => (attempts, failingSince, connectedAt) = (0, 0, _options.Time.GetTimestamp()), either.Token);
+            }
+            catch (IOException e) when (e is PeerHungUpException or PeerRefusedException { Refusal: PeerRefusal.User })
+            {
+                // The system names no user for a socket that its process has just closed.
+                hangingUpSince = earlierHangUp ?? _options.Time.GetTimestamp();
+                NoteHangingUp(link, hangingUpSince.Value, e.Message);
             }
             catch (Exception e) when (e is PeerRefusedException { Refusal: not (PeerRefusal.NoCluster or PeerRefusal.Seat) } or PeerProtocolException)
             {
@@ -668,6 +684,15 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
             await Task.Delay(BackOff(attempts++), _options.Time, either.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>A peer that starts or stops hangs up for a moment, so only a series of such calls is a refusal.</summary>
+    private void NoteHangingUp(PeerLink link, long since, string reason)
+    {
+        if (_options.Time.GetElapsedTime(since) >= _options.UnreachableAfter)
+        {
+            _board.Post(new PeerNotice(PeerNoticeKind.CallRefused, link.Peer, link.Address ?? "", reason, 0));
         }
     }
 

@@ -1,7 +1,7 @@
 namespace KvNode.Raft.Wal;
 
 /// <summary>Reads every frame of a log that has sound checksums, also after damage. Changes nothing.</summary>
-/// <remarks>The records may have gaps, so no node can run on them. They only tell an operator's tool who the members were, and what a cut loses.</remarks>
+/// <remarks>The records may have gaps, so no node can run on them. They only tell an operator's tool who the members were, and which writes a cut loses.</remarks>
 internal static class WalScavenger
 {
     /// <summary>The ids of the segments, in order.</summary>
@@ -11,18 +11,33 @@ internal static class WalScavenger
     /// <param name="take">Gets the id of the log's node with each record. The payload is valid during the call.</param>
     public static void Read(IDisk disk, Action<ulong, WalRecord> take)
     {
-        var search = new byte[64 << 10];
         byte[] window = [];
         foreach (var id in ListSegments(disk))
         {
-            using var file = disk.Open(WalFormat.SegmentName(id), readOnly: true);
-            window = WalRecovery.WindowFor(file.Length, window);
-            for (long offset = SegmentHeader.Bytes; FindFrame(file, id, ref offset, search) is { } logId;)
-            {
-                var reader = new SegmentReader(file, logId, id, offset, window);
-                ReadSoundFrames(reader, take);
-                offset = Math.Max(reader.Offset, offset + WalFormat.SectorBytes);
-            }
+            ReadSegment(disk, new WalPlace(id, SegmentHeader.Bytes), ref window, take);
+        }
+    }
+
+    /// <summary>As <see cref="Read"/>, for the frames of one segment that begin after a place. A missing segment has none.</summary>
+    public static void ReadAfter(IDisk disk, WalPlace damage, Action<ulong, WalRecord> take)
+    {
+        byte[] window = [];
+        if (ListSegments(disk).Contains(damage.Segment))
+        {
+            ReadSegment(disk, damage with { Offset = (damage.Offset | (WalFormat.SectorBytes - 1)) + 1 }, ref window, take);
+        }
+    }
+
+    private static void ReadSegment(IDisk disk, WalPlace first, ref byte[] window, Action<ulong, WalRecord> take)
+    {
+        var search = new byte[64 << 10];
+        using var file = disk.Open(WalFormat.SegmentName(first.Segment), readOnly: true);
+        window = WalRecovery.WindowFor(file.Length, window);
+        for (var offset = first.Offset; FindFrame(file, first.Segment, ref offset, search) is { } logId;)
+        {
+            var reader = new SegmentReader(file, logId, first.Segment, offset, window);
+            ReadSoundFrames(reader, take);
+            offset = Math.Max(reader.Offset, offset + WalFormat.SectorBytes);
         }
     }
 

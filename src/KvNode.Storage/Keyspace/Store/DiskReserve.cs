@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Storage;
 
 /// <summary>The store and its disk at the last measurement.</summary>
@@ -25,6 +27,8 @@ public sealed class DiskReserve
     private volatile bool _isNear;
     private volatile ReserveSample _sample = new(0, 0, 0, 0);
     private long _bytes;
+    private long _keptFreeBytes;
+    private long _missingBytes;
     private long _loggedBytes;
     private long _loggedBytesMax = long.MaxValue;
 
@@ -57,6 +61,13 @@ public sealed class DiskReserve
 
     /// <summary>0: there is no reserve.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
+
+    /// <inheritdoc cref="ReservePlan.MissingBytes"/>
+    /// <remarks>It is 0 also after a failed flush, whose need is not known.</remarks>
+    public long MissingBytes => Volatile.Read(ref _missingBytes);
+
+    /// <summary>The free space that a backup in this directory must leave, so that the store goes on taking writes. It is 0 on another disk.</summary>
+    public long KeptFreeBytesIn(string directory) => MountPoint.IsShared(directory, _store.Files.Folder) ? Volatile.Read(ref _keptFreeBytes) : 0;
 
     /// <summary>From here on the reserve owns <see cref="Store.OutsideRefusal"/> and <see cref="Store.LimitFlushes"/>.</summary>
     /// <param name="percent">Of the disk. 0: there is no reserve.</param>
@@ -104,6 +115,8 @@ public sealed class DiskReserve
             }
 
             Volatile.Write(ref _bytes, plan.Bytes);
+            Volatile.Write(ref _keptFreeBytes, plan.KeptFreeBytes);
+            Volatile.Write(ref _missingBytes, error is null ? plan.MissingBytes : 0);
             _isInUse = plan.IsInUse;
             _limitsFlushes = plan.Budget is not null;
 

@@ -21,20 +21,32 @@ internal readonly record struct ReservePlan(long Bytes, bool IsInUse, FlushBudge
     private const int FlushesInRoom = 4;
     private const int FlushesInReserve = 8;
 
+    /// <summary>The free space that a backup on the same disk must leave. It has half a reserve as a margin, because the log and the store go on growing.</summary>
+    public long KeptFreeBytes { get; private init; }
+
+    /// <summary>The further room with which a store on its reserve takes all writes again; 0: it takes them.</summary>
+    public long MissingBytes { get; private init; }
+
     public static ReservePlan Of(VolumeSpace space, int percent, bool wasInUse)
     {
         var bytes = Math.Min(space.TotalBytes, CountedDiskBytesMax) * percent / 100;
         var roomBytes = space.FreeBytes + space.FreePageBytes;
 
         // A store with little data has nothing to delete: others have filled its disk. The gaps keep a refusal from coming and going with each flush.
+        var resumingBytes = bytes * 3 / 2;
+        var hasData = space.LiveBytes >= bytes / 2;
         var isInUse = wasInUse
-            ? roomBytes < bytes * 3 / 2 && space.LiveBytes >= bytes / 2
+            ? roomBytes < resumingBytes && hasData
             : roomBytes < bytes && space.LiveBytes >= bytes;
 
         // Free pages are of no use to the log.
         var shareBytes = Math.Min((roomBytes - bytes) / FlushesInRoom, space.FreeBytes / 2);
         var budget = new FlushBudget(Math.Max(shareBytes, bytes / FlushesInReserve), space.LiveBytes);
         var isAmple = bytes == 0 || roomBytes >= AmpleRoomBytes || budget.Covers(2 * space.BufferBytes, records: int.MaxValue);
-        return new ReservePlan(bytes, isInUse, isAmple ? null : budget);
+        return new ReservePlan(bytes, isInUse, isAmple ? null : budget)
+        {
+            KeptFreeBytes = hasData ? Math.Max(0, resumingBytes - space.FreePageBytes) : 0,
+            MissingBytes = isInUse ? resumingBytes - roomBytes : 0,
+        };
     }
 }

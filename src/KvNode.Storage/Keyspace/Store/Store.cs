@@ -108,7 +108,7 @@ public sealed class Store : IDisposable
         _writer.Layers.Lost = options.Lost;
         Compactor = new StoreCompactor(this);
         Reserve = new DiskReserve(this);
-        Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced) { SpaceChanged = Reserve.Update };
+        Flusher = new Flusher(options, durable, _published, _batchLock, BufferSize, _tables, Size, _notes, Replaced) { SpaceChanged = NoteSpace };
         Flusher.Start();
     }
 
@@ -437,6 +437,7 @@ public sealed class Store : IDisposable
                 BufferKeys = layers.Active.Keys + (layers.Sealed?.Keys ?? 0),
                 FileBytes = disk.FileBytes,
                 LiveBytes = disk.LiveBytes,
+                ReserveMissingBytes = Reserve.MissingBytes,
                 Compaction = Compactor.Status,
                 MapBytes = disk.MapBytes,
                 Flushes = flushes.Count,
@@ -547,6 +548,9 @@ public sealed class Store : IDisposable
             _tables.Reset(tablesTaken);
             Size.Reset(sizes, installed.State.Databases);
 
+            // While no flush runs, because the first one may delete what the snapshot has brought.
+            Compactor.NoteDataSize();
+
             // Under the batch lock, so that no batch meets the new layers with the old durable state.
             Flusher.ResumeWith(installed);
         }
@@ -608,6 +612,12 @@ public sealed class Store : IDisposable
 
     /// <summary>Closes a keyspace whose file has lost its name, after its last reader, and frees the file in paced steps.</summary>
     internal Task Retire(DiskKeyspace disk) => Replaced.Retire(disk, isUrgent: () => Flusher.IsStopping);
+
+    private void NoteSpace()
+    {
+        Reserve.Update();
+        Compactor.NoteDataSize();
+    }
 
     private Layers LayersOf(DiskKeyspace disk, DurableState durable) => new(new WriteBuffer(durable.State.NextCollectionId, spill: BufferSize.Spill), Sealed: null, disk);
 

@@ -12,6 +12,7 @@ public sealed class StoreCompactor
     private CompactionRun? _run;
     private Thread? _thread;
     private bool _isClosed;
+    private long _peakDataBytes;
 
     internal StoreCompactor(Store store) => _store = store;
 
@@ -78,6 +79,27 @@ public sealed class StoreCompactor
             return _run is null ? "no compaction is in progress"
                 : _run.TryCancel(reason) ? null
                 : "the compacted file is the store already, and the node is freeing the old one";
+        }
+    }
+
+    /// <summary>The greatest <see cref="Store.CompactedBytes"/> after a flush or an install since the last call; 0: there was none. One flush can follow another
+    /// within milliseconds, so a caller that only samples the size may never see the data that the second one deletes.</summary>
+    public long TakePeakDataBytes() => Interlocked.Exchange(ref _peakDataBytes, 0);
+
+    /// <summary>A flush or an install has ended. The two exclude each other.</summary>
+    internal void NoteDataSize()
+    {
+        try
+        {
+            var bytes = _store.CompactedBytes;
+            if (bytes > Volatile.Read(ref _peakDataBytes))
+            {
+                Volatile.Write(ref _peakDataBytes, bytes);
+            }
+        }
+        catch (IOException)
+        {
+            // A failing disk is the next flush's to report.
         }
     }
 

@@ -54,7 +54,9 @@ internal sealed class StoreFiles(string directory, FileId? dataFileId)
     public string CompactionFolder { get; private set; } = Platform.IsPortable ? StoreFolder.NewIn(FolderIn(directory)) : Path.Combine(directory, DiskFolder, CompactFolder);
 
     /// <summary>The file system of the data file.</summary>
-    public Volume Drive => new(Path.Combine(directory, DiskFolder));
+    public Volume Drive => new(Folder);
+
+    public string Folder => FolderIn(directory);
 
     /// <summary>The copy of a compaction is still in its folder, so it has not become the store's file.</summary>
     public bool HasCompactionFile => File.Exists(Path.Combine(CompactionFolder, DataFile));
