@@ -4,7 +4,7 @@
 members: 3
 # Plain clients reach all shards at NAME-balancer. At NAME-clients, several shards are one Redis Cluster.
 shards: 1
-# The hook gives each shard without slots an equal share.
+# If a shard has no slots, the hook gives all shards equal shares.
 rebalance: true
 # The hook migrates the slots of the shards that a smaller "shards" removes. Without this, it refuses to remove a shard that has slots.
 drain: false

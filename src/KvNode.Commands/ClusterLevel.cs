@@ -18,10 +18,10 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.0.0.</summary>
     public const int First = 1;
 
-    /// <summary>PERSISTED. The level of release 1.1.0. docs/reference/upgrade.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
+    /// <summary>PERSISTED. The level of release 1.1.0. CHANGELOG.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
     public const int Second = 2;
 
-    /// <summary>PERSISTED. The level of release 1.2.0. docs/reference/upgrade.md lists the writes whose meaning differs from <see cref="Second"/>.</summary>
+    /// <summary>PERSISTED. The level of release 1.2.0. CHANGELOG.md lists the writes whose meaning differs from <see cref="Second"/>.</summary>
     public const int Third = 3;
 
     /// <summary>PERSISTED. The level of release 1.3.0. Below it, release 1.2.0 must be able to read all that a node stores.</summary>
@@ -30,11 +30,14 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.4.0. Below it, release 1.3.0 must be able to read all that a node stores.</summary>
     public const int Fifth = 5;
 
-    /// <summary>PERSISTED. The level of version 1.5.0. Below it, release 1.4.0 must be able to read all that a node stores.</summary>
+    /// <summary>PERSISTED. The level of release 1.5.0. Below it, release 1.4.0 must be able to read all that a node stores.</summary>
     public const int Sixth = 6;
 
     /// <summary>The lowest level at which an operator can hold a cluster. A new, restored or recovered cluster may begin at it.</summary>
     public const int HoldMin = Third;
+
+    /// <summary>The end of an error that says that a shard's level is too low.</summary>
+    public const string UpgradeAdvice = "upgrade its members, and end their holds";
 
     private const int Newest = Sixth;
 }

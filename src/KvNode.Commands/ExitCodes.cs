@@ -18,6 +18,9 @@ internal static class ExitCodes
     /// <summary><c>kvnode shards</c> has found a shard that serves nothing, or slots without a shard.</summary>
     public const int NotServed = Differs;
 
+    /// <summary>An action of <c>kvnode shards</c> has no plan, or could not finish it.</summary>
+    public const int NotDone = Differs;
+
     /// <summary>EX_USAGE: a flag, a value or the content of a settings file is wrong; nothing was touched.</summary>
     public const int Usage = 64;
 
@@ -67,7 +70,7 @@ internal static class ExitCodes
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
         (Ok, "done, or stopped cleanly (SHUTDOWN, SIGTERM, SIGINT)"),
-        (Differs, "the servers that were compared differ, the reply to kvnode cli is an error, or a shard is down"),
+        (Differs, "the servers that were compared differ, the reply to kvnode cli is an error, a shard is down, or a change of shards is not done"),
         (Usage, "wrong flag, value or settings file; nothing was touched"),
         (BadData, "log, store or snapshot corrupt, truncated or not ours"),
         (NoInput, "the file or directory to read is missing, or a running node has lost its files"),

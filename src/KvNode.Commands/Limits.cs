@@ -21,6 +21,14 @@ internal static class CommandLimits
     /// <summary>The longest text of one setting of the cluster, such as a password.</summary>
     public const int SettingTextMax = 64 * KiB;
 
+    /// <summary>Kinds of requests that a node counts apart, among those that shards would refuse.</summary>
+    public const int ForecastKindsMax = 256;
+
+    /// <summary>Prefixes in the example of such a command, and commands in that of a transaction.</summary>
+    public const int ForecastWordsMax = 8;
+
+    public const int ForecastPrefixBytesMax = 32;
+
     /// <summary>Cursors of SCAN that a node remembers, two for each walk. A walk whose cursor was forgotten begins anew.</summary>
     public const int ScanCursorsMax = 64 * KiB;
 

@@ -20,6 +20,9 @@ internal static class HostParts
         /// <summary>The reason why this node cannot be a member of a shard; null: it can.</summary>
         public string? ShardRefusal => host.Part<MemberCondition>()?.Unmet;
 
+        /// <summary>This node's part of CLUSTER REFUSALS; null: its gate does not look at the slots of commands.</summary>
+        public string[]? ForecastWords => host.IsClusterMode || host.State.SpreadKeys.HasAnchor ? host.Stats.Forecast.Words() : null;
+
         /// <summary>Ends the process at once, with the message and the exit code of the cause.</summary>
         public void Fail(Exception cause) => host.Part<Action<Exception>>()!(cause);
     }

@@ -12,8 +12,20 @@ internal static class ShardLimits
     /// <summary>Pieces of a move that the target has not confirmed. The source keeps them in memory.</summary>
     public const int MovePiecesInFlightMax = 8;
 
-    /// <summary>Entries of a TRIM that are on their way. A client's write may wait behind them.</summary>
-    public const int TrimEntriesInFlightMax = 2;
+    /// <summary>Entries of a TRIM that are on their way, and the keys of each. A client's write may wait behind them.</summary>
+    public const int TrimEntriesInFlightMax = 8;
+
+    public const int TrimEntryKeysMax = 500;
+
+    /// <summary>While a node serves so many commands, the walk of a copy or a trim rests after each step, for up to <see cref="WalkRestMillisecondsMax"/>.</summary>
+    public const int BusyCommandsPerSecond = 50;
+
+    public const int WalkRestMillisecondsMax = 8;
+
+    /// <summary>That rest is so many times as long as the step. The entries then take about a third of the applier's time.</summary>
+    public const int CopyRestsPerStep = 12;
+
+    public const int TrimRestsPerStep = 6;
 
     /// <summary>The hand-over of slots begins when the target lacks less.</summary>
     public const int HandOverBytes = 64 * KiB;

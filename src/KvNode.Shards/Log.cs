@@ -42,11 +42,11 @@ internal static partial class ShardLog
     [LoggerMessage(6052, LogLevel.Warning, "Shard {Shard} is marked as failed: {Reason}")]
     public static partial void ShardSilent(ILogger logger, string shard, string reason);
 
-    [LoggerMessage(6053, LogLevel.Warning, "Shard {Shard} is forgotten")]
-    public static partial void ShardForgotten(ILogger logger, string shard);
+    [LoggerMessage(EventId = 6053, Message = "Shard {Shard} is forgotten")]
+    public static partial void ShardForgotten(ILogger logger, LogLevel level, string shard);
 
-    [LoggerMessage(6054, LogLevel.Warning, "This cluster is no shard any more, and serves no slot: {Reason}. Its keys stay hidden until CLUSTER ADDSLOTSRANGE")]
-    public static partial void ShardLeft(ILogger logger, string reason);
+    [LoggerMessage(EventId = 6054, Message = "This cluster is no shard any more, and serves no slot: {Reason}. Any keys of it stay hidden until CLUSTER ADDSLOTSRANGE")]
+    public static partial void ShardLeft(ILogger logger, LogLevel level, string reason);
 
     [LoggerMessage(6055, LogLevel.Warning, "This shard was recovered or restored, and serves no slot until all other shards have answered: {Reason}")]
     public static partial void ShardSuspended(ILogger logger, string reason);

@@ -4,7 +4,7 @@
 #   REBALANCE, DRAIN   the values of these names
 set -euo pipefail
 
-slots=16384 first=$NAME
+first=$NAME
 
 name_of() { if [ "$1" = 0 ]; then echo "$first"; else echo "$first-s$1"; fi; }
 
@@ -22,14 +22,12 @@ ask_any() {
     return 1
 }
 
-at_leader() { timeout 60 kvnode cli --wait 60 "${leaders[$1]}" "${@:2}" 2>&1; }
-
-# Sets "leaders", "ranges", "counts" and "ids" by the number of each shard that works, "down" for each other one, and "targets" of moves.
-# Shards of other releases are left out.
+# Sets "leaders", "counts" and "ids" by the number of each shard that works, "down" for each other one, and "targets" of moves.
+# Shards of other releases are only in "foreign", as flags that keep their slots where they are.
 read_layout() {
     local reply name value shard='' part=''
     local -A field
-    leaders=() ranges=() counts=() ids=() down=() targets=''
+    leaders=() counts=() ids=() down=() foreign=() targets=''
     reply=$(in_shard 0 ask_any CLUSTER OVERVIEW) || return 1
     while read -r name; do
         case $name in '') continue ;; members | moves) part=$name && continue ;; id) part='' ;; esac
@@ -38,10 +36,10 @@ read_layout() {
             .*) field[$name]=$value ;;
             moves.target) targets+=" $value" ;;
             members.address)
-                [[ $value =~ ^$first(-s([0-9]+))?-[0-9]+\.$DOMAIN:4920$ ]] || continue
+                [[ $value =~ ^$first(-s([0-9]+))?-[0-9]+\.$DOMAIN:4920$ ]] || { foreign+=(--except "$value") && continue; }
                 shard=${BASH_REMATCH[2]:-0}
                 if [ "${field[state]}" = ok ] && [ -n "${field[leader]}" ]; then
-                    leaders[shard]=${field[leader]} ranges[shard]=${field[slots]} counts[shard]=${field[slot-count]} ids[shard]=${field[id]}
+                    leaders[shard]=${field[leader]} counts[shard]=${field[slot-count]} ids[shard]=${field[id]}
                 else
                     down[shard]=${field[id]}
                 fi
@@ -50,63 +48,37 @@ read_layout() {
     done <<<"$reply"
 }
 
-# move_slots donors floor receivers ceiling: each donor keeps so many slots, and each receiver gets so many. A donor gives its last ones.
-move_slots() {
-    local donor receiver left words last low high count own order
-    for donor in $1; do
-        read -ra own <<<"${ranges[donor]}"
-        order=()
-        for receiver in $3; do
-            left=$((counts[donor] - $2 < $4 - counts[receiver] ? counts[donor] - $2 : $4 - counts[receiver])) words=()
-            while ((left > 0)); do
-                last=$((${#own[@]} - 1))
-                low=${own[last]%-*} high=${own[last]#*-}
-                count=$((high - low + 1 < left ? high - low + 1 : left))
-                words+=($((high - count + 1)) "$high")
-                if ((high - count < low)); then unset "own[last]"; else own[last]=$low-$((high - count)); fi
-                left=$((left - count)) counts[donor]=$((counts[donor] - count)) counts[receiver]=$((counts[receiver] + count))
-            done
-            [ "${#words[@]}" = 0 ] || order+=(SLOTSRANGE "${words[@]}" NODE "$(at_leader "$receiver" CLUSTER MYID)")
-        done
-        [ "${#order[@]}" = 0 ] || { echo "shard $donor: CLUSTER MIGRATESLOTS ${order[*]}" && at_leader "$donor" CLUSTER MIGRATESLOTS "${order[@]}"; } || return 1
-    done
+# reshard action address...: it ends the hook if the action fails, and returns 1 if the hook's time is over first.
+reshard() {
+    local code=0
+    timeout $((HOOK_SECONDS > SECONDS ? HOOK_SECONDS - SECONDS : 1)) kvnode shards "$@" --wait 0 "${foreign[@]}" || code=$?
+    case $code in
+        0) return 0 ;;
+        124) return 1 ;;
+        64) echo "'kvnode shards $1' needs an image of release 1.5.0 or later" ;;
+    esac
+    exit 1
 }
 
-# start_moves arguments of move_slots...: once in a run of the hook. Sets "waits".
-start_moves() {
-    waits="the moves have begun. If the slots do not arrive, CLUSTER GETSLOTMIGRATIONS says why"
-    if [ "${#down[@]}" != 0 ]; then
-        waits="shard ${!down[*]} is down or suspended, so no slots are moved"
-    elif [ -n "$targets" ]; then
-        waits="slots are moving. 'kvnode shards' shows how far. If this hook gives up, repeat the upgrade when they have arrived"
-    elif [ -z "${has_moved:-}" ]; then
-        move_slots "$@" && has_moved=1 || waits="a shard refuses the move"
-    fi
-}
-
-# A shard goes only when the others have forgotten it, which they refuse while it has slots. Sets "waits".
+# A shard goes only when the others have forgotten it. Sets "waits".
 remove_shards() {
-    local shard keys full='' staying=''
+    local shard keys full='' leaving=()
     read_layout || true
     for shard in "${!down[@]}"; do
         ((shard < SHARDS)) || waits="shard $shard (${down[shard]}) is down, and may have slots. Bring it back, or give it up with CLUSTER FORGET"
     done
     for shard in "${!leaders[@]}"; do
-        if ((shard < SHARDS)); then
-            staying+=" $shard"
-        elif ((counts[shard] > 0)); then
-            full+=" $shard"
-        elif [ -n "${leaders[0]:-}" ]; then
-            waits="removing shard $shard: $(at_leader 0 CLUSTER FORGET "$(at_leader "$shard" CLUSTER MYID)" || true)"
-        else
-            waits="shard 0 is down, and cannot remove shard $shard"
-        fi
+        ((shard >= SHARDS)) || continue
+        leaving+=("${leaders[shard]}")
+        [[ ${counts[shard]} = 0 && $targets != *"${ids[shard]}"* ]] || full+=" $shard"
     done
     if [ -n "$full" ] && [ "$DRAIN" != true ]; then
         echo "shards=$SHARDS would stop shard$full, which has slots. Move them away, or let this hook do that with drain=true"
         exit 1
     fi
-    [ -z "$full" ] || start_moves "$full" 0 "$staying" $(((slots + SHARDS - 1) / SHARDS))
+    if [ -z "$waits" ] && [ "${#leaving[@]}" != 0 ]; then
+        reshard drain "${leaving[@]}" || waits="the shards are not drained yet. Queued moves go on: repeat the upgrade when 'kvnode shards' shows none"
+    fi
 
     # Shard 0 may not answer, or may have lost its volumes and know no other one.
     for ((shard = SHARDS; ${#waits} == 0; shard++)); do
@@ -130,7 +102,15 @@ add_shards() {
             empty+=" $shard"
         fi
     done
-    [ -n "$waits" ] || [ -z "$empty" ] || [ "$REBALANCE" != true ] || start_moves "${!leaders[*]}" $((slots / SHARDS)) "$empty" $((slots / SHARDS))
+    [ -z "$waits" ] && [ -n "$empty" ] && [ "$REBALANCE" = true ] || return 0
+    if [ "${#down[@]}" != 0 ]; then
+        waits="shard ${!down[*]} is down or suspended, so no slots are moved"
+    elif ! reshard rebalance "${leaders[0]}"; then
+        # Large moves take longer than a hook may.
+        read_layout || true
+        [ -n "$targets" ] || { waits="no slots are moving" && return; }
+        echo "the moves go on without this hook. 'kvnode shards' shows how far they are"
+    fi
 }
 
 # repeat step: until it waits for nothing.

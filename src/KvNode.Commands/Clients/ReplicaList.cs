@@ -5,6 +5,9 @@ namespace KvNode.Commands.Clients;
 /// <summary>The plain Redis replicas of this node. Any thread.</summary>
 internal sealed class ReplicaList
 {
+    public const int OffsetDigits = 16;
+    private const int IdDigits = 40;
+
     private readonly Lock _lock = new();
     private volatile ReplicaInfo[] _replicas = [];
 
@@ -14,6 +17,11 @@ internal sealed class ReplicaList
     /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
     public static string ReplicationId(ulong cluster, uint history, long from) =>
         string.Create(CultureInfo.InvariantCulture, $"{cluster:x16}{history:x8}{from:x16}");
+
+    /// <returns>The offset from which a <see cref="ReplicationId"/> holds; null: the text is no such id.</returns>
+    public static long? OffsetIn(string id) =>
+        id.Length == IdDigits && long.TryParse(id.AsSpan(IdDigits - OffsetDigits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var from) && from >= 0
+            ? from : null;
 
     public void Add(ReplicaInfo replica)
     {

@@ -85,7 +85,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Cha
     /// <summary>The step that seals the stream's slot is the last one whose writes reach the target.</summary>
     public override void FollowSlots(WriteView view, SlotTable? before, SlotTable? after)
     {
-        if (after is null || after[ClusterSlots.Of(Key)] == SlotState.Served)
+        if (after is null || after[after.Rule.SlotOf(Database, Key)] == SlotState.Served)
         {
             base.FollowSlots(view, before, after);
         }

@@ -139,7 +139,7 @@ internal static class FeedCommands
         var (start, entry, listed) = (cx.Reply.Length, new FeedEntry(), 0);
         while (listed < count && cx.Reply.Length - start < CommandLimits.FeedPageBytesMax && keys.MoveNext() && keys.Key.StartsWith(prefix))
         {
-            if (ChangeCapture.IsOwn(cx.Db, keys.Key) && (keys.Info.Kind == ValueKind.String || !cx.Db.IsFeed(keys.Key)))
+            if (ChangeCapture.IsOwn(cx.Db, cx.Db.Database, keys.Key) && (keys.Info.Kind == ValueKind.String || !cx.Db.IsFeed(keys.Key)))
             {
                 StreamReplies.WriteFields(cx.Reply, entry.OfKey(keys.Key, keys.Info, record.HasValues ? FeedEntry.ValueOf(cx.Db, keys.Key) : null, cx.Db.ClockOffset));
                 listed++;

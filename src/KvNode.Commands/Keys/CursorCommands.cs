@@ -1,7 +1,9 @@
+using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
@@ -19,11 +21,26 @@ internal static class CursorCommands
             Since = "2.8.0",
             Tips = ["nondeterministic_output", "request_policy:special"],
             CursorAt = 1,
-            Reach = new() { HasUnnamedKeys = true },
+            Reach = new() { HasUnnamedKeys = true, PatternAt = FindPattern },
             Routing = new() { Crossing = Crossing.Scan },
         },
         .. DataTypes.All.Select(static type => type.ScanCommand).OfType<CommandSpec>(),
     ];
+
+    /// <summary>The last MATCH counts.</summary>
+    private static int FindPattern(CommandArgs args)
+    {
+        var at = 0;
+        for (var i = 2; i + 1 < args.Count; i += 2)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "MATCH"u8))
+            {
+                at = i + 1;
+            }
+        }
+
+        return at;
+    }
 
     private static void Scan(ref ReadContext cx)
     {

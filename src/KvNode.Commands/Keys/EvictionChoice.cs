@@ -202,7 +202,7 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     }
 
     private static bool IsSpared(StoreReadView view, int database, ReadOnlySpan<byte> key, in KeyInfo info) =>
-        view.Hides(key) || (info.Kind != ValueKind.String && view.IsFeed(database, key));
+        view.Hides(database, key) || (info.Kind != ValueKind.String && view.IsFeed(database, key));
 
     private KeyWorth WorthOf(StoreReadView view, int database, ReadOnlySpan<byte> key, in KeyInfo info) => _order switch
     {

@@ -87,7 +87,7 @@ internal static class KeyCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
-            Reach = new() { HasUnnamedKeys = true },
+            Reach = new() { HasUnnamedKeys = true, HasAllDatabases = name == "FLUSHALL" },
             Cost = new() { Records = (_, _, view) => KeyRecords.WarmFlush(view, isAll: name == "FLUSHALL") },
             Event = KeyEvent.None,
             Space = SpaceUse.Frees,

@@ -50,7 +50,8 @@ internal static class MoveCommands
             Reach = new() { LeavesDatabase = static _ => true },
             Event = KeyEvent.None,
             Budget = BudgetRule.Never,
-            Routing = new() { Crossing = Crossing.Node },
+            Routing = new() { Crossing = Crossing.Anchor },
+            ShardRefusal = static (args, scope) => scope.Rule.HasAnchor && args.HasWord(from: 1, "0"u8) ? "ERR SWAPDB of database 0 is not allowed in a shard" : null,
         },
     ];
 
@@ -107,8 +108,7 @@ internal static class MoveCommands
             return true;
         }
 
-        var error = "NOPERM a key with compaction rules can only get a name that the user may read"u8;
-        ReadableKeys.Deny(cx.State, cx.Args, cx.Reply, isWithinTransaction: cx.ScriptBudget is not null, error);
+        ReadableKeys.DenyKey(cx, cx.Args[2], "NOPERM a key with compaction rules can only get a name that the user may read"u8);
         return false;
     }
 

@@ -13,14 +13,14 @@ internal static class ScanCommands
     public static CommandSpec[] Table { get; } =
     [
         new ChunkedCommand("KEYS", -2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
-            "Returns the keys that match a pattern, in byte order, from behind the pivot on.", KeysAsync)
+            "Returns the keys that match a pattern, in byte order, beginning after the pivot.", KeysAsync)
         {
             Syntax = "pattern [PIVOT pivot] [LIMIT count] [DESC] [WITHVALUES]",
             Complexity = "O(N) where N is the number of keys that begin with the pattern's literal beginning.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards"],
             Check = KeysOptionsFit,
-            Reach = new() { HasUnnamedKeys = true, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8), Right = UnnamedRight.ReadAll },
+            Reach = new() { HasUnnamedKeys = true, PatternAt = static _ => 1, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8), Right = UnnamedRight.ReadAll },
             Routing = new() { Crossing = Crossing.Listing },
         },
         new WriteCommand("PDEL", 2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
@@ -30,7 +30,7 @@ internal static class ScanCommands
             Complexity = "O(N) where N is the number of keys that begin with the pattern's literal beginning.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
-            Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true },
+            Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true, PatternAt = static _ => 1 },
             Cost = new() { Records = static (args, _, view) => KeyRecords.WarmPattern(view, args[1]) },
             Event = KeyEvent.Deleted,
             Budget = BudgetRule.Exempt,
@@ -78,8 +78,7 @@ internal static class ScanCommands
     private static async ValueTask AnswerOneAsync(ChunkedContext cx, KeysRequest request)
     {
         var (pattern, pivot) = (request.Pattern, request.Pivot);
-        var buffer = new byte[pattern.Length];
-        var key = buffer.AsSpan(0, KeyPattern.LiteralPrefix(pattern, buffer));
+        var key = KeyPattern.PrefixOf(pattern).AsSpan();
         var fromPivot = pivot is null ? 0 : key.SequenceCompareTo(pivot);
         var beyond = pivot is null || (request.Descending ? fromPivot < 0 : fromPivot > 0);
         if (request.Limit == 0 || !beyond || cx.Db.Hides(key) || !cx.Db.TryGet(key, out var value, out var kind))

@@ -55,7 +55,8 @@ internal abstract class ChangeCapture : IProjection
     public static bool IsOwn(SlotTable? table, int slot) => table is null || table[slot] is SlotState.Served or SlotState.Sealed;
 
     /// <inheritdoc cref="IsOwn(SlotTable, int)"/>
-    public static bool IsOwn(KeyspaceView view, ReadOnlySpan<byte> key) => !HiddenKeys.MayBeIn(view) || IsOwn(SlotTable.In(view), ClusterSlots.Of(key));
+    public static bool IsOwn(KeyspaceView view, int database, ReadOnlySpan<byte> key) =>
+        SlotTable.In(view) is not { ServesAll: false } table || IsOwn(table, table.Rule.SlotOf(database, key));
 
     /// <summary><see cref="Take"/> is called for this step, also if no key changes.</summary>
     public void Wake()
@@ -74,7 +75,7 @@ internal abstract class ChangeCapture : IProjection
 
     public virtual void Changing(WriteView view, ReadOnlySpan<byte> key)
     {
-        if (!key.StartsWith(Prefix) || _hasLostTrack || !IsOwn(view, key))
+        if (!key.StartsWith(Prefix) || _hasLostTrack || !IsOwn(view, Database, key))
         {
             return;
         }
@@ -101,12 +102,21 @@ internal abstract class ChangeCapture : IProjection
 
     public virtual void FollowSlots(WriteView view, SlotTable? before, SlotTable? after)
     {
-        var (first, last) = ClusterSlots.OfPrefix(Prefix) is { } only ? (only, only) : (0, ClusterSlots.Count - 1);
-        for (var slot = first; slot <= last; slot++)
+        var rule = (after ?? before)?.Rule ?? SpreadRule.Everything;
+        if (before is not null && !before.Rule.SlotsOfPrefix(Database, Prefix).Equals(rule.SlotsOfPrefix(Database, Prefix)))
         {
-            if (IsOwn(before, slot) != IsOwn(after, slot))
+            // Other shards will get keys of the prefix.
+            NoteGap(hasLostTrack: false);
+        }
+
+        foreach (var (first, last) in rule.SlotsOfPrefix(Database, Prefix).Ranges)
+        {
+            for (var slot = first; slot <= last; slot++)
             {
-                NoteGap(hasLostTrack: IsOwn(after, slot));
+                if (IsOwn(before, slot) != IsOwn(after, slot))
+                {
+                    NoteGap(hasLostTrack: IsOwn(after, slot));
+                }
             }
         }
     }
@@ -119,10 +129,10 @@ internal abstract class ChangeCapture : IProjection
         Wake();
         foreach (var key in Records.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax))
         {
-            if (view.Hides(key))
+            if (view.Hides(Database, key))
             {
                 // The target of a hand-over may have extended the key's life, so it waits for the decision.
-                _ = Records.SetTime(view, key, IsOwn(view, key) ? view.ClockMs + CommandLimits.SealedExpiryMilliseconds : 0);
+                _ = Records.SetTime(view, key, IsOwn(view, Database, key) ? view.ClockMs + CommandLimits.SealedExpiryMilliseconds : 0);
             }
             else
             {
@@ -211,7 +221,7 @@ internal abstract class ChangeCapture : IProjection
             {
                 next = keys.Key.ToArray();
             }
-            else if (keys.Info.AbsentAtMs != 0 && IsOwn(view, keys.Key) && !Skips(keys.Key))
+            else if (keys.Info.AbsentAtMs != 0 && IsOwn(view, Database, keys.Key) && !Skips(keys.Key))
             {
                 _ = Records.SetTime(view, keys.Key, keys.Info.AbsentAtMs);
             }

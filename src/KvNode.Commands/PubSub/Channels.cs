@@ -93,6 +93,9 @@ internal sealed class Channels
     /// <summary>The way to the other shards, once the cluster has met some. The apply thread's.</summary>
     public IShardRelay? Relay { get; set; }
 
+    /// <summary>Null: this node is of no shard.</summary>
+    public IKeptMessages? Kept { get; set; }
+
     /// <summary>This node gets no messages, but the other nodes do.</summary>
     public bool IsCutOff { get; set; }
 
@@ -105,7 +108,9 @@ internal sealed class Channels
     /// <returns>How often it will be delivered, at all nodes.</returns>
     public long Publish(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, bool isRelayed = false)
     {
-        if (_count == 0)
+        // A message is kept also without subscribers, because those of a member that has died may be on their way here.
+        var isKept = Kept is not null && !KeyEvents.IsEventChannel(channel);
+        if (_count == 0 && !isKept)
         {
             return 0;
         }
@@ -113,8 +118,15 @@ internal sealed class Channels
         lock (_lock)
         {
             var published = Post(kind, channel, message, out var receivers);
+            if (published is null && isKept)
+            {
+                published = new PublishedMessage(_published);
+                published.Write(channel, message);
+            }
+
             if (published is not null)
             {
+                published.Source = isKept ? (kind, Kept!.EntryIndex) : null;
                 published.IsRelayedEvent = isRelayed && KeyEvents.IsEventChannel(channel);
                 _applied.Add(published);
                 _hasUnreleased = true;
@@ -227,11 +239,19 @@ internal sealed class Channels
             if (published.IsForShards)
             {
                 Relay!.Add(published.Body);
+            }
+            else if (published.Source is var (kind, index))
+            {
+                published.Position = Kept!.Add(index, kind, published.Body);
+            }
+
+            if (published.Topics.Count == 0)
+            {
                 published.Dispose();
             }
         }
 
-        _ = _applied.RemoveAll(static published => published.IsForShards);
+        _ = _applied.RemoveAll(static published => published.Topics.Count == 0);
         if (_applied.Count > 0)
         {
             _dispatcher.Take(CollectionsMarshal.AsSpan(_applied));
@@ -240,6 +260,9 @@ internal sealed class Channels
 
         _hasUnreleased = false;
     }
+
+    /// <summary>Runs the action on the dispatcher's thread, when the subscribers have the messages that are released.</summary>
+    public void AfterMessages(Action action) => _dispatcher.Take([new PublishedMessage(0) { FollowUp = action }]);
 
     /// <summary>From now on the client gets the messages of a topic.</summary>
     /// <returns>Null: patterns take too much time already.</returns>

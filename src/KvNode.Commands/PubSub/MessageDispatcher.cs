@@ -44,6 +44,12 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
 
     private void Gather(PublishedMessage posting)
     {
+        if (posting.FollowUp is { } followUp)
+        {
+            Deliver();
+            followUp();
+        }
+
         foreach (var topic in posting.Topics)
         {
             channels.CopySubscriptions(topic, _subscriptions);

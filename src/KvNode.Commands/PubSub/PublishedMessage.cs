@@ -32,6 +32,15 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>It is no message, but the end of all subscriptions of its topics.</summary>
     public bool EndsTopics { get; init; }
 
+    /// <summary>Work that the dispatcher runs after the earlier messages, in the place of a message. Null for a message.</summary>
+    public Action? FollowUp { get; init; }
+
+    /// <summary>The kind of its channel, and its entry, if the <see cref="IKeptMessages"/> get it.</summary>
+    public (TopicKind Kind, ulong Index)? Source { get; set; }
+
+    /// <summary>Its <see cref="MessagePosition"/>; 0: it has none.</summary>
+    public ulong Position { get; set; }
+
     public void Add(Topic topic) => _topics.Add(topic);
 
     public void Write(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
@@ -44,7 +53,7 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>The same body, for a holder that outlasts the dispatch.</summary>
     public PublishedMessage Copy()
     {
-        var copy = new PublishedMessage(Number) { _body = new RespWriter(firstBytes: Body.Length) };
+        var copy = new PublishedMessage(Number) { _body = new RespWriter(firstBytes: Body.Length), Position = Position };
         copy._body.Raw(Body);
         return copy;
     }
@@ -62,20 +71,32 @@ internal sealed class PublishedMessage(long number) : IDisposable
 internal readonly record struct Delivery(Subscription Subscription, PublishedMessage PublishedMessage)
 {
     /// <summary>Writes it as the client gets it: nothing if it has unsubscribed since.</summary>
-    public void WriteTo(RespWriter writer)
+    /// <param name="withPosition">The client is another shard's front.</param>
+    public void WriteTo(RespWriter writer, bool withPosition = false)
     {
         if (Subscription.IsOver)
         {
             return;
         }
 
-        var topic = Subscription.Topic;
-        writer.PushHeader(topic.Kind == TopicKind.Pattern ? 4 : 3);
-        switch (topic.Kind)
+        if (withPosition && PublishedMessage.Position != 0)
+        {
+            MessagePosition.Write(writer, PublishedMessage.Position);
+        }
+
+        Write(writer, Subscription.Topic.Kind, Subscription.Topic.Name, PublishedMessage.Body);
+    }
+
+    /// <param name="name">Of the subscription.</param>
+    /// <param name="body">A <see cref="PublishedMessage.Body"/>.</param>
+    public static void Write(RespWriter writer, TopicKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> body)
+    {
+        writer.PushHeader(kind == TopicKind.Pattern ? 4 : 3);
+        switch (kind)
         {
             case TopicKind.Pattern:
                 writer.Raw("$8\r\npmessage\r\n"u8);
-                writer.Bulk(topic.Name);
+                writer.Bulk(name);
                 break;
             case TopicKind.ShardChannel:
                 writer.Raw("$8\r\nsmessage\r\n"u8);
@@ -85,6 +106,6 @@ internal readonly record struct Delivery(Subscription Subscription, PublishedMes
                 break;
         }
 
-        writer.Raw(PublishedMessage.Body);
+        writer.Raw(body);
     }
 }

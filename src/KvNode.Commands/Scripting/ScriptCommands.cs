@@ -41,9 +41,6 @@ internal static class ScriptCommands
 
     public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, CommandLimits.ScriptBytesMax, " bytes"u8);
 
-    /// <summary>It is EVAL, FCALL or one of their like.</summary>
-    public static bool RunsScript(CommandSpec spec) => spec.KeyRules.CountAt > 0 && spec.Acl.HasFlag(AclCategories.Scripting);
-
     /// <summary>The same call as a read, if this node knows that the script only reads, and that all nodes keep its source.</summary>
     /// <returns>The raw command, or null.</returns>
     public static byte[]? AsRead(CommandSpec spec, CommandArgs args, ScriptRunner scripts, KeyspaceView view)

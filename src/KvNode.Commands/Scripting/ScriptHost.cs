@@ -148,7 +148,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
         if (_restricted is not null && _reply.Written.StartsWith("-NOPERM "u8))
         {
-            Watch.Deny(Denial.Key, spec!, args, at: 0);
+            Watch.DenyByHandler(spec!, args);
         }
 
         Watch.EndCall(spec!, args, began, _view.Database, _reply.Written);

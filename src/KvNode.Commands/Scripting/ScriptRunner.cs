@@ -169,9 +169,10 @@ internal sealed class ScriptRunner : IFeature
 
         var (ofCluster, table, host) = (ClusterSettings.In(view), SlotTable.In(view), TakeHost());
         var keys = ScriptCommands.KeysOf(args, host.Words, out var arguments);
-        var isClusterMode = _node?.IsClusterMode == true;
-        var slot = keys.Length > 0 && (table is not null || isClusterMode) ? ClusterSlots.Of(keys[0]) : used?.Slot;
-        if (host.Slots.Begin(script, table, ofCluster.ScriptSlots, slot, isClusterMode, isInOneSlot) is { IsEmpty: false } refusal)
+        var scope = new KeyScope(table?.Rule ?? _state.SpreadKeys, view.Database);
+        var expectsShards = _node?.IsClusterMode == true || scope.Rule.HasAnchor;
+        var slot = keys.Length > 0 && (table is not null || expectsShards) ? scope.SlotOf(keys[0]) : used?.Slot;
+        if (host.Slots.Begin(script, table, scope.Rule, ofCluster.ScriptSlots, slot, expectsShards, isInOneSlot) is { IsEmpty: false } refusal)
         {
             GiveBack(host);
             reply.Error(refusal);
@@ -198,7 +199,7 @@ internal sealed class ScriptRunner : IFeature
         writes?.Meter.AddExemptWork(outcome.Steps * CommandLimits.ScriptStepLoad);
         used?.Steps += outcome.Steps;
         used?.Walked = host.Walked;
-        NoteSlots(script, args, host.Slots, reply);
+        NoteSlots(script, args, scope, host.Slots, reply);
         var isVoid = table is not null && IsVoidInShard(host, used, level, isLogged: writes is not null, ref outcome);
         if (isVoid || outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
@@ -270,17 +271,28 @@ internal sealed class ScriptRunner : IFeature
         return false;
     }
 
-    private void NoteSlots(IRunnable script, CommandArgs args, ScriptSlots slots, RespWriter reply)
+    private void NoteSlots(IRunnable script, CommandArgs args, in KeyScope scope, ScriptSlots slots, RespWriter reply)
     {
         if (slots.ReachesUnnamedKeys)
         {
             Walkers.Add(args);
         }
 
-        if (slots.BreaksStrictRule && _node is { } node && ClientInfo.Behind(reply) is not null)
+        if ((!slots.BreaksStrictRule && slots.Forecast is null) || _node is not { } node || ClientInfo.Behind(reply) is null)
+        {
+            return;
+        }
+
+        var name = script is Script source ? source.Sha1 : Encoding.Latin1.GetString(args[1]);
+        if (slots.BreaksStrictRule)
         {
             _ = Interlocked.Increment(ref node.Stats.CrossSlotCommands);
-            _ruleBreaker = script is Script source ? source.Sha1 : Encoding.Latin1.GetString(args[1]);
+            _ruleBreaker = name;
+        }
+
+        if (slots.Forecast is var (example, error) && CommandTable.Default.TryFindRow(args, out var call))
+        {
+            node.Stats.Forecast.Add($"{RequestExample.Of(call, args, scope)} ({name}) calls {example}", error);
         }
     }
 

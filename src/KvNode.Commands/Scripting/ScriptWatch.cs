@@ -92,7 +92,16 @@ internal sealed class ScriptWatch(ClusterState state)
     {
         if (_client is not null)
         {
-            state.Users.Refusals.Add(denial, Origin, AccessLog.SubjectOf(denial, command, args, at), _user, _client, _description ??= _client.Describe());
+            AddDenial(_client, denial, AccessLog.SubjectOf(denial, command, args, at));
+        }
+    }
+
+    /// <summary>The command has passed the check of its arguments, and its handler has answered NOPERM (<see cref="ReadableKeys"/>).</summary>
+    public void DenyByHandler(CommandSpec command, CommandArgs args)
+    {
+        if (_client is not null)
+        {
+            AddDenial(_client, Denial.Key, command is WriteCommand ? state.Users.Refusals.KeyOfDeniedWrite : AccessLog.SubjectOf(Denial.Key, command, args, at: 0));
         }
     }
 
@@ -124,6 +133,9 @@ internal sealed class ScriptWatch(ClusterState state)
         (_client, _description) = (null, null);
         _errors.Clear();
     }
+
+    private void AddDenial(ClientInfo client, Denial denial, string subject) =>
+        state.Users.Refusals.Add(denial, Origin, subject, _user, client, _description ??= client.Describe());
 
     private bool TryCountErrors(ClientInfo client, ReadOnlySpan<byte> reply)
     {

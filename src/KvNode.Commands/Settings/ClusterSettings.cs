@@ -17,6 +17,7 @@ internal sealed record ClusterSettings
 {
     public const string CollectionOrderName = "collection-order";
     public const string DatabasesName = "databases";
+    public const string SpreadKeysName = "spread-keys";
 
     public static ClusterSettings Default { get; } = new();
 
@@ -128,6 +129,15 @@ internal sealed record ClusterSettings
             static settings => settings.LooseKeys.Text,
             static (settings, text) => text.Length <= CommandLimits.SettingTextMax && PrefixList.Parse(text) is { } prefixes
                 ? (settings with { LooseKeys = prefixes }, "")
+                : (null, PrefixList.Problem))
+        {
+            Level = ClusterLevel.Sixth,
+        },
+        new(
+            SpreadKeysName, "Prefixes such as `session:*`, whose keys are [spread over shards](../shards.md#spread-keys). All other keys stay on the anchor shard.",
+            static settings => settings.SpreadKeys.Text,
+            static (settings, text) => text.Length <= CommandLimits.SettingTextMax && PrefixList.Parse(text) is { } prefixes
+                ? (settings with { SpreadKeys = prefixes.Canonical() }, "")
                 : (null, PrefixList.Problem))
         {
             Level = ClusterLevel.Sixth,
@@ -312,6 +322,9 @@ internal sealed record ClusterSettings
 
     /// <summary>For these keys, order and atomicity hold only within a slot.</summary>
     public PrefixList LooseKeys { get; private init; } = PrefixList.None;
+
+    /// <summary>A shard's slot table has the same prefixes, so that each command finds them without a lookup.</summary>
+    public PrefixList SpreadKeys { get; init; } = PrefixList.All;
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

@@ -13,7 +13,7 @@ namespace KvNode.Commands.Settings;
 /// e E      feeds            l  TTLs that followers of prefixes keep   a d x  search indexes
 /// U        the revision of the users                               W  the history of writes for WATCH
 /// P        the subscribers that scripts count                      t  the clock offset
-/// T        the labels of time series
+/// T        the labels of time series                               F  the fences of fronts' links
 /// </code></remarks>
 internal readonly ref struct SystemDatabase(KeyspaceView view)
 {

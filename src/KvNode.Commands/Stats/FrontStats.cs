@@ -12,8 +12,11 @@ internal sealed class FrontStats
     /// <summary>Errors that one cluster would not have given, such as CROSSSLOT.</summary>
     public long Errors;
 
-    /// <summary>The keys of the other shards when they were last asked.</summary>
-    public KeyspaceCounts KeysElsewhere { get; set; } = new(0, 0, 0, 0);
+    /// <summary>The keys of the other shards when they were last asked, by database.</summary>
+    public IReadOnlyDictionary<int, KeyspaceCounts> KeysElsewhere { get; set; } = new Dictionary<int, KeyspaceCounts>();
+
+    /// <summary>The shards that did not answer then. Their keys count as they did before, or not at all.</summary>
+    public int UncountedShards { get; set; }
 
     public void Clear()
     {

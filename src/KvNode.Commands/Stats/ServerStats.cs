@@ -148,6 +148,8 @@ internal sealed class ServerStats
 
     public FrontStats Front { get; } = new();
 
+    public RefusalForecast Forecast { get; } = new();
+
     /// <summary>Counts the keys that blocked clients wait for, and those of them whose deletion ends a wait.</summary>
     public Func<(int Keys, int EndingWaits)> CountWaitedKeys { get; set; } = static () => default;
 
@@ -236,6 +238,7 @@ internal sealed class ServerStats
         _ = Interlocked.Exchange(ref EvictedKeys, 0);
         _ = Interlocked.Exchange(ref CrossSlotCommands, 0);
         Front.Clear();
+        Forecast.Clear();
         _ = Interlocked.Exchange(ref FullSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncsRefused, 0);

@@ -2,6 +2,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -160,7 +161,10 @@ internal abstract class CommandSpec(
         | (Flags.HasFlag(CommandFlags.Fast) ? AclCategories.Fast : AclCategories.Slow);
 
     /// <summary>The error if no shard runs it with these arguments, else null. Null for most.</summary>
-    public Func<CommandArgs, string?>? ShardRefusal { get; set; }
+    public Func<CommandArgs, KeyScope, string?>? ShardRefusal { get; set; }
+
+    /// <summary>The command runs a script or a function, as EVAL and FCALL do.</summary>
+    public bool RunsScript => KeyRules.CountAt > 0 && Acl.HasFlag(AclCategories.Scripting);
 
     /// <summary>The slot of its first key is all that a shard has to check. The row's table finds it out.</summary>
     public bool NamesOneKey { get; private set; }

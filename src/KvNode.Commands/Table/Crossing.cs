@@ -30,6 +30,9 @@ internal enum Crossing : byte
     /// <summary>The shard that has all channels runs it.</summary>
     Messages,
 
+    /// <summary>The anchor shard runs it, because only that one can have indexes, labels and further databases. Without one, any shard refuses it.</summary>
+    Anchor,
+
     /// <summary>PUBSUB SHARDCHANNELS and SHARDNUMSUB, whose channels are in the shards of their slots.</summary>
     ShardChannels,
 
@@ -78,7 +81,7 @@ internal static class Crossings
 {
     extension(Crossing crossing)
     {
-        /// <summary>The command needs the keys of all shards. PERSISTED: a script of a front's client cannot call it.</summary>
+        /// <summary>The command finds keys that it does not name. PERSISTED: a script of a front's client can call it only for anchored keys.</summary>
         public bool NeedsAllKeys => crossing is Crossing.Listing or Crossing.Scan or Crossing.Count or Crossing.RandomKey or Crossing.Deletion;
 
         public bool MaySplit => crossing is Crossing.SplitValues or Crossing.SplitSum or Crossing.SplitOk;

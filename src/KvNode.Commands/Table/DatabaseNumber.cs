@@ -1,4 +1,7 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -13,6 +16,14 @@ internal static class DatabaseNumber
         using var paused = view.Meter.Pause();
         return ClusterSettings.In(view).Databases;
     }
+
+    /// <summary>Whether a client can have other databases than 0. A Redis Cluster has none, but an anchor shard keeps them. Until there are shards,
+    /// the balancer port refuses nothing, so a node can get <c>--cluster-mode</c> before the cluster gets <c>spread-keys</c>.</summary>
+    public static bool MaySelect(IFeatureHost node, ClientInfo client) =>
+        !node.IsClusterMode || (SlotTable.Of(node.Store)?.Rule.HasAnchor ?? (client.IsAtBalancerPort || node.State.SpreadKeys.HasAnchor));
+
+    /// <summary>The number of databases that a client can select.</summary>
+    public static int CountFor(IFeatureHost node, ClientInfo client) => MaySelect(node, client) ? node.State.Databases : 1;
 
     /// <summary>Reads the number of any database that a cluster may have.</summary>
     public static bool TryParse(ReadOnlySpan<byte> argument, out int database) => TryParse(argument, isClusterMode: false, StoreLimits.DatabasesMax, out database);

@@ -93,6 +93,12 @@ internal readonly struct KeyReach
     /// <summary>It may find or delete keys of any slot, as KEYS and FLUSHALL do.</summary>
     public bool HasUnnamedKeys { get; init; }
 
+    /// <summary>Finds the argument with the pattern that these keys match; 0: there is none. Null for a command that never has one.</summary>
+    public Func<CommandArgs, int>? PatternAt { get; init; }
+
+    /// <summary>These keys are not only those of the selected database.</summary>
+    public bool HasAllDatabases { get; init; }
+
     /// <summary>Whether it learns or changes values of keys that it does not name: the user needs the <see cref="Right"/> then.</summary>
     public Func<CommandArgs, bool>? NeedsAllKeys { get; init; }
 

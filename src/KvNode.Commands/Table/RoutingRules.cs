@@ -24,6 +24,9 @@ internal readonly struct RoutingRules
     /// <summary>A write that only sends its second argument to the channel that its first one names. Null for most.</summary>
     public TopicKind? Publishes { get; init; }
 
+    /// <summary>The kind of the names to which it subscribes, or from which it unsubscribes. Null for most.</summary>
+    public TopicKind? Topics { get; init; }
+
     /// <summary>A client that subscribes may use it in RESP2 too.</summary>
     public bool IsForSubscribers { get; init; }
 

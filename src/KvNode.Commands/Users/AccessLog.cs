@@ -20,6 +20,9 @@ internal sealed class AccessLog
     /// <summary>Somebody used a wrong name or password.</summary>
     public event Action<ClientInfo, string>? LoginFailed;
 
+    /// <summary>The key for which the handler of a write has last answered NOPERM. A script's host logs that denial. Apply thread only.</summary>
+    public string KeyOfDeniedWrite { get; set; } = "";
+
     public Entry[] Newest(int count)
     {
         lock (_lock)

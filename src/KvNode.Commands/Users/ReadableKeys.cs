@@ -42,7 +42,7 @@ internal sealed class ReadableKeys
         return selectors.Exists(static selector => selector.ReadsAllKeys) ? All : new ReadableKeys(selectors, rights.StepsPerKey);
     }
 
-    /// <summary>Writes a handler's denial, and adds it to ACL LOG. Its object is the command, because the user may not learn the key.</summary>
+    /// <summary>Writes a read's denial, and adds it to ACL LOG. Its object is the command, because the user may not learn the key.</summary>
     /// <param name="error">Begins with NOPERM. A script's reply has no client, and its host logs the denial by that word.</param>
     public static void Deny(ClusterState state, CommandArgs args, RespWriter reply, bool isWithinTransaction, ReadOnlySpan<byte> error)
     {
@@ -50,6 +50,18 @@ internal sealed class ReadableKeys
         if (ClientInfo.Behind(reply) is { } client)
         {
             state.Users.Refusals.Add(Denial.Key, isWithinTransaction, Encoding.Latin1.GetString(args[0]), client.User, client);
+        }
+    }
+
+    /// <summary>As <see cref="Deny"/>, for a write and a key that follows from its arguments. ACL LOG names that key, so that an operator can grant it.</summary>
+    public static void DenyKey(scoped in WriteContext cx, scoped ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> error)
+    {
+        cx.Reply.Error(error);
+        var log = cx.State.Users.Refusals;
+        log.KeyOfDeniedWrite = Encoding.Latin1.GetString(key[..Math.Min(key.Length, CommandLimits.RefusedNameBytesMax)]);
+        if (ClientInfo.Behind(cx.Reply) is { } client)
+        {
+            log.Add(Denial.Key, isWithinTransaction: cx.ScriptBudget is not null, log.KeyOfDeniedWrite, client.User, client);
         }
     }
 

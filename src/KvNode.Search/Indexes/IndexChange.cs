@@ -120,7 +120,8 @@ internal sealed class IndexChange
             throw new SearchException("Cannot create index on db != 0");
         }
 
-        if (SlotTable.In(_view) is not null)
+        var table = SlotTable.In(_view);
+        if (table?.Serves(ClusterSlots.Anchor) == false)
         {
             throw new SearchException("ERR FT.CREATE is not allowed in a shard, because a query would see only a part of the keys");
         }
@@ -144,6 +145,11 @@ internal sealed class IndexChange
         if (_level >= ClusterLevel.Fourth && !schema.NamesLanguage)
         {
             schema = WithDefaultLanguage(schema);
+        }
+
+        if (table is not null && SearchFeature.MayHaveSpreadKeys(schema, table.Rule))
+        {
+            throw new SearchException("ERR an index cannot have keys of spread-keys, because a query would see only a part of them: give it a PREFIX outside them");
         }
 
         CheckFilter(schema);

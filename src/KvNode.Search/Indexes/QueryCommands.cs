@@ -31,7 +31,11 @@ internal static class QueryCommands
             static (ref cx, index, args) => new HybridRequest(index, args).Answer(cx.Reply), ClusterLevel.Fourth),
         Row("FT.TAGVALS", 3, "name field", "Returns the distinct tags of a field.", ListTags),
         Row("FT.INFO", 2, "name", "Returns the definition and the counters of an index.", static (ref cx, index, _) => IndexReport.WriteInfo(cx.Reply, index)),
-        new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List) { Level = ClusterLevel.Third },
+        new ReadCommand("FT._LIST", 1, KeySpec.None, CommandFlags.NoScript, SearchFeature.Group, "Returns the names of all indexes.", List)
+        {
+            Level = ClusterLevel.Third,
+            Routing = new() { Crossing = Crossing.Anchor },
+        },
         new LocalCommand("FT.CURSOR", -4, CommandFlags.NoScript | CommandFlags.Slow, SearchFeature.Group,
             "Returns the next rows of an FT.AGGREGATE, or drops them.", CursorCall.Run)
         {
@@ -43,7 +47,7 @@ internal static class QueryCommands
             Relay = new(CursorCall.IsElsewhere, CursorCall.RelayAsync),
 
             // The rows are a copy, but the right to read them must be as new as that of a query.
-            Routing = new() { IsRepeatable = true, CatchesUp = ReadsCursor, MustCatchUp = true },
+            Routing = new() { IsRepeatable = true, CatchesUp = ReadsCursor, MustCatchUp = true, Crossing = Crossing.Anchor },
         },
     ];
 
@@ -54,6 +58,7 @@ internal static class QueryCommands
             Complexity = arity == 2 ? "O(1)" : "O(N) where N is the number of matches.",
             Level = level,
             Reach = new() { DryRun = DryRun },
+            Routing = new() { Crossing = Crossing.Anchor },
             NeverRidesInBatch = true,
         };
 

@@ -4,6 +4,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Search.Aggregates;
 using KvNode.Search.Records;
@@ -52,7 +53,14 @@ internal sealed class SearchFeature : IFeature
 
     public Indexer this[string name] => _indexers[name];
 
+    public static bool MayHaveSpreadKeys(Schema schema, SpreadRule rule) => Array.Exists(schema.Prefixes, prefix => !rule.SlotsOfPrefix(0, prefix).Equals(SlotSet.Anchor));
+
     public void Attach(ClusterState state) => _state = state;
+
+    public string? ObjectToSpread(KeyspaceView view, SpreadRule rule) =>
+        IndexCatalog.Names(view).Find(name => Find(view, name) is { } schema && MayHaveSpreadKeys(schema, rule)) is { } index
+            ? $"its search index {index} would have spread keys: drop it, or keep its prefixes out of spread-keys"
+            : null;
 
     /// <summary>An index whose definition is the same keeps its indexer, which may have work left in this step.</summary>
     public void Load(KeyspaceView view)

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -18,6 +19,9 @@ internal sealed class CopyWalk : IDisposable
     private readonly ItemWarmer _warmer;
     private readonly OwedKeys _owed = new();
     private ArgRange[] _ranges = new ArgRange[16];
+
+    // Of the last view. A prefix that it has gained had no key then.
+    private SpreadRule _rule = SpreadRule.Everything;
 
     // The last key that the walk has passed; null: none.
     private byte[]? _mark;
@@ -84,6 +88,7 @@ internal sealed class CopyWalk : IDisposable
     /// <param name="keysMax">The stretch passes so many keys at most.</param>
     public void Step(StoreReadView view, int keysMax = ShardLimits.CopyStretchKeysMax)
     {
+        _rule = SpreadRule.In(view);
         while (TryPassChanges(view.Index))
         {
             // Each of them is older than the keys that follow.
@@ -153,7 +158,7 @@ internal sealed class CopyWalk : IDisposable
     }
 
     private bool IsAtTarget(ReadOnlySpan<byte> key) =>
-        (_isAtEnd || (_mark is not null && key.SequenceCompareTo(_mark) <= 0)) && _queue.Slots.ContainsKey(key) && !_owed.Contains(key);
+        (_isAtEnd || (_mark is not null && key.SequenceCompareTo(_mark) <= 0)) && _queue.Slots.ContainsKey(_rule, database: 0, key) && !_owed.Contains(key);
 
     private void Delete(ReadOnlySpan<byte> key)
     {
@@ -196,7 +201,7 @@ internal sealed class CopyWalk : IDisposable
             if (keys.IsLive)
             {
                 _keysPassed++;
-                if (_queue.Slots.ContainsKey(keys.Key))
+                if (_queue.Slots.ContainsKey(_rule, database: 0, keys.Key))
                 {
                     Send(view, keys);
                 }

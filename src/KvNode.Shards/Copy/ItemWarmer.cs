@@ -46,7 +46,7 @@ internal sealed class ItemWarmer(SlotSet slots)
         using var keys = view.Scan(new KeyRange { Start = first });
         for (var passed = 0; passed < PassedMax && _keys.Count < ColdPages.ReadsMax && keys.Step(); passed++)
         {
-            if (keys.IsLive && slots.ContainsKey(keys.Key) && (keys.Info.Kind != ValueKind.String || keys.Value.IsInChunks))
+            if (keys.IsLive && slots.ContainsKey(SpreadRule.In(view), database: 0, keys.Key) && (keys.Info.Kind != ValueKind.String || keys.Value.IsInChunks))
             {
                 _keys.Add(keys.Key.ToArray());
             }

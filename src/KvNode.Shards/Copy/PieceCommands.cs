@@ -58,7 +58,7 @@ internal readonly ref struct PieceCommands
 
     private static string Show(ReadOnlySpan<byte> text) => Encoding.UTF8.GetString(text[..Math.Min(text.Length, ShownBytesMax)]).ReplaceLineEndings(" ").Trim();
 
-    private bool IsImported(ReadOnlySpan<byte> key) => key.Length <= StoreLimits.KeyBytesMax && _slots.ContainsKey(key);
+    private bool IsImported(ReadOnlySpan<byte> key) => key.Length <= StoreLimits.KeyBytesMax && _slots.ContainsKey(SpreadRule.In(View), database: 0, key);
 
     private string? Run(CommandArgs args)
     {

@@ -20,6 +20,7 @@ internal sealed class SlotCopy : IDisposable
     private readonly Store _store;
     private readonly ChangeQueue _changes;
     private readonly CopyWalk _walk;
+    private readonly WalkPace? _pace;
     private readonly Thread _thread;
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _pieceBytes;
@@ -29,9 +30,10 @@ internal sealed class SlotCopy : IDisposable
     // The thread may hold changes that are neither in the queue nor in a piece.
     private bool _isBusy = true;
 
-    private SlotCopy(Store store, ClusterState state, SlotSet slots, long changesBytesMax)
+    private SlotCopy(Store store, ClusterState state, SlotSet slots, long changesBytesMax, WalkPace? pace)
     {
         _store = store;
+        _pace = pace;
         _changes = state.Feature<CopyFeature>().Follow(slots, _news.Set, changesBytesMax);
         _walk = new CopyWalk(_changes, Send);
         _thread = NodeWork.NewThread("kv-slot-copy", Run);
@@ -71,9 +73,10 @@ internal sealed class SlotCopy : IDisposable
 
     /// <summary>An earlier copy of this node fails.</summary>
     /// <param name="changesBytesMax">The copy fails when more changes wait.</param>
-    public static SlotCopy Start(Store store, ClusterState state, SlotSet slots, long changesBytesMax = ShardLimits.CopyChangesBytesMax)
+    /// <param name="pace">Null: the walk never rests for clients.</param>
+    public static SlotCopy Start(Store store, ClusterState state, SlotSet slots, long changesBytesMax = ShardLimits.CopyChangesBytesMax, WalkPace? pace = null)
     {
-        var copy = new SlotCopy(store, state, slots, changesBytesMax);
+        var copy = new SlotCopy(store, state, slots, changesBytesMax, pace);
         copy._thread.Start();
         return copy;
     }
@@ -176,10 +179,20 @@ internal sealed class SlotCopy : IDisposable
         Report(isBusy: true);
         if (!_walk.IsDone)
         {
+            RestUnlessChangesWait();
             ColdWalk.GiveWay(_store);
         }
 
         WaitUntil(() => _pieces.Count < ShardLimits.CopyPiecesMax);
+    }
+
+    /// <summary>The target must keep up with the clients' writes, or the move could never end.</summary>
+    private void RestUnlessChangesWait()
+    {
+        if (_changes.Bytes < ShardLimits.CopyStretchBytes)
+        {
+            _pace?.Rest();
+        }
     }
 
     /// <param name="isReady">Called under the lock.</param>
@@ -195,6 +208,7 @@ internal sealed class SlotCopy : IDisposable
                 if (isReady())
                 {
                     _isBusy = true;
+                    _pace?.BeginStep();
                     return;
                 }
             }

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
@@ -291,7 +292,7 @@ internal sealed class SlotFilter : IChangeFilter, ICommandWatcher, IItemWatcher,
     private bool Takes(int database, ReadOnlySpan<byte> key)
     {
         _fork.Flush();
-        return database == 0 && _queue!.Slots.ContainsKey(key);
+        return database == 0 && _queue!.Slots.ContainsKey(SpreadRule.In(_view), database, key);
     }
 
     /// <summary>The same for a change that needs no TOUCH.</summary>

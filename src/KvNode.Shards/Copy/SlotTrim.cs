@@ -23,7 +23,7 @@ internal static class SlotTrim
         {
             var key = stretch.Slice(sizeof(uint), (int)length);
             stretch = stretch[(sizeof(uint) + key.Length)..];
-            if (slots.ContainsKey(key))
+            if (slots.ContainsKey(SpreadRule.In(view), database: 0, key))
             {
                 view.Discard(key);
             }
@@ -72,7 +72,7 @@ internal sealed class TrimWalk(SlotSet slots)
         using var keys = view.Scan(new KeyRange { Start = _mark, StartExclusive = _mark is not null });
         for (var passed = 1; keys.Step(); passed++)
         {
-            if (keys.IsLive && slots.ContainsKey(keys.Key))
+            if (keys.IsLive && slots.ContainsKey(SpreadRule.In(view), database: 0, keys.Key))
             {
                 BinaryPrimitives.WriteInt32LittleEndian(_stretch.GetSpan(sizeof(int)), keys.Key.Length);
                 _stretch.Advance(sizeof(int));

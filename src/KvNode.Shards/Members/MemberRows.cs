@@ -63,6 +63,11 @@ internal static class MemberRows
             throw new IOException("wrong number of arguments for 'cluster|addslotsrange' command");
         }
 
+        if (level >= ClusterLevel.Sixth && args is [_, _, var only] && Ascii.EqualsIgnoreCase(only, "ANCHOR"u8))
+        {
+            return [ShardWords.Of("ADDSLOTS"), ShardWords.Of(SlotSet.Anchor.ToString())];
+        }
+
         var isNamed = new bool[ClusterSlots.Count];
         foreach (var range in args.Skip(2).Select(MembershipCommands.SlotOf).Chunk(words))
         {

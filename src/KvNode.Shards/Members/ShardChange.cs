@@ -98,7 +98,7 @@ internal static class ShardChange
 
     private static void RequireEmpty(IFeatureHost host)
     {
-        if (SlotTable.Of(host.Store)?.SlotsIn(SlotState.Foreign).Count != ClusterSlots.Count || host.Store.HasKeys())
+        if (SlotTable.Of(host.Store)?.AreAllForeign != true || host.Store.HasKeys())
         {
             throw new IOException(NotEmpty);
         }

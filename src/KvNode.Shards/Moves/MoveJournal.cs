@@ -62,7 +62,9 @@ internal sealed class MoveJournal(ILogger logger, MoveState seen)
     {
         // The walk is ahead of the target by the backlog.
         var (sent, backlog) = (attempt.BytesConfirmed, attempt.Backlog);
-        var fraction = (attempt.Copy is { IsWalkDone: true } ? 1 : attempt.Copy?.Fraction ?? 0) * (backlog == 0 ? 1 : (double)sent / (sent + backlog));
+        var walked = attempt.Copy is { IsWalkDone: true } ? 1 : attempt.Copy?.Fraction ?? 0;
+        var made = sent + backlog;
+        var fraction = made == 0 ? walked : walked * ((double)attempt.BytesDone / made);
         var secondsLeft = fraction > 0 ? (long)Math.Ceiling(copyMs / 1000.0 * (1 - fraction) / fraction) : -1;
         return new MoveProgress(attempt.Order.Id, attempt.Copy?.KeysSent ?? 0, sent, backlog, (int)(100 * fraction), secondsLeft, attempt.HeardAtMs, attempt.Obstacle);
     }

@@ -1,6 +1,7 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
+using KvNode.Shards.Copy;
 using KvNode.Shards.Moves.Core;
 using KvNode.Shards.Moves.Room;
 using KvNode.Shards.Records;
@@ -73,6 +74,7 @@ internal static class MoveLinkCommands
             return MoveWords.Encode(new TargetAnswer(ImportStatus.Error, Message: $"the target's log takes no writes: {reason}"));
         }
 
-        return MoveWords.Encode(MoveWords.AnswerOf(reply) with { Traits = step is TargetStep.Open or TargetStep.Closing ? TraitsOf(host) : null });
+        ShardTraits? traits = step is TargetStep.Open or TargetStep.Closing ? TraitsOf(host) : null;
+        return MoveWords.Encode(MoveWords.AnswerOf(reply) with { Traits = traits, IsBusy = WalkPace.IsBusy(host.Stats) });
     }
 }

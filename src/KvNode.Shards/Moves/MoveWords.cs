@@ -12,7 +12,8 @@ namespace KvNode.Shards.Moves;
 /// <code>
 /// answer = status offset message [clock level digest]
 /// </code>
-/// An open import has no message. There the word carries <see cref="ShardTraits.Inventory"/>, because release 1.1.0 takes no further word.</remarks>
+/// An open import has no message. There the word carries <see cref="ShardTraits.Inventory"/>, because release 1.1.0 takes no further word.
+/// In the answer to a piece it carries <see cref="TargetAnswer.IsBusy"/>.</remarks>
 internal static class MoveWords
 {
     public const string Add = "MOVE.ADD";
@@ -31,6 +32,9 @@ internal static class MoveWords
     /// <summary>No step, and in no log. The reply to <c>MOVE.ROOM bytes</c> is an array of the reason why they do not fit, or an empty one.</summary>
     public const string Room = "MOVE.ROOM";
 
+    // In the place of the inventory, in an answer that has none.
+    private const string Busy = "busy";
+
     public static byte[] Encode(SourceStep step) => step switch
     {
         SourceStep.End end => Encode(End, end.Job, end.Attempt, (long)end.Decision, end.Fails ? 1L : 0L, end.Message),
@@ -48,7 +52,7 @@ internal static class MoveWords
 
     public static byte[] Encode(TargetAnswer answer) => answer.Traits is { } traits
         ? Encode((long)answer.Status, answer.Offset, HasInventory(answer.Status) ? traits.Inventory : answer.Message, traits.ClockMs, (long)traits.Level, traits.Digest)
-        : Encode((long)answer.Status, answer.Offset, answer.Message);
+        : Encode((long)answer.Status, answer.Offset, answer.IsBusy && HasInventory(answer.Status) ? Busy : answer.Message);
 
     /// <summary>An array of strings in RESP.</summary>
     public static byte[] Encode(params ReadOnlySpan<object> words)
@@ -93,6 +97,7 @@ internal static class MoveWords
         return new TargetAnswer(status, Number(words[1]), message)
         {
             Traits = words.Length == 3 ? null : new ShardTraits(Number(words[3]), (int)Number(words[4]), Text(words[5]), inventory),
+            IsBusy = words.Length == 3 && inventory == Busy,
         };
     }
 
@@ -102,7 +107,7 @@ internal static class MoveWords
 
     /// <exception cref="IOException">It names no slots.</exception>
     public static SlotSet SlotsOf(ReadOnlySpan<byte> word) =>
-        SlotSet.TryParse(Text(word), out var slots) && !slots.IsEmpty ? slots : throw new IOException("the slots of a move are malformed");
+        SlotSet.TryParse(Text(word), out var slots) && slots is { IsEmpty: false, HasAnchor: false } ? slots : throw new IOException("the slots of a move are malformed");
 
     private static bool HasInventory(ImportStatus status) => status is ImportStatus.Open or ImportStatus.Closing;
 }

@@ -28,7 +28,13 @@ internal sealed class MovedExpiry
     /// <inheritdoc cref="KeyEvents.ClaimsExpiry"/>
     public bool Claims(WriteView view, ReadOnlySpan<byte> key)
     {
-        var (slot, expiredAtMs, table) = (ClusterSlots.Of(key), view.StoredExpiryOf(0, key), SlotTable.In(view) ?? SlotTable.AllServed);
+        var table = SlotTable.In(view) ?? SlotTable.AllServed;
+        var (slot, expiredAtMs) = (table.Rule.SlotOf(database: 0, key), view.StoredExpiryOf(0, key));
+        if (slot == ClusterSlots.Anchor)
+        {
+            return table.Serves(slot);
+        }
+
         if (expiredAtMs <= _cuts[slot].AtMs)
         {
             return _cuts[slot].WasSource;

@@ -11,6 +11,7 @@ namespace KvNode.Shards.Moves;
 internal sealed class StoreCopy : IMoveCopy
 {
     private readonly IFeatureHost _host;
+    private readonly WalkPace _pace;
     private readonly ShardJob _check;
     private volatile SlotCopy? _copy;
     private volatile string? _refusal;
@@ -18,6 +19,7 @@ internal sealed class StoreCopy : IMoveCopy
     public StoreCopy(IFeatureHost host, TimeProvider time, ulong target, SlotSet slots)
     {
         _host = host;
+        _pace = new WalkPace(host.Stats, ShardLimits.CopyRestsPerStep);
         _check = new ShardJob(stop => BeginAsync(time, target, slots, stop), host.Fail);
     }
 
@@ -38,6 +40,8 @@ internal sealed class StoreCopy : IMoveCopy
 
     public byte[]? Take() => _copy is { } copy && copy.TryTake(out var piece) ? piece : null;
 
+    public void NoteTarget(bool isBusy) => _pace.IsTargetBusy = isBusy;
+
     public void Dispose()
     {
         _check.Stop();
@@ -49,7 +53,7 @@ internal sealed class StoreCopy : IMoveCopy
     private async Task BeginAsync(TimeProvider time, ulong target, SlotSet slots, CancellationToken stop)
     {
         _refusal = await RoomCheck.RefusalAsync(_host, time, target, slots, stop);
-        _copy = _refusal is null ? SlotCopy.Start(_host.Store, _host.State, slots) : null;
+        _copy = _refusal is null ? SlotCopy.Start(_host.Store, _host.State, slots, pace: _pace) : null;
         while (_copy?.Changed is { } changed)
         {
             _host.State.Moves.Wake();

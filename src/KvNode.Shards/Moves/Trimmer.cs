@@ -47,6 +47,7 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
     private void Trim(Leftovers leftovers, CancellationToken stop)
     {
         var (walk, inFlight) = (new TrimWalk(leftovers.Slots), new Queue<Task<byte[]>>());
+        var pace = new WalkPace(host.Stats, ShardLimits.TrimRestsPerStep);
         var credit = 0;
         while (true)
         {
@@ -57,7 +58,8 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
                 credit = FindCredit(stop);
             }
 
-            if (walk.Next(host.Store, Math.Min(credit, TransferLimits.SlotKeysMax)) is not { } keys)
+            pace.BeginStep();
+            if (walk.Next(host.Store, Math.Min(credit, ShardLimits.TrimEntryKeysMax)) is not { } keys)
             {
                 break;
             }
@@ -67,6 +69,7 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
                 credit -= walk.Keys;
                 _survey.Spend(walk.Keys * RoomLimits.RecordBytes);
                 inFlight.Enqueue(host.ProposeUrgentAsync(MoveWords.Encode(MoveWords.Trim, keys)));
+                pace.Rest();
                 WaitUntil(ShardLimits.TrimEntriesInFlightMax - 1);
             }
         }

@@ -35,6 +35,7 @@ internal sealed class OverviewFeature : IFeature, IShardService
             Tips = ["nondeterministic_output"],
             Level = ClusterLevel.Third,
         },
+        Forecast.Row,
     ];
 
     public ShardCommand[] LinkCommands =>
@@ -78,7 +79,8 @@ internal sealed class OverviewFeature : IFeature, IShardService
         var found = await Task.WhenAll(
             map.Others.Values.Prepend(own).Select(async record => (record.Id, Status: await AskAsync(host, record, ReferenceEquals(record, own), gone))));
         var table = SlotTable.Of(host.Store) ?? SlotTable.AllServed;
-        var slots = Enumerable.Range(0, ClusterSlots.Count).ToLookup(slot => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot));
+        var slotCount = table.Rule.HasAnchor ? ClusterSlots.CountWithAnchor : ClusterSlots.Count;
+        var slots = Enumerable.Range(0, slotCount).ToLookup(slot => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot));
         return
         [
             .. found.OrderBy(shard => slots[shard.Id].FirstOrDefault(ClusterSlots.Count)).ThenBy(static shard => shard.Id)
@@ -158,7 +160,9 @@ internal sealed class OverviewFeature : IFeature, IShardService
 
     private static async Task<MemberStatus> StatusOfAsync(IFeatureHost host, RaftMember member, NodeStatus raft, NodeFigures figures)
     {
-        var lag = member.Match is { } match ? Behind(raft.LastLog.Index, match) : -1;
+        // A match of 0 is unknown: the leader resets it at an election and at each change of the connection, until the member answers.
+        // A member's death often causes such a change, because the link falls back to its second connection before that ends too.
+        var lag = member.Match is { } match and > 0 ? Behind(raft.LastLog.Index, match) : -1;
         return !figures.FreeDiskBytes.TryGetValue(member.Id, out var free) ? new MemberStatus(member.Address, "unreachable", lag)
             : member.Id == raft.NodeId ? new MemberStatus(member.Address, MemberStatus.Leads, Lag: 0, free)
             : new MemberStatus(

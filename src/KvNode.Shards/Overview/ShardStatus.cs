@@ -20,6 +20,9 @@ internal sealed record ShardStatus(string Id, string State, MemberStatus[] Membe
 
     public SlotSet Slots { get; init; } = SlotSet.Empty;
 
+    /// <summary>The slots that can move.</summary>
+    public SlotSet HashedSlots => Slots.Except(SlotSet.Anchor);
+
     public long Keys { get; init; } = -1;
 
     public long Bytes { get; init; } = -1;

@@ -58,8 +58,21 @@ internal static class ShardsTool
         }
     }
 
-    private static string Ranges(SlotSet slots) => slots.IsEmpty ? Unknown
-        : string.Join(',', slots.Ranges.Take(RangesMax + 1).Select(static (range, i) => i == RangesMax ? "..." : range.First == range.Last ? Number(range.First) : $"{range}"));
+    private static string Ranges(SlotSet slots)
+    {
+        var ranges = slots.Except(SlotSet.Anchor).Ranges.Select(static range => range.First == range.Last ? Number(range.First) : $"{range}").ToList();
+        if (ranges.Count > RangesMax)
+        {
+            ranges = [.. ranges.Take(RangesMax), "..."];
+        }
+
+        if (slots.HasAnchor)
+        {
+            ranges.Add("anchor");
+        }
+
+        return ranges.Count == 0 ? Unknown : string.Join(',', ranges);
+    }
 
     private static string Number(long number) => number < 0 ? Unknown : number.ToString(CultureInfo.InvariantCulture);
 

@@ -39,7 +39,8 @@ internal static class FrontCall
             }
 
             var text = ReplyReader.TextOf(answer);
-            throw new IOException(text.Contains(ShardServer.UnknownCommand, StringComparison.Ordinal) ? "it runs a release before 1.5.0" : text.Split(' ', 2)[^1]);
+            var isOld = text.Contains(ShardServer.UnknownCommand, StringComparison.Ordinal);
+            throw new IOException(isOld ? $"it runs a release before 1.5.0: {ClusterLevel.UpgradeAdvice}" : text.Split(' ', 2)[^1]);
         }
         catch
         {
@@ -72,7 +73,7 @@ internal static class FrontCall
             _ when ShardConnection.HoldOf(host) is { } reason => reason,
             _ when map.Find(caller)?.Cluster != cluster => $"it does not know this cluster as shard {ShardRecord.NameOf(caller)}",
             _ when host.Level < ClusterLevel.Sixth =>
-                $"it is at cluster level {host.Level}, and the balancer port needs {ClusterLevel.Sixth}: upgrade its members, and end their holds",
+                $"it is at cluster level {host.Level}, and the balancer port needs {ClusterLevel.Sixth}: {ClusterLevel.UpgradeAdvice}",
             _ => null,
         };
     }

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Shards.Records;
 
@@ -125,7 +126,11 @@ internal static class LostShards
 
         var own = request.Host.State.Shards.Own?.Id ?? 0;
         _ = await request.Host.LogAsync([ShardWords.Of("SHARD.LEAVE"), ShardWords.Of(own), ShardWords.Of((ulong)LeaveReason.Asked)], request.Gone);
-        ShardLog.ShardLeft(request.Host.Logger, $"shard {ShardRecord.NameOf(request.Shard)} has got CLUSTER FORGET");
+
+        // Each new replica and each drained shard leaves so, and has no keys then.
+        var level = request.Host.Store.HasKeys() ? LogLevel.Warning : LogLevel.Information;
+        var reason = $"shard {ShardRecord.NameOf(request.Shard)} has got CLUSTER FORGET";
+        ShardLog.ShardLeft(request.Host.Logger, level, reason);
         return ShardWords.Ok;
     }
 

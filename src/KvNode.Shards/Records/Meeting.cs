@@ -93,7 +93,7 @@ internal static class Meeting
 
     private static async Task<byte[]> JoinAsync(IFeatureHost host, ShardConnection other, string address, CancellationToken gone)
     {
-        if (await Obstacles.OfMembersAsync(host, gone) is { } obstacle)
+        if ((await Obstacles.OfMembersAsync(host, gone) ?? await SpreadSteps.ObjectToJoinAsync(host, other, gone)) is { } obstacle)
         {
             throw new IOException($"this cluster cannot become a new shard: {obstacle}");
         }

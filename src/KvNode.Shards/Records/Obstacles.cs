@@ -1,6 +1,8 @@
 using KvNode.Commands;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Search;
 using KvNode.Storage;
 using KvNode.Transfer.Codis;
@@ -11,6 +13,8 @@ namespace KvNode.Shards.Records;
 /// <summary>The reasons why a cluster cannot be a shard. Each is a sentence about "it", or null.</summary>
 internal static class Obstacles
 {
+    private const string Remedy = ". Or list the prefixes to spread in the setting spread-keys, so that all else stays here";
+
     /// <summary>The level and the flags of all members that answer. Another member stops when it finds itself in a shard.</summary>
     public static async Task<string?> OfMembersAsync(IFeatureHost host, CancellationToken cancellation)
     {
@@ -27,7 +31,8 @@ internal static class Obstacles
     }
 
     /// <summary>The replicated state. The apply thread's.</summary>
-    public static string? OfState(KeyspaceView view, ClusterState state)
+    /// <param name="rule">By which the cluster would spread its keys.</param>
+    public static string? OfState(KeyspaceView view, ClusterState state, SpreadRule rule)
     {
         if (state.Primary is { } source)
         {
@@ -39,17 +44,17 @@ internal static class Obstacles
             return "it has a mirror: RAFT MIRROR REMOVE ends that";
         }
 
-        if (IndexCatalog.Names(view).Count > 0)
+        if (!rule.HasAnchor && IndexCatalog.Names(view).Count > 0)
         {
-            return "it has a search index: FT.DROPINDEX removes that";
+            return "it has a search index: FT.DROPINDEX removes that" + Remedy;
         }
 
         foreach (var database in view.ListDatabases().Union(CodisDatabases.In(view)))
         {
             using var selected = new SelectedDatabase(view, database);
-            if (database > 0 && view.Count > 0)
+            if (!rule.HasAnchor && database > 0 && view.Count > 0)
             {
-                return $"it has keys in database {database}, and a shard has database 0 only";
+                return $"it has keys in database {database}, and a shard has database 0 only" + Remedy;
             }
 
             using var index = new SlotIndex(view);
@@ -59,7 +64,7 @@ internal static class Obstacles
             }
         }
 
-        return null;
+        return rule.HasAnchor ? SpreadChange.FindObstacle(view, state, rule) : null;
     }
 
     private static async Task<string> AskAsync(IFeatureHost host, string address, CancellationToken cancellation)

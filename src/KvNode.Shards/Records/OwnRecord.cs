@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Shards.Records;
 
@@ -42,7 +43,7 @@ internal sealed class OwnRecord(IFeatureHost host)
     /// <summary>Gives up all slots. The keys stay hidden.</summary>
     public static async Task LeaveAsync(IFeatureHost host, ShardRecord own, LeaveReason reason, string text, CancellationToken cancellation)
     {
-        ShardLog.ShardLeft(host.Logger, text);
+        ShardLog.ShardLeft(host.Logger, LogLevel.Warning, text);
         _ = await host.LogAsync([ShardWords.Of("SHARD.LEAVE"), ShardWords.Of(own.Id), ShardWords.Of((ulong)reason)], cancellation);
     }
 

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Shards.Records;
 
@@ -96,9 +97,10 @@ internal static class RecordExchange
             _ = await host.LogAsync([ShardWords.Of("SHARD.LEARN"), RecordSteps.Encode(forgotten), .. records.Select(static record => record.Encode())], cancellation);
         }
 
-        foreach (var shard in forgotten.Where(shard => map.Find(shard) is not null))
+        foreach (var shard in forgotten.Select(map.Find).OfType<ShardRecord>())
         {
-            ShardLog.ShardForgotten(host.Logger, ShardRecord.NameOf(shard));
+            // Each new replica is first a shard without slots, which is then forgotten.
+            ShardLog.ShardForgotten(host.Logger, shard.Slots.IsEmpty ? LogLevel.Information : LogLevel.Warning, shard.Name);
         }
     }
 

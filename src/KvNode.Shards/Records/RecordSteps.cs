@@ -82,7 +82,7 @@ internal static class RecordSteps
             return null;
         }
 
-        cx.State.Records.Change(cx.Db, Merge(ref cx, map, at: 1), SlotTable.In(cx.Db));
+        SpreadSteps.Adopt(ref cx, Merge(ref cx, map, at: 1), SlotTable.In(cx.Db));
         return null;
     }
 
@@ -122,14 +122,15 @@ internal static class RecordSteps
     private static string? Admit(ref WriteContext cx, ShardMap map)
     {
         var (draft, record) = (RecordAt(ref cx, 1), RecordAt(ref cx, 2));
+        var table = map.HasOthers ? SlotTable.In(cx.Db) : SpreadSteps.OfFirstShard(cx);
         var refusal = map.Intent is { IsMeeting: true } ? "it is meeting a cluster itself; try again"
             : SlotTable.In(cx.Db) is { IsSuspended: true } ? "it was recovered or restored, and waits for the other shards"
             : map.IsDetaching ? "it was detached, and still deletes the keys of other shards; try again"
             : map.Others.Count + 1 >= ShardLimits.ShardsMax ? $"a Redis Cluster has at most {ShardLimits.ShardsMax} shards"
-            : Obstacles.OfState(cx.Db, cx.State);
+            : Obstacles.OfState(cx.Db, cx.State, table?.Rule ?? SpreadRule.Everything);
         if (refusal is null)
         {
-            cx.State.Records.Change(cx.Db, (map with { Own = map.Own ?? draft }).With(record), SlotTable.In(cx.Db), draft);
+            cx.State.Records.Change(cx.Db, (map with { Own = map.Own ?? draft }).With(record), table, draft);
         }
 
         return refusal;
@@ -142,7 +143,7 @@ internal static class RecordSteps
         if (refusal is null)
         {
             SharedState.Apply(ref cx, cx.Args[2]);
-            cx.State.Records.Change(cx.Db, Merge(ref cx, map.Alone() with { Own = own }, at: 3), SlotTable.NoneServed);
+            SpreadSteps.Adopt(ref cx, Merge(ref cx, map.Alone() with { Own = own }, at: 3), SlotTable.NoneServed);
         }
 
         return refusal;
@@ -157,6 +158,12 @@ internal static class RecordSteps
             // Clients may hold fencing tokens of the lost shard.
             cx.Db.RaiseRevision(NewCluster.RevisionBound(cx));
             var table = SlotTable.In(cx.Db)!.With(map.Wanted, SlotState.Served);
+            if (table.Rule.HasAnchor && !map.HasOthers && table.Served.Count == ClusterSlots.Count)
+            {
+                // A shard that stands alone with all slots serves the anchor slot too.
+                table = table.With(SlotSet.Anchor, SlotState.Served);
+            }
+
             cx.State.Records.Change(cx.Db, map with { Intent = null }, WithNextEpoch(table, map));
         }
 
@@ -172,8 +179,9 @@ internal static class RecordSteps
 
         var (reason, table) = ((LeaveReason)ShardWords.NumberOf(cx.Args[2]), SlotTable.In(cx.Db) ?? SlotTable.AllServed);
         var refusal = reason != LeaveReason.Asked ? null
+            : table[ClusterSlots.Anchor] == SlotState.Served ? "it is the anchor shard, and keeps the keys outside spread-keys: remove the other shards instead"
             : table.SlotsIn(SlotState.Served).Count is > 0 and var slots ? $"it has {slots} slots: CLUSTER MIGRATESLOTS moves them away"
-            : table.SlotsIn(SlotState.Foreign).Count < ClusterSlots.Count || map.Intent is not null || cx.State.Records.Moves?.IsBusy(cx.Db) == true
+            : !table.AreAllForeign || map.Intent is not null || cx.State.Records.Moves?.IsBusy(cx.Db) == true
                 ? "it takes part in a move: CLUSTER GETSLOTMIGRATIONS shows it"
             : null;
         if (refusal is null)
@@ -187,7 +195,7 @@ internal static class RecordSteps
     private static void GiveUpAll(ref WriteContext cx, ShardMap alone)
     {
         cx.State.Records.Moves?.Leave(cx.Db);
-        cx.State.Records.Change(cx.Db, alone, SlotTable.NoneServed);
+        cx.State.Records.Change(cx.Db, alone, SlotTable.NoneServed.WithRule(SpreadRule.In(cx.Db)));
     }
 
     private static string? RaiseLife(ref WriteContext cx, ShardMap map)
@@ -224,7 +232,8 @@ internal static class RecordSteps
     {
         using var first = new SelectedDatabase(cx.Db, 0);
         var reason = map.HasOthers ? "it has met others meanwhile"
-            : Obstacles.OfState(cx.Db, cx.State) ?? (cx.Db.Count > 0 ? "it has keys. Send CLUSTER MEET to the empty cluster, with the address of the one that has the data" : null);
+            : Obstacles.OfState(cx.Db, cx.State, SpreadRule.Everything)
+                ?? (cx.Db.Count > 0 ? "it has keys. Send CLUSTER MEET to the empty cluster, with the address of the one that has the data" : null);
         return reason is null ? null : $"this cluster cannot become a new shard: {reason}";
     }
 
@@ -233,6 +242,7 @@ internal static class RecordSteps
         var table = SlotTable.In(cx.Db) ?? SlotTable.AllServed;
         return cx.State.Shards.HeldBy is not null ? $"this cluster is {ShardServer.OnHold}"
             : table.IsSuspended ? "this shard was recovered or restored, and waits for the other shards"
+            : slots.HasAnchor && !table.Rule.HasAnchor ? "only shards with spread-keys have an anchor slot"
             : slots.Except(table.SlotsIn(SlotState.Foreign)) is { IsEmpty: false } busy ? $"Slot {busy.Ranges.First().First} is already busy"
             : cx.State.Records.Moves?.IsBusy(cx.Db) == true ? "this shard takes part in a move, or deletes the keys of one; try again afterwards"
             : null;

@@ -129,7 +129,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
         _host = host;
         Server = new ShardServer(host,
         [
-            .. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, .. SuspensionCommands.Table, Witnesses.Row, LeaderNews.Row, MessageRelay.Row,
+            .. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, .. SuspensionCommands.Table, Witnesses.Row, SpreadSteps.Row, LeaderNews.Row, MessageRelay.Row,
             .. Moves?.ShardCommands ?? [],
         ]);
         (Relay, Watch) = (new MessageRelay(host), new OriginalWatch(host));

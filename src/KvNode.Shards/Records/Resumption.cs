@@ -64,7 +64,7 @@ internal sealed class Resumption(IFeatureHost host)
         await host.State.Records.Watch.RequireLeftAsync(stop);
         await ForgottenShard.RequireUnclaimedAsync(host, others, stop);
         var kept = Kept(own, others);
-        var (givenUp, unowned) = (own.Slots.Except(kept), others.Aggregate(SlotSet.All.Except(kept), static (rest, other) => rest.Except(other.Slots).Except(other.Pending)));
+        var (givenUp, unowned) = (own.Slots.Except(kept), others.Aggregate(own.Rule.Slots.Except(kept), static (rest, other) => rest.Except(other.Slots).Except(other.Pending)));
         await RecordExchange.LearnAsync(host, [], others, stop);
         _ = await host.LogAsync(
             [ShardWords.Of("SHARD.RESUME"), ShardWords.Of(map.Digest()), .. ((SlotSet[])[kept, givenUp, unowned]).Select(static slots => ShardWords.Of(slots.ToString()))], stop);

@@ -7,10 +7,11 @@ namespace KvNode.Shards.Records;
 /// <summary>A shard's own description of itself. Only its log changes it, and the other shards keep copies.</summary>
 /// <remarks>PERSISTED and ON THE WIRE, little-endian. A text is UTF-8 behind its length, 7 bits a byte:
 /// <code>
-/// record = id:u64 cluster:u64 life:u64 version:u64 epoch:u64 leader:u64 suspended:u8 slots:text pending:text digest:text members:i32 member ... [announced:text ...]
+/// record = id:u64 cluster:u64 life:u64 version:u64 epoch:u64 leader:u64 suspended:u8 slots:text pending:text digest:text members:i32 member ... [announced:text ... [rule:text]]
 /// member = id:u64 address:text reachable:u8
 /// </code>
-/// The announced addresses, one for each member, are there if one is not empty. Release 1.1.0 drops them, and so does each entry below cluster level 3.</remarks>
+/// The announced addresses, one for each member, are there if one is not empty. Release 1.1.0 drops them, and so does each entry below cluster level 3.
+/// They are also there before the rule, which a record has from cluster level 6 on, unless all keys are spread.</remarks>
 /// <param name="Id">Drawn at the first CLUSTER MEET. It stays when the shard is recovered or restored.</param>
 /// <param name="Cluster">The id of the Raft cluster that is the shard now.</param>
 internal sealed record ShardRecord(ulong Id, ulong Cluster)
@@ -41,6 +42,9 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
 
     /// <inheritdoc cref="SharedState.Digest(IFeatureHost)"/>
     public string Digest { get; init; } = "";
+
+    /// <summary>The other shards learn a new prefix from it.</summary>
+    public SpreadRule Rule { get; init; } = SpreadRule.Everything;
 
     public string Name => NameOf(Id);
 
@@ -91,6 +95,11 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             members = members.ConvertAll(member => member with { Announced = reader.ReadString() });
         }
 
+        if (reader.BaseStream.Position < bytes.Length)
+        {
+            record = record with { Rule = SpreadRule.Parse(reader.ReadString()) ?? throw Malformed() };
+        }
+
         return record.Id != 0 && members.Count > 0 ? record with { Members = [.. members] } : throw Malformed();
     }
 
@@ -109,7 +118,12 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             writer.Write(member.IsReachable);
         }
 
-        Array.ForEach(HasAnnounced ? Members : [], member => writer.Write(member.Announced));
+        Array.ForEach(HasAnnounced || Rule.HasAnchor ? Members : [], member => writer.Write(member.Announced));
+        if (Rule.HasAnchor)
+        {
+            writer.Write(Rule.Text);
+        }
+
         return bytes.ToArray();
     }
 
@@ -130,7 +144,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
         table ??= SlotTable.AllServed;
         var (slots, pending) = (table.IsSuspended ? table.SlotsIn(SlotState.Served) : table.Served, table.HasSealed ? wanted.Union(table.SlotsIn(SlotState.Sealed)) : wanted);
         var isSame = Cluster == draft.Cluster && Members.AsSpan().SequenceEqual(draft.Members) && Leader == draft.Leader && Digest == draft.Digest
-            && Epoch == table.Epoch && IsSuspended == table.IsSuspended && Slots.Equals(slots) && Pending.Equals(pending);
+            && Epoch == table.Epoch && IsSuspended == table.IsSuspended && Slots.Equals(slots) && Pending.Equals(pending) && Rule.Equals(table.Rule);
         return isSame ? this : draft with
         {
             Id = Id,
@@ -140,6 +154,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             IsSuspended = table.IsSuspended,
             Slots = slots,
             Pending = pending,
+            Rule = table.Rule,
         };
     }
 

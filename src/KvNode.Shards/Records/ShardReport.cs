@@ -32,6 +32,12 @@ internal static class ShardReport
         to.Add("shard_slots_without_owner", slots.GetValueOrDefault(0UL));
         to.Add("shard_messages_sent", relay.Sent);
         to.Add("shard_messages_lost", relay.Lost);
+        if (table.Rule.HasAnchor)
+        {
+            var anchor = OwnerOf(ClusterSlots.Anchor, table, own);
+            to.Add("anchor_shard", anchor == 0 ? "none" : ShardRecord.NameOf(anchor));
+        }
+
         foreach (var (i, record) in map.All.Index())
         {
             to.Add(
@@ -82,7 +88,12 @@ internal static class ShardReport
 
     private static int Differing(ShardMap map, ShardRecord own) => map.Others.Values.Count(record => SharedState.Differ(record.Digest, own.Digest));
 
-    /// <returns>By shard; 0 has the slots without an owner.</returns>
-    private static Dictionary<ulong, int> CountSlots(SlotTable table, ShardRecord own) =>
-        Enumerable.Range(0, ClusterSlots.Count).CountBy(slot => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot)).ToDictionary();
+    /// <returns>By shard; 0 has the slots without an owner. The anchor slot counts only among these.</returns>
+    private static Dictionary<ulong, int> CountSlots(SlotTable table, ShardRecord own)
+    {
+        var lacksAnchor = table.Rule.HasAnchor && OwnerOf(ClusterSlots.Anchor, table, own) == 0;
+        return Enumerable.Range(0, lacksAnchor ? ClusterSlots.CountWithAnchor : ClusterSlots.Count).CountBy(slot => OwnerOf(slot, table, own)).ToDictionary();
+    }
+
+    private static ulong OwnerOf(int slot, SlotTable table, ShardRecord own) => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot);
 }

@@ -12,6 +12,7 @@ namespace KvNode.Shards.Records;
 /// HELLO caller called    the ids of both shards, 0 for none. OK says that this node leads the called one.
 /// FLAGS                  the reason why this node cannot be a member of a shard; empty for none
 /// ADDRESS                this node's advertised address
+/// REFUSALS               from a member: this node's part of CLUSTER REFUSALS
 /// COPY                   the caller has found that it is in a copy. This node logs its address.
 /// FRONT caller called    as the only command. After OK the connection is a link between two fronts: see FrontCall.
 /// </code></remarks>
@@ -20,6 +21,7 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
     public const string Hello = "HELLO";
     public const string Flags = "FLAGS";
     public const string OwnAddress = "ADDRESS";
+    public const string Refusals = "REFUSALS";
     public const string CopyFound = "COPY";
 
     /// <summary>The code of an error that has the leader's address.</summary>
@@ -71,6 +73,7 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
                         Hello when words.Length == 3 => GreetAsync(peer, shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2])),
                         Flags => Task.FromResult(CommandArgs.Encode([ShardWords.Of(host.ShardRefusal ?? "")])),
                         OwnAddress => Task.FromResult(CommandArgs.Encode([ShardWords.Of(host.Setting("advertise") ?? "")])),
+                        Refusals when peer.ClusterId == host.ClusterId => Task.FromResult(AnswerRefusals()),
                         CopyFound => NoteCopy(peer),
                         _ => RunAsync(words, shard, peer.ClusterId, gone.Token),
                     };
@@ -156,6 +159,9 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
             : $"{(isCurrent && called != map.Intent?.Token && !map.Replaced.Contains(called) ? CalledGone : "TRYAGAIN")} the cluster there is not that shard";
         return refusal is null ? ShardWords.Ok : ShardWords.ErrorOf(new ShardErrorException(refusal));
     }
+
+    private byte[] AnswerRefusals() =>
+        host.ForecastWords is { } words ? CommandArgs.Encode(Array.ConvertAll(words, ShardWords.Of)) : ShardWords.ErrorOf(new IOException("this node counts nothing"));
 
     private Task<byte[]> NoteCopy(PeerIdentity peer)
     {

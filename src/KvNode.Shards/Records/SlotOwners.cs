@@ -18,7 +18,7 @@ internal static class SlotOwners
 
         var restored = before.Others.Values.Where(old => map.Find(old.Id) is { } now && (now.Life != old.Life || now.IsSuspended != old.IsSuspended))
             .Select(static old => old.Id).ToHashSet();
-        var owners = new ulong[ClusterSlots.Count];
+        var owners = new ulong[ClusterSlots.CountWithAnchor];
         for (var slot = 0; slot < owners.Length; slot++)
         {
             // A restored shard may have lost a slot for good.

@@ -97,7 +97,7 @@ internal static class SuspensionSteps
 
         var hidden = (records.Moves?.Hidden ?? SlotSet.Empty).Except(table.SlotsIn(SlotState.Served));
         var alone = map.Alone() with { Replaced = map.Own is { } own ? map.Replaced.Add(own.Id) : map.Replaced, IsDetaching = !hidden.IsEmpty };
-        records.Change(cx.Db, alone, SlotTable.AllServed.With(hidden, SlotState.Foreign));
+        records.Change(cx.Db, alone, table.WithoutSlots().With(table.Rule.Slots.Except(hidden), SlotState.Served));
         records.Moves?.Trim(cx.Db, hidden);
         return null;
     }

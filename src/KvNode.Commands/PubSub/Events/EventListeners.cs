@@ -51,8 +51,7 @@ internal sealed class EventListeners
             return topic.Kind == TopicKind.Channel && topic.Name.StartsWith(start);
         }
 
-        var buffer = new byte[topic.Name.Length];
-        var literal = buffer.AsSpan(0, KeyPattern.LiteralPrefix(topic.Name, buffer));
+        var literal = KeyPattern.PrefixOf(topic.Name).AsSpan();
         return literal.StartsWith(start) || start.StartsWith(literal);
     }
 }

@@ -46,7 +46,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public FeatureSwitch InUse { get; } = new();
 
     /// <summary>Finds the keys that raise no events, because another shard serves them.</summary>
-    public Func<KeyspaceView, ReadOnlySpan<byte>, bool> IsHidden { get; set; } = static (_, _) => false;
+    public Func<KeyspaceView, int, ReadOnlySpan<byte>, bool> IsHidden { get; set; } = static (_, _, _) => false;
 
     /// <summary>Decides in the place of <see cref="IsHidden"/> whether this shard tells of an expired key now; null: no slot has moved.</summary>
     public Func<WriteView, ReadOnlySpan<byte>, bool>? ClaimsExpiry { get; set; }
@@ -161,7 +161,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>Publishes an event, if the cluster wants it.</summary>
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
     {
-        if (Hears(kind) && !(_view is { } view && IsHidden(view, key)))
+        if (Hears(kind) && !(_view is { } view && IsHidden(view, database, key)))
         {
             Send(name, database, key);
         }
@@ -221,7 +221,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
 
     private void PublishExpired(WriteView view, int database, ReadOnlySpan<byte> key)
     {
-        if (IsOn && (database == 0 && ClaimsExpiry is { } claims ? claims(view, key) : !IsHidden(view, key)))
+        if (IsOn && (database == 0 && ClaimsExpiry is { } claims ? claims(view, key) : !IsHidden(view, database, key)))
         {
             TellExpired(database, key, view.HasEndedEarly(database, key));
         }

@@ -137,6 +137,9 @@ internal sealed class ClusterState
     /// <inheritdoc cref="Renames"/>
     public PrefixList LooseKeys { get; private set; } = PrefixList.None;
 
+    /// <inheritdoc cref="Renames"/>
+    public SpreadRule SpreadKeys { get; private set; } = SpreadRule.Everything;
+
     /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
     public CommandRenames? PendingRenames { get; set; }
 
@@ -157,6 +160,7 @@ internal sealed class ClusterState
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;
         LooseKeys = settings.LooseKeys;
+        SpreadKeys = new SpreadRule(settings.SpreadKeys);
         foreach (var feature in _features)
         {
             feature.Load(view);
@@ -170,7 +174,13 @@ internal sealed class ClusterState
         Renames = settings.Renames;
         Databases = settings.Databases;
         ReportedVersion = settings.ReportedVersion;
+        if (LooseKeys.Text != settings.LooseKeys.Text || SpreadKeys.Text != settings.SpreadKeys.Text)
+        {
+            stats?.Forecast.Clear();
+        }
+
         LooseKeys = settings.LooseKeys;
+        SpreadKeys = new SpreadRule(settings.SpreadKeys);
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;

@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
@@ -76,6 +77,9 @@ internal interface IFeature
 
     /// <summary>Whether it may keep keys of slots that the view's shard does not have. Any thread.</summary>
     bool KeepsHiddenKeys(KeyspaceView view) => false;
+
+    /// <summary>Says in a sentence about "it" why the cluster's keys cannot be spread by this rule; null: they can. Any thread.</summary>
+    string? ObjectToSpread(KeyspaceView view, SpreadRule rule) => null;
 
     /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
     Task<string?> ObjectToBootstrapAsync() => Task.FromResult<string?>(null);

@@ -7,7 +7,13 @@ namespace KvNode.Commands.Table.Shards;
 /// <summary>Redis Cluster's slots. The <see cref="SlotTable"/> says which of them a shard serves.</summary>
 internal static class ClusterSlots
 {
+    /// <summary>Of the slots to which keys are hashed.</summary>
     public const int Count = 16_384;
+
+    /// <summary>The slot of the keys that a <see cref="SpreadRule"/> does not spread. It never moves, and clients of Redis Cluster do not see it. PERSISTED.</summary>
+    public const int Anchor = Count;
+
+    public const int CountWithAnchor = Count + 1;
 
     private const int StepBytes = 8;
 

@@ -8,7 +8,10 @@ internal static class HiddenKeys
     /// <summary>False: the view has none.</summary>
     public static bool MayBeIn(KeyspaceView view) => SlotTable.In(view) is { ServesAll: false };
 
-    public static bool Hides(this KeyspaceView view, ReadOnlySpan<byte> key) => SlotTable.In(view)?.ServesKey(key) == false;
+    /// <summary>For a key of the selected database.</summary>
+    public static bool Hides(this KeyspaceView view, ReadOnlySpan<byte> key) => SlotTable.In(view)?.ServesKey(view.Database, key) == false;
+
+    public static bool Hides(this KeyspaceView view, int database, ReadOnlySpan<byte> key) => SlotTable.In(view)?.ServesKey(database, key) == false;
 
     /// <summary>Counts the keys of the shard's own slots. No slot has a counter, so it walks all keys.</summary>
     public static long CountOthers(KeyspaceView view)
@@ -23,7 +26,7 @@ internal static class HiddenKeys
         while (keys.MoveNext())
         {
             RequireOwnThread(view);
-            count += table[ClusterSlots.Of(keys.Key)] == SlotState.Served ? 1 : 0;
+            count += table[table.Rule.SlotOf(view.Database, keys.Key)] == SlotState.Served ? 1 : 0;
         }
 
         return count;
@@ -42,7 +45,7 @@ internal static class HiddenKeys
         while (keys.MoveNext())
         {
             RequireOwnThread(view);
-            if (table.ServesKey(keys.Key))
+            if (table.ServesKey(view.Database, keys.Key))
             {
                 return keys.Key.ToArray();
             }

@@ -28,9 +28,7 @@ internal struct ShardCheck
 {
     public const string HandingOver = "TRYAGAIN Slots are being handed over between shards";
 
-    private int _slot;
-    private bool _hasSlot;
-    private string? _unsupported;
+    private CallKeys _keys;
 
     // From cluster level 3 on the slots are checked first, as in Redis.
     private bool _isUnsupportedFirst;
@@ -40,10 +38,19 @@ internal struct ShardCheck
 
     public static ReadOnlySpan<byte> CrossSlotInScript => "ERR Script attempted to access keys that do not hash to the same slot"u8;
 
-    /// <summary>Of the last key; null: there is none.</summary>
-    public readonly int? Slot => _hasSlot ? _slot : null;
+    /// <summary>The beginning of the error that stands for MOVED with an anchored key. A client of Redis Cluster would compute another slot for that key.</summary>
+    public static ReadOnlySpan<byte> AnchoredError => "-ANCHORED "u8;
 
-    public bool IsCrossSlot { get; private set; }
+    /// <inheritdoc cref="CallKeys.Slot"/>
+    public readonly int? Slot => _keys.Slot;
+
+    public readonly bool IsCrossSlot => _keys.IsCrossSlot;
+
+    /// <inheritdoc cref="CallKeys.NeedsAllShards"/>
+    public readonly bool NeedsAllShards => _keys.NeedsAllShards;
+
+    /// <summary>The error if no shard runs it, whatever its slots; else null.</summary>
+    public string? Unsupported { get; private set; }
 
     public bool ReachesUnnamedKeys { get; set; }
 
@@ -51,21 +58,21 @@ internal struct ShardCheck
     /// <returns>False: the whole check must decide.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool PassesAtOnce(SlotTable table, CommandSpec spec, CommandArgs args, int database) =>
-        spec.NamesOneKey && database == 0 && table.ServesKey(args[spec.Keys.First]);
+        spec.NamesOneKey && database == 0 && table.ServesKey(database, args[spec.Keys.First]);
 
     /// <param name="spec">As the client has sent it. Its arity fits.</param>
     /// <param name="level">The cluster level of its entry.</param>
-    public static ShardCheck Of(CommandSpec spec, CommandArgs args, int database, int level)
+    public static ShardCheck Of(CommandSpec spec, CommandArgs args, SpreadRule rule, int database, int level)
     {
         var check = default(ShardCheck);
-        check.Add(spec, args, database, level);
+        check.Add(spec, args, rule, database, level);
         return check;
     }
 
     /// <summary>Checks one command on a view.</summary>
     /// <returns>False after the error has been written.</returns>
     public static bool Admits(KeyspaceView view, CommandSpec spec, CommandArgs args, RespWriter reply, int level = ClusterLevel.OfThisProgram) =>
-        SlotTable.In(view) is not { } table || PassesAtOnce(table, spec, args, view.Database) || Of(spec, args, view.Database, level).Admits(table, reply);
+        SlotTable.In(view) is not { } table || PassesAtOnce(table, spec, args, view.Database) || Of(spec, args, table.Rule, view.Database, level).Admits(table, reply);
 
     /// <summary>The command reaches another database than 0. Some clients add <c>DB 0</c> to each COPY.</summary>
     public static bool LeavesFirstDatabase(CommandSpec spec, CommandArgs args)
@@ -85,36 +92,35 @@ internal struct ShardCheck
     }
 
     /// <inheritdoc cref="Of"/>
-    public void Add(CommandSpec spec, CommandArgs args, int database, int level)
+    public void Add(CommandSpec spec, CommandArgs args, SpreadRule rule, int database, int level)
     {
+        var scope = new KeyScope(rule, database);
         _isUnsupportedFirst = level < ClusterLevel.Third;
+        _keys.Add(spec, args, scope);
+        Unsupported ??= spec.ShardRefusal?.Invoke(args, scope);
+        if (rule.HasAnchor)
+        {
+            // Anchored keys are never handed over.
+            ReachesUnnamedKeys |= spec.Reach.HasUnnamedKeys && _keys.NeedsAllShards;
+            return;
+        }
+
         ReachesUnnamedKeys |= spec.Reach.HasUnnamedKeys;
-        _unsupported ??= spec.ShardRefusal?.Invoke(args);
         if ((database != 0 && (spec.HasKeys || spec.Reach.HasUnnamedKeys)) || (level < ClusterLevel.Third && spec.Reach.LeavesDatabase?.Invoke(args) == true))
         {
-            _unsupported ??= "ERR A shard has database 0 only";
+            Unsupported ??= "ERR A shard has database 0 only";
         }
         else if (LeavesFirstDatabase(spec, args))
         {
-            _unsupported ??= RespError.NotInClusterMode(spec.Name);
-        }
-
-        foreach (var at in new KeyPositions(spec, args))
-        {
-            AddKey(args[at]);
-        }
-
-        for (var at = KeyPositions.NextTarget(spec, args); at > 0; at = KeyPositions.NextTarget(spec, args, at))
-        {
-            AddKey(args[at]);
+            Unsupported ??= RespError.NotInClusterMode(spec.Name);
         }
     }
 
     public readonly SlotRefusal RefusalBy(SlotTable table) =>
-        _unsupported is not null && _isUnsupportedFirst ? SlotRefusal.Unsupported
+        Unsupported is not null && _isUnsupportedFirst ? SlotRefusal.Unsupported
         : IsCrossSlot ? SlotRefusal.CrossSlot
-        : (_hasSlot && !table.Serves(_slot)) || (ReachesUnnamedKeys && table.IsSuspended) ? SlotRefusal.NotServed
-        : _unsupported is not null ? SlotRefusal.Unsupported
+        : (Slot is { } slot && !table.Serves(slot)) || (ReachesUnnamedKeys && table.IsSuspended) ? SlotRefusal.NotServed
+        : Unsupported is not null ? SlotRefusal.Unsupported
         : ReachesUnnamedKeys && table.HasSealed ? SlotRefusal.Sealed
         : SlotRefusal.None;
 
@@ -122,7 +128,7 @@ internal struct ShardCheck
     public readonly bool WaitsIn(SlotTable table) => RefusalBy(table) switch
     {
         SlotRefusal.Sealed => true,
-        SlotRefusal.NotServed => !table.IsSuspended && table[_slot] == SlotState.Closing,
+        SlotRefusal.NotServed => !table.IsSuspended && table[Slot!.Value] == SlotState.Closing,
         _ => false,
     };
 
@@ -134,12 +140,11 @@ internal struct ShardCheck
         {
             RespError.Say(reply, refusal switch
             {
-                SlotRefusal.Unsupported => _unsupported!,
+                SlotRefusal.Unsupported => Unsupported!,
                 SlotRefusal.CrossSlot => "CROSSSLOT Keys in request don't hash to the same slot",
                 SlotRefusal.Sealed => HandingOver,
                 _ when table.IsSuspended => "CLUSTERDOWN This shard serves no slot until it has heard from the others",
-                _ => table.AddressOf(table.OwnerOf(_slot)) is { } address ? $"MOVED {_slot} {ShardMember.WithoutBrackets(address)}"
-                    : "CLUSTERDOWN Hash slot not served",
+                _ => RedirectionTo(table, Slot!.Value),
             });
         }
 
@@ -151,16 +156,21 @@ internal struct ShardCheck
     public readonly ReadOnlySpan<byte> RefusalInScript(SlotTable table) => RefusalBy(table) switch
     {
         SlotRefusal.None => default,
-        SlotRefusal.Unsupported => Encoding.ASCII.GetBytes(_unsupported!),
+        SlotRefusal.Unsupported => Encoding.ASCII.GetBytes(Unsupported!),
         SlotRefusal.CrossSlot => CrossSlotInScript,
         SlotRefusal.Sealed => "ERR Script attempted to access all keys while slots are being handed over"u8,
         _ => "ERR Script attempted to access a non local key in a cluster node"u8,
     };
 
-    private void AddKey(ReadOnlySpan<byte> key)
+    private static string RedirectionTo(SlotTable table, int slot)
     {
-        var slot = ClusterSlots.Of(key);
-        IsCrossSlot |= _hasSlot && slot != _slot;
-        (_slot, _hasSlot) = (slot, true);
+        if (table.AddressOf(table.OwnerOf(slot)) is not { } address)
+        {
+            return "CLUSTERDOWN Hash slot not served";
+        }
+
+        return slot == ClusterSlots.Anchor
+            ? $"ANCHORED The shard at {address} has the keys outside spread-keys. Use the balancer port, which reaches all shards"
+            : $"MOVED {slot} {ShardMember.WithoutBrackets(address)}";
     }
 }

@@ -7,24 +7,24 @@ namespace KvNode.Commands.Table.Shards;
 /// <summary>The slots from one to another, both included.</summary>
 internal readonly record struct SlotRange(int First, int Last)
 {
-    public bool IsValid => First >= 0 && First <= Last && Last < ClusterSlots.Count;
+    public bool IsValid => First >= 0 && First <= Last && Last <= ClusterSlots.Anchor;
 
     public bool Contains(int slot) => slot >= First && slot <= Last;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{First}-{Last}");
 }
 
-/// <summary>Some of Redis Cluster's slots. It never changes.</summary>
+/// <summary>Some of Redis Cluster's slots, perhaps with <see cref="ClusterSlots.Anchor"/>. It never changes.</summary>
 internal sealed class SlotSet : IEquatable<SlotSet>
 {
-    private const int Words = ClusterSlots.Count / 64;
+    private const int Words = (ClusterSlots.Anchor / 64) + 1;
 
     private readonly ulong[] _bits;
 
     private SlotSet(ulong[] bits)
     {
         _bits = bits;
-        foreach (var word in bits)
+        foreach (var word in bits.AsSpan(0, ClusterSlots.Count / 64))
         {
             Count += BitOperations.PopCount(word);
         }
@@ -32,13 +32,24 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
     public static SlotSet Empty { get; } = new(new ulong[Words]);
 
+    /// <summary>Without the anchor slot.</summary>
     public static SlotSet All { get; } = Of(0, ClusterSlots.Count - 1);
 
+    public static SlotSet Anchor { get; } = Of(ClusterSlots.Anchor, ClusterSlots.Anchor);
+
+    public static SlotSet AllWithAnchor { get; } = All.Union(Anchor);
+
+    /// <summary>Without the anchor slot.</summary>
     public int Count { get; }
 
-    public bool IsEmpty => Count == 0;
+    public bool HasAnchor => Contains(ClusterSlots.Anchor);
 
-    /// <summary>In ascending order, and as long as possible.</summary>
+    public bool IsEmpty => Count == 0 && !HasAnchor;
+
+    /// <summary>The set's one slot, which may be the anchor slot; null if it has none, or several.</summary>
+    public int? Only => (Count, HasAnchor) is (1, false) or (0, true) ? Ranges.First().First : null;
+
+    /// <summary>In ascending order, and as long as possible. The anchor slot is a range by itself.</summary>
     public IEnumerable<SlotRange> Ranges
     {
         get
@@ -55,6 +66,11 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
                     yield return new SlotRange(first, slot);
                 }
+            }
+
+            if (HasAnchor)
+            {
+                yield return new SlotRange(ClusterSlots.Anchor, ClusterSlots.Anchor);
             }
         }
     }
@@ -78,10 +94,12 @@ internal sealed class SlotSet : IEquatable<SlotSet>
         return new SlotSet(bits);
     }
 
-    public static SlotSet Where(Func<int, bool> isMember)
+    /// <param name="withAnchor">It also asks for the anchor slot.</param>
+    public static SlotSet Where(Func<int, bool> isMember, bool withAnchor = false)
     {
         var bits = new ulong[Words];
-        for (var slot = 0; slot < ClusterSlots.Count; slot++)
+        var end = withAnchor ? ClusterSlots.CountWithAnchor : ClusterSlots.Count;
+        for (var slot = 0; slot < end; slot++)
         {
             bits[slot >> 6] |= isMember(slot) ? 1UL << slot : 0;
         }
@@ -117,7 +135,7 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
     public bool Contains(int slot) => (_bits[slot >> 6] & (1UL << slot)) != 0;
 
-    public bool ContainsKey(ReadOnlySpan<byte> key) => Contains(ClusterSlots.Of(key));
+    public bool ContainsKey(SpreadRule rule, int database, ReadOnlySpan<byte> key) => Contains(rule.SlotOf(database, key));
 
     public SlotSet Union(SlotSet other) => Combine(other, static (left, right) => left | right);
 

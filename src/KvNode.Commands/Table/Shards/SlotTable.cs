@@ -27,32 +27,40 @@ internal enum SlotState : byte
 /// <remarks>Each view has the table of its own moment. A state without a table is no shard: it serves all slots, and checks nothing.
 /// PERSISTED, little-endian, as the store's <see cref="PinnedRecord"/>:
 /// <code>
-/// table = epoch:u64 suspended:u8 run ... shard ...
-/// run   = slots:u16 state:u8 owner:u64        until all slots are there
+/// table = epoch:u64 suspended:u8 run ... shard ... [rule]
+/// run   = slots:u16 state:u8 owner:u64        until all hashed slots are there
 /// shard = id:u64 address                      by ascending id; the address in UTF-8 behind its length, 7 bits a byte
+/// rule  = 0:u64 prefixes state:u8 owner:u64   from cluster level 6 on, unless all keys are spread: a text as the address is, and the anchor slot
 /// </code></remarks>
 internal sealed class SlotTable
 {
+    private const ulong RuleMark = 0;
+
     private readonly SlotState[] _states;
     private readonly ulong[] _owners;
     private readonly ImmutableSortedDictionary<ulong, string> _addresses;
 
-    private SlotTable(SlotState[] states, ulong[] owners, ImmutableSortedDictionary<ulong, string> addresses, ulong epoch, bool isSuspended)
+    private SlotTable(SlotState[] states, ulong[] owners, ImmutableSortedDictionary<ulong, string> addresses, ulong epoch, bool isSuspended, SpreadRule rule)
     {
         (_states, _owners, _addresses, Epoch, IsSuspended) = (states, owners, addresses, epoch, isSuspended);
+        Rule = rule;
         Served = isSuspended ? SlotSet.Empty : SlotsIn(SlotState.Served);
-        ServesAll = Served.Count == ClusterSlots.Count;
+        ServesAll = Served.Equals(rule.Slots);
         HasSealed = Array.IndexOf(states, SlotState.Sealed) >= 0;
         HasImported = Array.IndexOf(states, SlotState.Imported) >= 0;
         HasClosing = Array.IndexOf(states, SlotState.Closing) >= 0;
     }
 
     /// <summary>The table of a shard that has no slot, and knows no owner.</summary>
-    public static SlotTable NoneServed { get; } =
-        new(new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count], ImmutableSortedDictionary<ulong, string>.Empty, epoch: 0, isSuspended: false);
+    public static SlotTable NoneServed { get; } = new(
+        new SlotState[ClusterSlots.CountWithAnchor], new ulong[ClusterSlots.CountWithAnchor], ImmutableSortedDictionary<ulong, string>.Empty, epoch: 0, isSuspended: false,
+        SpreadRule.Everything);
 
-    /// <summary>The table with which an existing cluster becomes the first shard.</summary>
+    /// <summary>The table with which an existing cluster becomes the first shard, if all keys are spread.</summary>
     public static SlotTable AllServed { get; } = NoneServed.With(SlotSet.All, SlotState.Served);
+
+    /// <summary>Gives each key its slot.</summary>
+    public SpreadRule Rule { get; }
 
     /// <summary>The epoch of this shard's claim to its slots.</summary>
     public ulong Epoch { get; }
@@ -64,6 +72,9 @@ internal sealed class SlotTable
     public SlotSet Served { get; }
 
     public bool ServesAll { get; }
+
+    /// <summary>The shard has no part in any slot.</summary>
+    public bool AreAllForeign => Array.TrueForAll(_states, static state => state == SlotState.Foreign);
 
     public bool HasSealed { get; }
 
@@ -95,7 +106,7 @@ internal sealed class SlotTable
         try
         {
             var (epoch, isSuspended) = (reader.ReadUInt64(), reader.ReadBoolean());
-            var (states, owners) = (new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count]);
+            var (states, owners) = (new SlotState[ClusterSlots.CountWithAnchor], new ulong[ClusterSlots.CountWithAnchor]);
             for (int first = 0, slots; first < ClusterSlots.Count; first += slots)
             {
                 slots = reader.ReadUInt16();
@@ -104,12 +115,23 @@ internal sealed class SlotTable
             }
 
             var addresses = ImmutableSortedDictionary.CreateBuilder<ulong, string>();
+            var rule = SpreadRule.Everything;
             while (reader.BaseStream.Position < record.Length)
             {
-                addresses.Add(reader.ReadUInt64(), reader.ReadString());
+                var (shard, text) = (reader.ReadUInt64(), reader.ReadString());
+                if (shard == RuleMark)
+                {
+                    rule = SpreadRule.Parse(text) ?? throw new FormatException("its prefixes are malformed");
+                    states[ClusterSlots.Anchor] = (SlotState)reader.ReadByte();
+                    owners[ClusterSlots.Anchor] = reader.ReadUInt64();
+                }
+                else
+                {
+                    addresses.Add(shard, text);
+                }
             }
 
-            return new SlotTable(states, owners, addresses.ToImmutable(), epoch, isSuspended);
+            return new SlotTable(states, owners, addresses.ToImmutable(), epoch, isSuspended, rule);
         }
         catch (Exception e) when (e is IOException or ArgumentException or FormatException)
         {
@@ -119,9 +141,12 @@ internal sealed class SlotTable
 
     public bool Serves(int slot) => _states[slot] == SlotState.Served && !IsSuspended;
 
-    public bool ServesKey(ReadOnlySpan<byte> key) => ServesAll || Serves(ClusterSlots.Of(key));
+    public bool ServesKey(int database, ReadOnlySpan<byte> key) => ServesAll || Serves(Rule.SlotOf(database, key));
 
-    public SlotSet SlotsIn(SlotState state) => SlotSet.Where(slot => _states[slot] == state);
+    /// <summary>A shard channel has the slot that its name has as a key of database 0.</summary>
+    public bool ServesChannel(ReadOnlySpan<byte> name) => ServesKey(database: 0, name);
+
+    public SlotSet SlotsIn(SlotState state) => SlotSet.Where(slot => _states[slot] == state, Rule.HasAnchor);
 
     /// <summary>The shard to which MOVED points; 0: the slot is served, or has no owner.</summary>
     public ulong OwnerOf(int slot) => _owners[slot];
@@ -142,17 +167,22 @@ internal sealed class SlotTable
             owners.AsSpan(first..(last + 1)).Fill(state == SlotState.Served ? 0 : owner);
         }
 
-        return new SlotTable(states, owners, _addresses, Epoch, IsSuspended);
+        return new SlotTable(states, owners, _addresses, Epoch, IsSuspended, Rule);
     }
 
     /// <param name="address">The <c>host:port</c> that MOVED names for this shard; null forgets it.</param>
     public SlotTable WithAddress(ulong shard, string? address) =>
         AddressOf(shard) == address ? this
-        : new(_states, _owners, address is null ? _addresses.Remove(shard) : _addresses.SetItem(shard, address), Epoch, IsSuspended);
+        : new(_states, _owners, address is null ? _addresses.Remove(shard) : _addresses.SetItem(shard, address), Epoch, IsSuspended, Rule);
 
-    public SlotTable WithEpoch(ulong epoch) => new(_states, _owners, _addresses, epoch, IsSuspended);
+    public SlotTable WithEpoch(ulong epoch) => new(_states, _owners, _addresses, epoch, IsSuspended, Rule);
 
-    public SlotTable WithSuspended(bool isSuspended) => new(_states, _owners, _addresses, Epoch, isSuspended);
+    public SlotTable WithSuspended(bool isSuspended) => new(_states, _owners, _addresses, Epoch, isSuspended, Rule);
+
+    public SlotTable WithRule(SpreadRule rule) => Rule.Equals(rule) ? this : new(_states, _owners, _addresses, Epoch, IsSuspended, rule);
+
+    /// <summary>The table of a shard that has left the others. The rule stays, because a trim must not take anchored keys for those of a hashed slot.</summary>
+    public SlotTable WithoutSlots() => NoneServed.WithRule(Rule);
 
     /// <summary>The entry's next command sees this table, and readers see it together with the entry's keys. Only entries of cluster level 2 may
     /// call it.</summary>
@@ -178,6 +208,14 @@ internal sealed class SlotTable
         {
             writer.Write(shard);
             writer.Write(address);
+        }
+
+        if (Rule.HasAnchor)
+        {
+            writer.Write(RuleMark);
+            writer.Write(Rule.Text);
+            writer.Write((byte)_states[ClusterSlots.Anchor]);
+            writer.Write(_owners[ClusterSlots.Anchor]);
         }
 
         view.SetPinned(record.ToArray()).Parsed = this;

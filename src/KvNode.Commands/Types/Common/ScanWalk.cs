@@ -78,6 +78,22 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int level
         return reply.Refuse("ERR invalid cursor"u8);
     }
 
+    /// <summary>The COUNT of a SCAN whose options are known to be valid.</summary>
+    /// <param name="optionsAt">Position of the first option among the arguments.</param>
+    public static long CountIn(CommandArgs args, int optionsAt)
+    {
+        long count = DefaultCount;
+        for (var i = optionsAt; i + 1 < args.Count; i += 2)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "COUNT"u8) && CommandNumbers.TryParse(args[i + 1], out var given))
+            {
+                count = given;
+            }
+        }
+
+        return count;
+    }
+
     /// <summary>Reads the options and finds the walk's position. False after the error has been written.</summary>
     /// <param name="optionsAt">Position of the first option among the arguments.</param>
     public bool TryBegin(CommandArgs args, int optionsAt, bool hasTypes, ulong cursor, RespWriter reply)

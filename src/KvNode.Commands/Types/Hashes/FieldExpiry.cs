@@ -65,7 +65,7 @@ internal sealed class FieldExpiry : IFeature
         cx.State.Indexes.NoteOnlyExpiry();
         for (var i = 1; i + 1 < cx.Args.Count && budget > 0; i += 2)
         {
-            if (DatabaseNumber.TryParse(cx.Args[i], out var database) && IsServed(cx.Db, cx.Args[i + 1]))
+            if (DatabaseNumber.TryParse(cx.Args[i], out var database) && !cx.Db.Hides(database, cx.Args[i + 1]))
             {
                 using var selected = new SelectedDatabase(cx.Db, database);
                 if (cx.Db.Hash(cx.Args[i + 1]).HasDueFields)
@@ -135,13 +135,12 @@ internal sealed class FieldExpiry : IFeature
 
             using var view = host.OpenView();
             var due = view.FindDueItems(from, host.TimeMs, CommandLimits.DueFieldKeysMax);
-            _ = due.Keys.RemoveAll(key => !IsServed(view, key.Key));
+
+            // The shard that serves a hash may still extend the life of its fields.
+            _ = due.Keys.RemoveAll(key => view.Hides(key.Database, key.Key));
             return due;
         }
     }
-
-    /// <summary>The shard that serves a hash may still extend the life of its fields.</summary>
-    private static bool IsServed(KeyspaceView view, ReadOnlySpan<byte> key) => SlotTable.In(view)?.ServesKey(key) ?? true;
 
     private static byte[] Encode(List<ExpiredKey> keys) =>
         CommandArgs.Encode(["FIELDS.EXPIRE"u8.ToArray(), .. keys.SelectMany(static key => (byte[][])[CommandNumbers.Text(key.Database), key.Key])]);

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -27,7 +28,7 @@ internal sealed record LabelFilter(byte[] Name, HashSet<byte[]> Values, bool IsN
         var keys = new SortedSet<byte[]>(KeyComparer.Instance);
         foreach (var key in Narrowest(db, filters.FindAll(static filter => filter.IsMatcher)).Candidates(db))
         {
-            if (Passes(db, key, filters) && keys.Add(key))
+            if (MayFind(db, key) && Passes(db, key, filters) && keys.Add(key))
             {
                 db.Meter.Hold(KeyBytes + key.Length);
             }
@@ -35,6 +36,9 @@ internal sealed record LabelFilter(byte[] Name, HashSet<byte[]> Values, bool IsN
 
         return [.. keys];
     }
+
+    /// <summary>A spread series can get labels from RESTORE or <c>ts-compaction-policy</c>. No query finds it, so that no move changes a result.</summary>
+    public static bool MayFind(KeyspaceView db, byte[] key) => SlotTable.In(db)?.Rule.IsSpread(db.Database, key) != true;
 
     private static LabelFilter? Parse(ReadOnlySpan<byte> word)
     {

@@ -37,7 +37,9 @@ internal static class ManySeriesCommands
             Complexity = "O(N+M) where N is the number of series that have the rarest label, and M that of the samples that are read.",
             Level = ClusterLevel.Fifth,
             Reach = new() { NeedsAllKeys = static _ => true, Right = UnnamedRight.ReadFound, DryRun = (in cx, user, args) => DryRun(cx, user, name, args) },
-            ShardRefusal = _ => $"ERR {name} is not allowed in a shard, because other shards may have series that match; read each series by its key",
+            Routing = new() { Crossing = Crossing.Anchor },
+            ShardRefusal = (_, scope) => scope.Rule.HasAnchor ? null
+                : $"ERR {name} is not allowed in a shard, because other shards may have series that match; read each series by its key",
         };
 
     /// <returns>The keys of the series that pass, if the user may read them all; null after the error has been written.</returns>
@@ -91,7 +93,7 @@ internal static class ManySeriesCommands
             return null;
         }
 
-        var keys = filters is null ? LabelIndex.AllKeys(db) : LabelFilter.Find(db, filters, reply);
+        var keys = filters is null ? LabelIndex.AllKeys(db).Where(key => LabelFilter.MayFind(db, key)) : LabelFilter.Find(db, filters, reply);
         if (keys is null)
         {
             return null;

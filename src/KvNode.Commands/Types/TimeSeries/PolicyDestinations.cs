@@ -34,12 +34,11 @@ internal static class PolicyDestinations
 
             if (!CommandUser.MayRunOn(cx, key))
             {
-                var error = "NOPERM No permissions to access a key that ts-compaction-policy creates"u8;
-                ReadableKeys.Deny(cx.State, cx.Args, cx.Reply, isWithinTransaction: cx.ScriptBudget is not null, error);
+                ReadableKeys.DenyKey(cx, key, "NOPERM No permissions to access a key that ts-compaction-policy creates"u8);
                 return false;
             }
 
-            if (SlotTable.In(cx.Db) is not null && ClusterSlots.Of(key) != ClusterSlots.Of(cx.Args[1]))
+            if (SlotTable.In(cx.Db)?.Rule is { } spread && spread.SlotOf(cx.Db.Database, key) != spread.SlotOf(cx.Db.Database, cx.Args[1]))
             {
                 return cx.Reply.Refuse("CROSSSLOT The keys that ts-compaction-policy creates don't hash to the slot of the series: give its key a hash tag"u8);
             }

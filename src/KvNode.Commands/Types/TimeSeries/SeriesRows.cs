@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.TimeSeries;
@@ -25,6 +26,7 @@ internal static class SeriesRows
             Cost = new() { LeavesItems = true, Records = SeriesRecords.Of(name) },
             Event = EventOf(name == "TS.MADD" ? "TS.ADD" : name),
             Reach = reach,
+            ShardRefusal = syntax.Contains("LABELS", StringComparison.Ordinal) ? RefuseSpreadLabels : null,
             Space = removes ? SpaceUse.Frees : SpaceUse.Adds,
         };
 
@@ -178,6 +180,11 @@ internal static class SeriesRows
             WriteLabel(reply, labels.Name, labels.Value);
         }
     }
+
+    private static string? RefuseSpreadLabels(CommandArgs args, KeyScope scope) =>
+        scope.Rule.HasAnchor && scope.Rule.IsSpread(scope.Database, args[1]) && SeriesSettings.Behind(args, 2, "LABELS"u8) is > 0 and var at && at < args.Count
+            ? "ERR TSDB: a series in spread-keys cannot have labels, because queries by label see only the anchor shard"
+            : null;
 
     /// <summary>A command of rules names its two keys by a suffix. Any other one does so for the destinations that its rules have written.</summary>
     private static KeyEventRule EventOf(string command)

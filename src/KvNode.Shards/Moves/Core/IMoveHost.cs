@@ -69,6 +69,11 @@ internal interface IMoveCopy : IDisposable
 
     /// <returns>The next piece; null: there is none now.</returns>
     byte[]? Take();
+
+    /// <summary>The target has answered a piece. See <see cref="TargetAnswer.IsBusy"/>.</summary>
+    void NoteTarget(bool isBusy)
+    {
+    }
 }
 
 /// <summary>The reason why an attempt cannot go on.</summary>

@@ -27,6 +27,9 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
     /// <summary>The bytes that the target has.</summary>
     public long BytesConfirmed { get; private set; }
 
+    /// <summary>The bytes that the target has, without those that were sent ahead of the rate. The hand-over waits until the rate allows these too.</summary>
+    public long BytesDone => Math.Clamp(_offset - _pace.DebtBytes, 0, BytesConfirmed);
+
     /// <summary>The bytes that the copy has made, and the target does not have.</summary>
     public long Backlog => _offset - BytesConfirmed + (Copy?.BytesQueued ?? 0);
 
@@ -206,6 +209,11 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
         while (_unconfirmed.TryPeek(out var oldest) && oldest.End <= BytesConfirmed)
         {
             _ = _unconfirmed.Dequeue();
+        }
+
+        if (call.Step is TargetStep.Piece)
+        {
+            Copy?.NoteTarget(answer.IsBusy);
         }
 
         // Users and functions may differ for a moment while the copy runs, as when an operator changes them at all shards.

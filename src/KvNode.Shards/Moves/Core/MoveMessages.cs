@@ -55,6 +55,9 @@ internal sealed record TargetAnswer(ImportStatus Status, long Offset = 0, string
 {
     /// <summary>The answers to OPEN and CLOSING have them.</summary>
     public ShardTraits? Traits { get; init; }
+
+    /// <summary>In the answer to a PIECE: the target serves clients, so the source's walk should rest. Releases before 1.5.0 neither say nor read it.</summary>
+    public bool IsBusy { get; init; }
 }
 
 /// <summary>The facts in which two shards must agree before keys may move.</summary>

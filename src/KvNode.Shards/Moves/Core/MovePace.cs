@@ -16,6 +16,9 @@ internal sealed class MovePace(long startMs)
 
     public bool HasCredit => _credit >= 0;
 
+    /// <summary>The bytes that were sent ahead of the rate.</summary>
+    public long DebtBytes => (long)Math.Ceiling(Math.Max(0, -_credit));
+
     /// <param name="rate">Bytes a second; 0: no limit.</param>
     public void Refill(long nowMs, long rate)
     {

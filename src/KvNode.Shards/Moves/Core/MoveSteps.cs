@@ -176,7 +176,7 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
     {
         EndAll("the shard has left the others");
         Keep(Table.SlotsIn(SlotState.Served));
-        Table = SlotTable.NoneServed;
+        Table = Table.WithoutSlots();
     }
 
     /// <summary>These slots have become foreign, and TRIM shall delete their keys.</summary>

@@ -5,7 +5,11 @@ namespace KvNode.Shards.Moves.Room;
 
 /// <summary>A file beside the store that holds space while the disk is short of it. A trim must flush the write buffer, and writes new pages before it
 /// frees the old ones. So a full node releases this space, and refuses its clients' writes until there is room again.</summary>
-/// <remarks>One caller at a time.</remarks>
+/// <remarks>
+/// <para>A node that its clients fill releases the space while a margin is still free. The members of a shard fill together, and a full disk keeps no old log.
+/// Without the margin, the first member whose log fails would need a snapshot, for which its disk has no room.</para>
+/// <para>One caller at a time.</para>
+/// </remarks>
 internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 {
     private const string FileName = DataFiles.StoreReserve;
@@ -15,6 +19,10 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
     private long _releasedAt;
     private bool _hasTrimmed;
     private ulong _seenIndex;
+
+    // The disk has had room for two margins since the last move. An import or a trim may leave less, and the clients may use all of that.
+    private bool _keepsMargin;
+    private bool _isReleasedAtMargin;
 
     public bool IsReleased => _releasedBytes > 0;
 
@@ -34,14 +42,19 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 
         // A trim leaves room inside of pages, which no counter shows.
         _hasTrimmed = IsReleased && (_hasTrimmed || isTrimming);
+        _keepsMargin = isIdle && bytes > 0 && (_keepsMargin || RoomOf(disk) >= 2 * MarginOf(disk));
         if (isStuck || hasFlushFailed)
         {
             // A full log may have a disk of its own. A failed flush counts even if the log has freed a segment since: it ends the budget,
             // and the buffer would outgrow the reserve before the next attempt.
             if (bytes > 0 && (hasFlushFailed || disk.FreeBytes < RoomLimits.StoreReserveSlackBytes))
             {
-                Release(bytes);
+                Release(bytes, isAtMargin: false);
             }
+        }
+        else if (_keepsMargin && RoomOf(disk) < MarginOf(disk))
+        {
+            Release(bytes, isAtMargin: true);
         }
         else if (IsReleased ? (isIdle && _hasTrimmed) || HasRoomAgain(disk) : isIdle)
         {
@@ -54,6 +67,8 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         var isRetrying = IsReleased && time.GetElapsedTime(_releasedAt).TotalMilliseconds < RoomLimits.FlushWaitMilliseconds;
         host.Store.LimitFlushes(IsActive && (!hasFlushFailed || isRetrying) ? PlanFlushes(disk, bytes) : null);
     }
+
+    private static long MarginOf(DiskSpace disk) => disk.ReserveBytes / 2;
 
     /// <summary>A buffer must not outgrow the space that its flush can get.</summary>
     private FlushBudget PlanFlushes(DiskSpace disk, long heldBytes)
@@ -70,14 +85,18 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         return new FlushBudget(Math.Max((disk.FreeBytes + store.FreeBytes) / 4, RoomLimits.StoreReserveSlackBytes), store.LiveBytes);
     }
 
-    private bool HasRoomAgain(DiskSpace disk) =>
-        disk.FreeBytes >= _releasedBytes + RoomLimits.StoreReserveSlackBytes || disk.FreeBytes + host.Store.Status.FreeBytes >= 3 * disk.ReserveBytes;
+    private long RoomOf(DiskSpace disk) => disk.FreeBytes + host.Store.Status.FreeBytes;
 
-    private void Release(long bytes)
+    private bool HasRoomAgain(DiskSpace disk) => _isReleasedAtMargin
+        ? RoomOf(disk) >= _releasedBytes + (2 * MarginOf(disk))
+        : disk.FreeBytes >= _releasedBytes + RoomLimits.StoreReserveSlackBytes || RoomOf(disk) >= 3 * disk.ReserveBytes;
+
+    private void Release(long bytes, bool isAtMargin)
     {
         // The refusal comes first, so that no client takes the space.
         (_releasedBytes, host.Store.OutsideRefusal) = (bytes, DiskReserves.Refusal);
         _releasedAt = time.GetTimestamp();
+        _isReleasedAtMargin = isAtMargin;
         File.Delete(FilePath);
         ShardLog.StoreReserveUsed(host.Logger, bytes);
         host.Store.RequestFlush();

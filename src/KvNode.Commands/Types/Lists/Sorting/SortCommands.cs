@@ -55,7 +55,7 @@ internal static class SortCommands
             && (options.Gets.Count > 0 || (options.ByAt > 0 && !options.KeepsOrder));
     }
 
-    private static string? RefuseOtherSlots(CommandArgs args)
+    private static string? RefuseOtherSlots(CommandArgs args, KeyScope scope)
     {
         const string Reason = " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.";
         using var nobody = new RespWriter();
@@ -64,15 +64,15 @@ internal static class SortCommands
             return null;
         }
 
-        var slot = ClusterSlots.Of(args[1]);
-        if (options.ByAt > 0 && !SortPattern.StaysIn(slot, args[options.ByAt]))
+        var slot = scope.SlotOf(args[1]);
+        if (options.ByAt > 0 && !SortPattern.StaysIn(slot, scope, args[options.ByAt]))
         {
             return "ERR BY" + Reason;
         }
 
         foreach (var at in options.Gets)
         {
-            if (!SortPattern.StaysIn(slot, args[at]))
+            if (!SortPattern.StaysIn(slot, scope, args[at]))
             {
                 return "ERR GET" + Reason;
             }

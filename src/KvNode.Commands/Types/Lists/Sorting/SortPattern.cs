@@ -9,12 +9,11 @@ namespace KvNode.Commands.Types.Lists.Sorting;
 /// itself.</summary>
 internal static class SortPattern
 {
-    /// <summary>The pattern names no key, or a hash tag of this slot stands before its <c>*</c>.</summary>
-    public static bool StaysIn(int slot, ReadOnlySpan<byte> pattern)
+    /// <summary>The pattern names no key, or its beginning before the <c>*</c> leaves only this slot.</summary>
+    public static bool StaysIn(int slot, in KeyScope scope, ReadOnlySpan<byte> pattern)
     {
         var star = pattern.IndexOf((byte)'*');
-        var start = pattern[..Math.Max(star, 0)];
-        return star < 0 || (start.IndexOf((byte)'{') is >= 0 and var open && start[open..].IndexOf((byte)'}') > 1 && ClusterSlots.Of(start) == slot);
+        return star < 0 || scope.Rule.SlotsOfPrefix(scope.Database, pattern[..star]).Only == slot;
     }
 
     /// <returns>False when there is no such key or field.</returns>

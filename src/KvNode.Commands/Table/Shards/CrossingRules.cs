@@ -1,0 +1,44 @@
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Commands.Table.Shards;
+
+/// <summary>Decides which commands the balancer port of shards refuses for their keys. It has no state.</summary>
+/// <remarks>The front gives these errors. A cluster without shards counts them in its <see cref="Stats.RefusalForecast"/>.</remarks>
+internal static class CrossingRules
+{
+    public static string OfDataPort(CommandSpec spec) => $"ERR '{spec.DisplayName}' works only at a data port; with several shards, send it to each one";
+
+    public static string InTransaction(CommandSpec spec) => $"ERR '{spec.DisplayName}' is not allowed in a transaction over shards";
+
+    /// <param name="hasAnchor">One of them is the anchor slot, so no hash tag helps.</param>
+    /// <param name="maySplit">The write could be split if its keys were loose.</param>
+    public static string OfSeveralSlots(bool hasAnchor, bool maySplit)
+    {
+        var remedy = hasAnchor ? "keep those of spread-keys apart from the others" : "give them one hash tag";
+        var example = hasAnchor ? "" : ", such as {user:1}";
+        return $"CROSSSLOT Keys in request don't hash to the same slot; {remedy}"
+            + (maySplit ? ". The write is split only if ALL its keys have a prefix in the setting loose-keys" : example);
+    }
+
+    /// <summary>For a command outside a transaction.</summary>
+    /// <returns>Null: its keys have one slot, or the front may split it.</returns>
+    public static string? RefusalOfKeys(CommandSpec spec, in CallKeys keys)
+    {
+        var maySplit = spec.Crossing.MaySplit;
+        return !keys.IsCrossSlot || (maySplit && (keys.AreLoose || spec is ReadCommand)) ? null : OfSeveralSlots(keys.HasAnchor, maySplit);
+    }
+
+    /// <summary>PDEL, FLUSHDB and FLUSHALL are not atomic over shards. So their keys must have one slot, or all the spread ones must be loose.</summary>
+    public static string? RefusalOfDeletion(CommandSpec spec, CommandArgs args, in KeyScope scope)
+    {
+        var rule = scope.Rule;
+        if (rule.SlotsOf(spec, args, scope.Database).Only is not null || rule.AreAllIn(scope.LooseKeys, SpreadRule.PrefixOf(spec, args)))
+        {
+            return null;
+        }
+
+        var wanted = spec.Reach.PatternAt is null ? "*" : "its prefix";
+        return $"CROSSSLOT {spec.Name} is not atomic over shards; it is split only if the setting loose-keys has "
+            + (rule.HasAnchor ? "each prefix of spread-keys that it reaches" : wanted);
+    }
+}
