@@ -21,6 +21,9 @@ internal static class Limits
     /// <summary>The cluster's events that a node keeps. With the longest addresses they still fit into one question between members.</summary>
     public const int EventsMax = 32;
 
+    /// <summary>A member that answers no probe for so long is an event. A restart or an election is usually shorter.</summary>
+    public const int LostMemberSeconds = 3;
+
     /// <summary>A host name with its port.</summary>
     public const int EventAddressCharsMax = 260;
 

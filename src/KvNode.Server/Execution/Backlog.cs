@@ -23,6 +23,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
 
     // The one that is being added to a batch.
     private Operation _present;
+    private int _presentAt;
 
     // So many of the first operations have been in a batch.
     private int _unanswered;
@@ -65,6 +66,8 @@ internal sealed class Backlog(IReplySink client) : IReplySink
 
     public bool HasKept => _present.HasKept;
 
+    public WriteOrigin? Origin => _present.HasOrigin ? MemoryMarshal.Read<WriteOrigin>(_bytes.AsSpan(_presentAt + _present.Bytes - WriteOrigin.Bytes)) : null;
+
     public int Protocol => client.Protocol;
 
     public SocketLoop? Loop => client.Loop;
@@ -88,11 +91,17 @@ internal sealed class Backlog(IReplySink client) : IReplySink
             Login = client.Login;
         }
 
-        MakeRoom(HeadBytes + raw.Length);
-        var operation = new Operation(cost, client.ArrivedAt, client.UsersRevision, raw.Length, (ushort)client.Database, isRead, client.HasKept);
+        var origin = client.Origin;
+        var operation = new Operation(cost, client.ArrivedAt, client.UsersRevision, raw.Length, (ushort)client.Database, isRead, client.HasKept, origin.HasValue);
+        MakeRoom(operation.Bytes);
         MemoryMarshal.Write(_bytes.AsSpan(_end), in operation);
         raw.CopyTo(_bytes.AsSpan(_end + HeadBytes));
-        _end += HeadBytes + raw.Length;
+        if (origin is { } named)
+        {
+            MemoryMarshal.Write(_bytes.AsSpan(_end + HeadBytes + raw.Length), in named);
+        }
+
+        _end += operation.Bytes;
         _pacedWrites += cost.IsPaced ? 1 : 0;
         _estimatedLoad += cost.Load;
         Count++;
@@ -104,9 +113,10 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         batch.Backlogs.Add(this);
         batch.RepeatsWrites |= _unanswered > 0;
         var copied = 0;
-        for (var at = _start; at < _end; at += HeadBytes + _present.Length)
+        for (var at = _start; at < _end; at += _present.Bytes)
         {
             _present = MemoryMarshal.Read<Operation>(_bytes.AsSpan(at));
+            _presentAt = at;
             var load = Math.Max(price, _present.Cost.Load);
             if (at > _start && (batch.ExpectedLoad + load > loadMax || batch.HeldBytes >= bytesMax))
             {
@@ -134,7 +144,7 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         for (var i = 0; i < operations; i++)
         {
             var operation = MemoryMarshal.Read<Operation>(_bytes.AsSpan(_start));
-            _start += HeadBytes + operation.Length;
+            _start += operation.Bytes;
             _pacedWrites -= operation.Cost.IsPaced ? 1 : 0;
             _estimatedLoad -= operation.Cost.Load;
         }
@@ -187,5 +197,9 @@ internal sealed class Backlog(IReplySink client) : IReplySink
         _start = 0;
     }
 
-    private readonly record struct Operation(WriteCost Cost, long ArrivedAt, long UsersRevision, int Length, ushort Database, bool IsRead, bool HasKept);
+    /// <summary>The command follows this head, and then its <see cref="WriteOrigin"/>, which only the writes of other shards' fronts have.</summary>
+    private readonly record struct Operation(WriteCost Cost, long ArrivedAt, long UsersRevision, int Length, ushort Database, bool IsRead, bool HasKept, bool HasOrigin)
+    {
+        public int Bytes => HeadBytes + Length + (HasOrigin ? WriteOrigin.Bytes : 0);
+    }
 }

@@ -111,6 +111,11 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
         AddOperation(sink, sink.ArrivedAt, read: false);
         _users.Note(Writes, sink.User, _login);
+        if (sink.Origin is { } origin)
+        {
+            _users.Note(Writes, origin);
+        }
+
         Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytesMax, isLast: IsLarge);
         Writes++;
     }

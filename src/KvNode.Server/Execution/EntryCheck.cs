@@ -22,7 +22,7 @@ internal sealed class EntryCheck(CommandTable table)
                 return "a step of the scrub has no position";
             }
 
-            if (header.HasLogins)
+            if (header.HasUsers || header.HasLogins)
             {
                 BatchUsers.Check(payload, header);
             }

@@ -65,7 +65,7 @@ internal sealed partial class Executor
     /// <inheritdoc cref="RunCommands"/>
     private bool RunWithinBudget(CommandsAhead commands, uint count, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
-        var replyAt = replies.Batch?.MarkReplies(replies.Run) ?? default;
+        var replyAt = replies.Mark();
         var before = new UndoPoint(view, State, Channels, level);
         State.Users.BeginTransaction();
         var hasRefused = RunCommands(commands, ref count, ref rest, view, replies, level, before.Budget, out var refusal);
@@ -79,7 +79,7 @@ internal sealed partial class Executor
 
         Undo(before, view);
         commands.Skip(count, ref rest, view);
-        replies.Batch?.TakeBack(replies.Run, replyAt);
+        replies.TakeBack(replyAt);
         replies.Writer.Error(refusal);
         return true;
     }
@@ -92,8 +92,8 @@ internal sealed partial class Executor
         CommandsAhead commands, ref uint count, ref ReadOnlySpan<byte> rest, KeyspaceView view, in Replies replies, int level, WorkBudget budget,
         out byte[]? refusal)
     {
-        // A node whose clients have nothing to do with it has no use for the replies, and need not run the reads.
-        var isElsewhere = view is WriteView && replies.Batch is null;
+        // A node that neither sends nor keeps the replies need not run the reads.
+        var isElsewhere = view is WriteView && !replies.HasReceiver;
         var hasReader = !isElsewhere;
         var hasRefused = false;
         var monitored = ClientInfo.Behind(replies.Writer) is { Monitors.Any: true } client ? client : null;
@@ -106,9 +106,9 @@ internal sealed partial class Executor
             {
                 replies.Writer.Reset();
             }
-            else if (replies.Writer.Length > Limits.HeldReplyBytes && replies.Batch is not null)
+            else if (replies.Writer.Length > Limits.HeldReplyBytes && replies.HasReceiver)
             {
-                hasReader &= replies.Batch.HandOver(replies.Run);
+                hasReader &= replies.HandOver();
             }
 
             var spec = commands.Next(ref rest, view, out var args);

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
@@ -54,6 +55,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public WatchTracker Watches { get; } = new();
 
+    public EntryOrigins Origins { get; } = new();
+
     public WorkerCredit Credit { get; } = new(table);
 
     public RightsRecheck Rights => field ??= new RightsRecheck(table, State.Users);
@@ -90,7 +93,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         ReadStep.Run(command, ref cx);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.
-        Note(command, cx);
+        ReadObservers.Tell(command, cx, Stats, Channels);
         Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (began != 0 || errors != reply.Errors)
         {
@@ -112,7 +115,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var cx = new ReadContext(args, view, reply, Cursors, State, clusterMs);
         var rest = command.Long!(ref cx);
-        Note(command, cx);
+        ReadObservers.Tell(command, cx, Stats, Channels);
         return rest;
     }
 
@@ -166,6 +169,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         _users.Begin(payload, header, State.Users.StoredRevision);
         State.FindSender ??= _users.FindSender;
         Verdicts.Begin(payload, header);
+        Origins.Begin(payload, header);
         batch?.HasVerdicts = header.HasVerdicts;
         _loadMax = header.IsPaced ? Load + CommandLimits.BatchLoadMax : long.MaxValue;
         var rest = EntryHeader.CommandsOf(payload);
@@ -251,58 +255,6 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             command.Flags.HasFlag(CommandFlags.Fast) ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
     }
 
-    private void CountLookups(int hits, int misses)
-    {
-        if (hits > 0)
-        {
-            _ = Stats.KeyspaceHits.Add(hits);
-        }
-
-        if (misses > 0)
-        {
-            _ = Stats.KeyspaceMisses.Add(misses);
-        }
-    }
-
-    /// <summary>Tells those who want to know that a command has read its keys.</summary>
-    private void Note(ReadCommand command, in ReadContext cx)
-    {
-        // A client that waits has counted its call, however often the command runs.
-        if (command.Wait is null || cx.Reply.Client is not null)
-        {
-            _ = command.Stats.Calls.Add();
-        }
-
-        CountLookups(cx.Hits, cx.Misses);
-        if (Stats.KeyUses is { } uses && (cx.Hits > 0 || cx.Misses == 0))
-        {
-            var args = cx.Args;
-            var sent = RunAsCommands.SentBy(command, ref args);
-            uses.NoteRead(sent, args, cx.Db, cx.Reply.Client as ClientInfo);
-        }
-
-        if (cx.Misses > 0 && Channels.Events.WantsMissed && cx.Reply.Client is ClientInfo)
-        {
-            TellMissed(command, cx.Args, cx.Db);
-        }
-
-        if (Channels.Tracking.IsOn && TrackedReads.CallerOf(cx.Reply) is { } caching)
-        {
-            TrackedReads.Note(caching, command, cx.Args, cx.Db);
-        }
-    }
-
-    private void TellMissed(ReadCommand command, CommandArgs args, KeyspaceView view)
-    {
-        foreach (var at in new KeyPositions(command, args))
-        {
-            if (!view.Exists(args[at]))
-            {
-                Channels.Events.Miss(view.Database, args[at]);
-            }
-        }
-    }
-
     /// <param name="view">The state for the reads.</param>
     /// <param name="writes">The same, to write to; null for a batch without writes.</param>
     /// <returns>The number of writes that it has postponed.</returns>
@@ -373,7 +325,21 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         return postponed;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void ApplyNext(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
+    {
+        if (!Origins.HasMore)
+        {
+            ApplyWrite(ref rest, view, replies, level);
+            return;
+        }
+
+        var kept = Origins.BeginStep(view, replies);
+        ApplyWrite(ref rest, view, kept, level);
+        Origins.EndStep(kept);
+    }
+
+    private void ApplyWrite(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var start = new StepStart(rest, _writes.Database);
         var spec = _writes.Next(ref rest, view, out var args);
@@ -406,14 +372,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var load = Load;
         _users.Advance();
-        var isRefused = !Verdicts.TryBeginStep();
+        var refusal = Verdicts.TryBeginStep() ? Origins.Refusal : OutcomeError.OnReserve;
         if (_users.AreStale && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
         {
             _writes.SkipInner(spec, args, ref rest, view);
         }
-        else if (isRefused)
+        else if (refusal is not null)
         {
-            replies.Writer.Error(OutcomeError.OnReserve);
+            replies.Writer.Error(refusal);
             _writes.SkipInner(spec, args, ref rest, view);
         }
         else if (spec is TransactionCommand)
@@ -540,7 +506,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (!reply.TryEndWrite())
         {
-            replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {Math.Min(reply.BytesMax, reply.WriteBytesMax)} bytes");
+            replies.CutOff($"a reply is longer than {Math.Min(reply.BytesMax, reply.WriteBytesMax)} bytes");
         }
 
         if (began != 0 || errors != reply.Errors)
@@ -598,10 +564,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
             return true;
         }
-        catch (ReplyTooLargeException e) when (replies.Batch is not null)
+        catch (ReplyTooLargeException e) when (replies.HasReceiver)
         {
             replies.Writer.Truncate(mark);
-            replies.Batch.Runs[replies.Run].Sink.CutOff(e.Message);
+            replies.CutOff(e.Message);
             return false;
         }
         finally

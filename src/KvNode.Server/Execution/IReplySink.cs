@@ -31,6 +31,9 @@ internal interface IReplySink
     /// <inheritdoc cref="ClientLogin.UsersRevision"/>
     long UsersRevision => Login?.UsersRevision ?? long.MaxValue;
 
+    /// <summary>Of the write that is added next; null: it has come on no link of another shard's front.</summary>
+    WriteOrigin? Origin => null;
+
     /// <summary>Null: its writes are never paced.</summary>
     Backlog? Backlog => null;
 

@@ -182,6 +182,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         byte[]? scrubStart = null;
         foreach (ref readonly var entry in entries)
         {
+            executor.Origins.BeginEntry(entry.Id.Index);
             if (entry.Kind == EntryKind.Normal)
             {
                 var payload = entry.Id == SkippedEntry ? default : entry.Payload.Span;
@@ -240,6 +241,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         NoteLookups(executor.Stats.Settings);
         HoldClock();
         executor.Channels.Release();
+        executor.Origins.Messages?.EndBatch();
         executor.State.Sink?.Release();
         executor.Channels.Tracking.Release(hasWritten);
         WatchExpiry();
@@ -261,6 +263,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             if (entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term)
             {
                 executor.Channels.UndoTo(messages);
+                executor.Origins.Messages?.Forget();
             }
 
             _presentBytes = 0;
@@ -342,6 +345,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         _term = store.DurablePosition.Term;
         executor.State.Load(view);
         executor.Watches.Load(view);
+        executor.Origins.Load(view);
         _ = executor.Slots.Release(store, executor.Channels);
         HoldClock();
         var settings = ClusterSettings.In(view);

@@ -46,10 +46,16 @@ internal sealed class LoggedSlots(CommandTable table)
                 return true;
             }
 
-            check.Add(sent, args, database, level);
+            check.Add(sent, args, slots.Rule, database, level);
         }
 
         slot = check.Slot;
+        if (slots.Rule.HasAnchor && check.NeedsAllShards)
+        {
+            // A front that lacks a new prefix takes the pattern for anchored, and its client would get a part for the whole.
+            return reply.Refuse("CROSSSLOT A transaction cannot list, count or delete all keys of a pattern that may match spread keys"u8);
+        }
+
         return check.Admits(slots, reply);
     }
 

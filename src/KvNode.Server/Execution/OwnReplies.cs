@@ -38,6 +38,8 @@ internal abstract class OwnReplies : IReplySink
 
     public IErrorCounter? Counter { get; init; }
 
+    public virtual WriteOrigin? Origin { get; init; }
+
     public virtual Backlog? Backlog => null;
 
     public virtual ClientInfo? Waiter => null;
@@ -102,6 +104,14 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
     {
         var reply = new OwnReply(writes.Count);
         reply.Propose(proposer, writes);
+        return reply._reply.Task;
+    }
+
+    /// <summary>Logs a fence: see <see cref="LinkFences"/>.</summary>
+    public static Task<byte[]> ToFenceAsync(Proposer proposer, ulong link)
+    {
+        var reply = new OwnReply { Origin = WriteOrigin.FenceOf(link) };
+        proposer.AddLoneWrite(reply, OwnTransaction.Encode([]), cost: default);
         return reply._reply.Task;
     }
 

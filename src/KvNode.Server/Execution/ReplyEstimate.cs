@@ -1,4 +1,3 @@
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
@@ -21,7 +20,7 @@ internal static class ReplyEstimate
     {
         var returnsString = spec.Group.Values == GroupValues.Strings && spec.KeyAccess.HasFlag(KeyAccess.Access) && spec.Cost.Parts is null;
         var returnsItems = spec.Group.Values == GroupValues.Collections && IsPop(spec);
-        var isScript = ScriptCommands.RunsScript(spec);
+        var isScript = spec.RunsScript;
         if (!(returnsString || returnsItems || isScript) || spec.Cost.IsBlind?.Invoke(args) == true)
         {
             return 0;

@@ -27,14 +27,15 @@ internal sealed class SlotWatch
         var changed = _changed;
         _changed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         changed.SetResult();
-        if (table is null || (before?.Served ?? SlotSet.All).IsSubsetOf(table.Served))
+        var hasNewPrefix = before is not null && table?.Rule.Equals(before.Rule) == false;
+        if (table is null || (!hasNewPrefix && (before?.Served ?? SlotSet.All).IsSubsetOf(table.Served)))
         {
             return false;
         }
 
         // The next owner does not know who has cached a key.
         channels.Tracking.ReleaseAll();
-        channels.EndShardChannels(table.ServesKey);
+        channels.EndShardChannels(table.ServesChannel);
         return true;
     }
 }

@@ -5,8 +5,8 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Front;
 
 /// <summary>The front's part of a command such as BLPOP, which waits in the session of its shard.</summary>
-/// <remarks>While that is another shard, the client's own node shows it as blocked, and CLIENT UNBLOCK works there. After a move the command goes to the
-/// new owner as it is, and the front ends it there when the rest of its time is over.</remarks>
+/// <remarks>While that is another shard, the client's own node shows it as blocked, and CLIENT UNBLOCK works there. After a move or the death of a member
+/// the command is sent again with its whole timeout, and the front ends it when the rest of its time is over.</remarks>
 /// <param name="milliseconds">0: for ever.</param>
 internal sealed class BlockedWait(Session session, long milliseconds) : IDisposable
 {
@@ -17,6 +17,21 @@ internal sealed class BlockedWait(Session session, long milliseconds) : IDisposa
 
     /// <summary>The command has been sent again, so the clock of its session began late.</summary>
     public bool IsRepeated { get; set; }
+
+    /// <summary>The command that a repeat must send; null: the client's own. See <see cref="FixedRead"/>.</summary>
+    public byte[]? FixedCommand { get; private set; }
+
+    /// <returns>False: the push is for the client.</returns>
+    public bool TryTakeFixed(ReadOnlySpan<byte> push)
+    {
+        var isFixed = FixedRead.TryRead(push, out var command);
+        if (isFixed)
+        {
+            FixedCommand = command.ToArray();
+        }
+
+        return isFixed;
+    }
 
     /// <summary>The front is about to wait for this channel's reply.</summary>
     public void Look(ShardChannel channel, Alarm alarm)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using KvNode.Commands;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -21,10 +22,15 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     private ClientLogin? _login;
     private int _protocol;
 
+    // Null for most clients, who neither subscribe nor cache.
+    private LostChannels? _lost;
+
     public SocketLoop Loop => alarm.Loop;
 
     /// <summary>Null: no blocked command is in flight.</summary>
     public BlockedWait? Blocked { get; set; }
+
+    public LostChannels Lost => _lost ??= new LostChannels(session, this, messages);
 
     /// <summary>Any thread; about.</summary>
     public long HeldBytes => _all.Sum(static channel => channel.End.HeldBytes);
@@ -72,6 +78,12 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
                 return null;
             }
 
+            if (Find(shard, purpose) is { } resumed)
+            {
+                // The wait has replaced a lost channel.
+                return resumed;
+            }
+
             problem = await attempt ?? problem;
         }
 
@@ -82,6 +94,9 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
     /// <summary>The error after <see cref="OpenAsync"/> has failed.</summary>
     public ReadOnlySpan<byte> Unreachable(ulong shard) => output.ErrorOfShards(FrontErrors.Unreachable(fronts.Routes.NameOf(shard), _problems![shard]));
+
+    /// <summary>After <see cref="OpenAsync"/> has failed: the shard runs, but has no front yet.</summary>
+    public bool NeedsUpgrade(ulong shard) => _problems![shard]?.EndsWith(ClusterLevel.UpgradeAdvice, StringComparison.Ordinal) == true;
 
     public void Close(ShardChannel channel)
     {
@@ -127,6 +142,17 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         }
     }
 
+    /// <summary>Gives a session the client's database before its next command. A SELECT runs alone, so no reply is due after it.</summary>
+    public void FollowDatabase(ShardChannel channel)
+    {
+        var database = session.Info.Database;
+        if (channel.Database != database && channel != own)
+        {
+            channel.Database = database;
+            channel.SendSetup(ChannelWords.Encode(ChannelWords.Select, ChannelWords.Of((ulong)database)));
+        }
+    }
+
     /// <summary>Gives the sessions at the other shards a CLIENT TRACKING that the own one has accepted.</summary>
     public void FollowTracking(TrackingOptions? added)
     {
@@ -148,12 +174,16 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             var arrival = channel.Peek(cut);
             if (arrival == Arrival.Message)
             {
-                messages.Pass(channel, channel.Current);
+                if (Blocked?.TryTakeFixed(channel.Current) != true)
+                {
+                    messages.Pass(channel, channel.Current);
+                }
+
                 channel.Take();
                 continue;
             }
 
-            if (arrival == Arrival.Closed && (channel == own || channel.IsVital || output.IsWithinReply))
+            if (arrival == Arrival.Closed && (channel == own || output.IsWithinReply || (channel.IsVital && !Lost.TryAdd(channel))))
             {
                 throw new FrontClosedException("its session has ended");
             }
@@ -208,6 +238,13 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     public async ValueTask PauseAsync(ShardChannel? awaited, bool isIdle = false)
     {
         var hasMore = PassMessages(awaited, isIdle);
+        if (_lost is { IsEmpty: false, IsPaused: false } && !output.IsWithinReply)
+        {
+            // Its waits may take the alarm that was meant for the caller, who therefore looks again.
+            await _lost.ResumeAsync();
+            return;
+        }
+
         if (output.HasUnflushed)
         {
             await output.FlushAsync();
@@ -255,6 +292,11 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
             }
         }
 
+        if (arrival == Arrival.Closed && channel.IsVital && Lost.TryAdd(channel))
+        {
+            return false;
+        }
+
         // A shard ends a subscription of its own accord when the channel's slot has left.
         var isLost = arrival == Arrival.Closed ? isIdle || channel != own : arrival == Arrival.Reply && isIdle;
         return isLost || channel.SetupError is not null ? throw new FrontClosedException("a session that it listens to has ended") : false;
@@ -267,6 +309,11 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         {
             channel.IsVital = true;
             channel.SendSetup(TrackingWords.Encode(tracking));
+            if (tracking.Has(TrackingModes.Broadcast) && Lost.Has(channel.Shard, Purpose.Commands))
+            {
+                // Since the loss, the client may have cached keys that it has read on other connections.
+                channel.SendSetup(ChannelWords.Encode(ChannelWords.Invalidate));
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol;
+using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -42,6 +44,11 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
 
             lastShard = shard;
             last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
+            if (last is null && channels.Blocked is { IsRepeated: true })
+            {
+                throw new FrontClosedException("the shard of its blocked command has gone");
+            }
+
             if (last is null)
             {
                 pipeline.Answer(i, pipeline[i].IsPublish ? FrontErrors.NoReceivers : channels.Unreachable(shard));
@@ -58,6 +65,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     /// <summary>Sends a request on a channel of the caller's choice, who flushes it.</summary>
     public void Send(Pipeline pipeline, int index, ShardChannel channel)
     {
+        channels.FollowDatabase(channel);
         pipeline.Send(index, channel);
         if (channel.Shard != ShardRoutes.Own)
         {
@@ -72,6 +80,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public async ValueTask CollectAsync(Pipeline pipeline, int first, int end, bool emits = false, long bytesMax = long.MaxValue)
     {
+        var hasLoss = false;
         for (var i = first; i < end; i++)
         {
             if (emits)
@@ -93,10 +102,11 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
                 if (arrival == Arrival.Closed)
                 {
                     NoteLoss(pipeline, i, channel);
+                    hasLoss = true;
                     break;
                 }
 
-                if (channel.IsWithinReply || channel.Current[0] != '-' || !TryTakeError(pipeline, i, channel, leadingError))
+                if (channel.IsWithinReply || channel.Current[0] != '-' || !TryTakeError(pipeline, i, channel.Current, leadingError))
                 {
                     TakePiece(pipeline, i, channel.Current, arrival == Arrival.Reply, isDirect, bytesMax);
                 }
@@ -107,6 +117,11 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
                     await output.FlushAsync();
                 }
             }
+        }
+
+        if (hasLoss)
+        {
+            await RecoverAsync(pipeline, first, end);
         }
     }
 
@@ -176,17 +191,18 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     }
 
     /// <returns>False: the client gets the error as it is.</returns>
-    private bool TryTakeError(Pipeline pipeline, int index, ShardChannel channel, byte[]? leadingError)
+    private bool TryTakeError(Pipeline pipeline, int index, ReadOnlySpan<byte> reply, byte[]? leadingError)
     {
-        var error = leadingError ?? channel.Current;
+        var error = leadingError ?? reply;
         if (FrontErrors.IsRefusal(error))
         {
-            NoteRefusal(channel, error);
+            NoteRefusal(pipeline.ChannelOf(index)!, error);
             pipeline[index].Fate = Fate.Refused;
+            CorrectSlot(ref pipeline[index], error);
             return true;
         }
 
-        if (leadingError is not null && channel.Current.StartsWith("-EXECABORT "u8))
+        if (leadingError is not null && reply.StartsWith("-EXECABORT "u8))
         {
             // The front has said QUEUED, so the client learns the cause only now.
             pipeline.Answer(index, [.. "-EXECABORT Transaction discarded because of: "u8, .. leadingError.AsSpan(1)]);
@@ -201,6 +217,19 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         }
 
         return false;
+    }
+
+    /// <summary>A new prefix of <c>spread-keys</c> reaches the nodes one by one. Until it has, a shard may give a key another slot than this node did.</summary>
+    private static void CorrectSlot(ref Request request, ReadOnlySpan<byte> refusal)
+    {
+        if (request.Slot == ClusterSlots.Anchor && FrontErrors.IsMoved(refusal))
+        {
+            request.Slot = ShardRoutes.SlotIn(refusal);
+        }
+        else if (request.Slot != Request.NoSlot && refusal.StartsWith(ShardCheck.AnchoredError))
+        {
+            request.Slot = ClusterSlots.Anchor;
+        }
     }
 
     /// <summary>Takes the hint of a MOVED.</summary>
@@ -241,13 +270,17 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             throw new FrontClosedException("output buffer limit reached");
         }
 
+        HoldInvalidations();
+        pipeline.AddToReply(index, piece);
+    }
+
+    private void HoldInvalidations()
+    {
         if (!_holdsMessages && session.Client.IsTracking)
         {
             _holdsMessages = true;
             messages.Hold();
         }
-
-        pipeline.AddToReply(index, piece);
     }
 
     private void NoteLoss(Pipeline pipeline, int index, ShardChannel channel)
@@ -255,10 +288,54 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         SetupError = channel.SetupError ?? SetupError;
         var hasNotRun = channel.HasNotSeen(pipeline.OffsetOf(index)) || channel.IsLoginRefused;
         pipeline[index].Fate = hasNotRun ? Fate.Refused : Fate.Lost;
-        if (!hasNotRun && channels.Blocked is not null)
+    }
+
+    /// <summary>Asks the shards for the outcomes of the writes whose links have broken. A write stays lost if nobody knows.</summary>
+    private async ValueTask RecoverAsync(Pipeline pipeline, int first, int end)
+    {
+        int[] lost = [.. Enumerable.Range(first, end - first).Where(i => pipeline[i].Fate == Fate.Lost)];
+        foreach (var writes in lost.Where(i => pipeline[i].IsLogged).GroupBy(pipeline.ChannelOf))
+        {
+            var (channel, oldest) = (writes.Key!, writes.First());
+            if (channel.End.BrokenLink is not { } link)
+            {
+                continue;
+            }
+
+            var index = Math.Max(pipeline.CommittedIndexOf(oldest), channel.IdleIndex);
+            var asking = LostWrites.AskAsync(fronts, channel.Shard, link, channel.End.Id, pipeline.OffsetOf(oldest), index);
+            if (await channels.WaitAsync(asking) is { } outcomes)
+            {
+                TakeOutcomes(pipeline, writes, outcomes);
+                if (session.Client.IsTracking && writes.Any(i => pipeline[i].Fate == Fate.Answered))
+                {
+                    // A transaction or script may have read keys, and the session that remembered them has gone.
+                    HoldInvalidations();
+                    messages.InvalidateAll(channel);
+                }
+            }
+        }
+
+        // A blocked read is repeated, unless its member has closed only its channel.
+        if (channels.Blocked is not null && Array.Exists(lost, i => pipeline[i].Fate == Fate.Lost && (pipeline[i].IsWrite || !pipeline.ChannelOf(i)!.End.IsRetired)))
         {
             // As at a node that has lost its leader. A worker connects again, and many would end at an error.
             throw new FrontClosedException("the link of its blocked command broke");
+        }
+    }
+
+    private void TakeOutcomes(Pipeline pipeline, IEnumerable<int> writes, ChannelOutcomes outcomes)
+    {
+        foreach (var index in writes)
+        {
+            if (!outcomes.Replies.TryGetValue(pipeline.EndOf(index), out var reply))
+            {
+                pipeline[index].Fate = outcomes.IsComplete ? Fate.Refused : Fate.Lost;
+            }
+            else if (reply.Length > 0 && (reply[0] != '-' || !TryTakeError(pipeline, index, reply, leadingError: null)))
+            {
+                pipeline.Answer(index, reply);
+            }
         }
     }
 }

@@ -27,6 +27,12 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
 
             var end = first + RunRules.PlanRun(pipeline.Requests[first..], fronts.Routes.OwnerOf);
             await exchange.SendAsync(pipeline, first, end);
+            if (channels.Blocked is not null)
+            {
+                // A worker may wait for hours between two failures.
+                patience?.Pause();
+            }
+
             await exchange.CollectAsync(pipeline, first, end, emits);
             if (AreAnswered(pipeline, first, end))
             {
@@ -82,6 +88,11 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
         await ScriptCopies.BringMissingAsync(fronts, channels, pipeline, first, end);
         var mayRepeat = RunRules.Settle(pipeline.Requests[first..end]) && await patience.TryRepeatAsync();
         channels.Blocked?.IsRepeated = true;
+        if (channels.Blocked?.FixedCommand is { } command)
+        {
+            pipeline.ReplaceCommand(first, command);
+        }
+
         for (var i = first; i < end; i++)
         {
             var fate = pipeline[i].Fate;

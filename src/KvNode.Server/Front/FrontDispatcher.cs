@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
@@ -210,14 +211,15 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             return Step.Next;
         }
 
-        if (spec is LocalCommand { IsIndependent: true, Crossing: not Crossing.Transaction } && front.Caching.Length == 0)
+        if (spec is LocalCommand { IsIndependent: true, Crossing: not (Crossing.Transaction or Crossing.Connection) } && front.Caching.Length == 0)
         {
             _ = _pipeline.Add(new Request { IsLoose = true, IsMuted = _isMuted }, args.Raw);
             return Step.Next;
         }
 
-        var isOfSlot = crossing is Crossing.OneSlot or Crossing.Messages || crossing.MaySplit;
-        if (isOfSlot && front.Caching.Length == 0 && spec.Wait?.TryReadTime(args, out _) != true && TryMakeRequest(spec, args, out var request))
+        var isOfSlot = crossing is Crossing.OneSlot or Crossing.Messages or Crossing.Anchor || crossing.MaySplit;
+        if (isOfSlot && front.Caching.Length == 0 && spec.Wait?.TryReadTime(args, out _) != true
+            && TryMakeRequest(spec, args, out var request, out var keys) && !WouldSplit(spec, keys))
         {
             _ = _pipeline.Add(request, args.Raw);
             return Step.Next;
@@ -227,16 +229,23 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
         return Step.Drain;
     }
 
+    /// <summary>Shards would split the command. Without them it runs alone too, because the first one may come while it is on its way.</summary>
+    private static bool WouldSplit(CommandSpec spec, in CallKeys keys) => keys.IsCrossSlot && CrossingRules.RefusalOfKeys(spec, keys) is null;
+
     /// <returns>False: its keys have several slots.</returns>
-    private bool TryMakeRequest(CommandSpec spec, CommandArgs args, out Request request)
+    private bool TryMakeRequest(CommandSpec spec, CommandArgs args, out Request request, out CallKeys keys)
     {
-        // A script without keys runs where the channels are, because it may publish.
-        var keys = CallKeys.Of(spec, args, front.LooseKeys);
+        var scope = front.Scope;
+        keys = CallKeys.Of(spec, args, scope);
         var isSharded = front.Routes.IsSharded;
         request = new Request
         {
-            Slot = keys.Slot ?? 0,
-            IsWrite = spec is not (ReadCommand or LocalCommand),
+            // A script without keys runs where the channels are, because it may publish.
+            Slot = keys.Slot ?? scope.Rule.MessageSlot,
+
+            // FT.CURSOR moves its cursor, so it must not run twice.
+            IsWrite = spec is not (ReadCommand or LocalCommand { Crossing: not Crossing.Anchor }),
+            IsLogged = LostWrites.IsLogged(spec),
             IsLoose = keys.AreLoose,
             IsPlainRead = CallKeys.IsPlainRead(spec) && keys.Slot is not null,
             IsPublish = spec.Routing.Publishes is not null,
@@ -270,7 +279,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             Crossing.Users or Crossing.Functions or Crossing.Settings or Crossing.Scripts when front.Routes.IsSharded => new Broadcast(front, command).RunAsync(),
             Crossing.ScriptLookup when front.Routes.IsSharded => FindScriptsAsync(command),
             Crossing.Report => _node.ReportAsync(command),
-            Crossing.OneSlot or Crossing.Messages => RunInSlotAsync(command),
+            Crossing.OneSlot or Crossing.Messages or Crossing.Anchor => RunInSlotAsync(command),
             _ when crossing.MaySplit => RunInSlotAsync(command),
             _ => _node.RunAsync(command),
         });
@@ -288,20 +297,33 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     private async ValueTask RunInSlotAsync(PendingCommand command)
     {
         var spec = command.Spec;
-        if (TryMakeRequest(spec, command.Args, out var request))
+        var isWhole = TryMakeRequest(spec, command.Args, out var request, out var keys);
+        if (isWhole && WouldSplit(spec, keys) && front.Caching.Length == 0)
+        {
+            var reply = await front.AskAsync(request, command.Raw);
+            if (reply.AsSpan().StartsWith("-CROSSSLOT "u8) && front.Routes.IsSharded)
+            {
+                await RunInSlotAsync(command);
+            }
+            else
+            {
+                front.Output.Reply(reply);
+            }
+        }
+        else if (isWhole)
         {
             var milliseconds = 0L;
             using var wait = front.Channels.Blocked = spec.Wait?.TryReadTime(command.Args, out milliseconds) == true ? new BlockedWait(front.Session, milliseconds) : null;
             await front.ForwardAsync(request, command.Raw);
             front.Channels.Blocked = null;
         }
-        else if (spec.Crossing.MaySplit && (request.IsLoose || !request.IsWrite))
+        else if (CrossingRules.RefusalOfKeys(spec, keys) is { } refusal)
         {
-            await new SplitCalls(front).RunAsync(command, request.IsLoose);
+            front.Refuse(refusal);
         }
         else
         {
-            front.Refuse(spec.Crossing.MaySplit ? FrontErrors.NotLoose : FrontErrors.CrossSlot);
+            await new SplitCalls(front).RunAsync(command, request.IsLoose);
         }
     }
 

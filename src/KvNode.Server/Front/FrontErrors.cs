@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
@@ -18,22 +18,10 @@ internal static class FrontErrors
 
     public const string Ownerless = "CLUSTERDOWN Hash slot not served";
 
-    public const string CrossSlot = "CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, such as {user:1}";
-
-    public const string NotLoose =
-        "CROSSSLOT Keys in request don't hash to the same slot; give them one hash tag, or list their prefix in the setting loose-keys to let the write be split";
-
     /// <summary>In place of an error, for a <see cref="Request.IsPublish"/>.</summary>
     public static ReadOnlySpan<byte> NoReceivers => ":0\r\n"u8;
 
-    public static string NotLooseDeletion(CommandSpec spec) =>
-        $"CROSSSLOT {spec.Name} is not atomic over shards; it is split only if the setting loose-keys has {(spec.Name == "PDEL" ? "its prefix" : "*")}";
-
     public static string Unreachable(string shard, string? problem) => $"CLUSTERDOWN No member of shard {shard} answers ({problem ?? "it is silent"})";
-
-    public static string OfDataPort(CommandSpec spec) => $"ERR '{spec.DisplayName}' would cover one shard only; send it to the data port of each shard";
-
-    public static string InTransaction(CommandSpec spec) => $"ERR '{spec.DisplayName}' is not allowed in a transaction over shards";
 
     public static string PartlyDone(ReadOnlySpan<byte> error) =>
         $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {Encoding.UTF8.GetString(error[1..^2])}";
@@ -41,7 +29,7 @@ internal static class FrontErrors
     public static bool IsMoved(ReadOnlySpan<byte> reply) => reply.StartsWith("-MOVED "u8);
 
     /// <summary>The shard has not run the command, and the front should send it again.</summary>
-    public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(RunOrder.Again);
+    public static bool IsRefusal(ReadOnlySpan<byte> reply) => IsMoved(reply) || reply.StartsWith(ShardCheck.AnchoredError) || reply.StartsWith(RunOrder.Again);
 
     /// <summary>The error is about the shard or the user, and not about the keys.</summary>
     public static bool IsOfShard(ReadOnlySpan<byte> reply) => OutcomeError.IsUnavailable(reply) || reply.StartsWith("-TRYAGAIN "u8) || reply.StartsWith("-NOPERM "u8);

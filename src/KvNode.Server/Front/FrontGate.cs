@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -159,11 +160,11 @@ internal sealed class FrontGate(FrontParts front)
         }
         else if (spec.Crossing is Crossing.DataPort or Crossing.Unstated)
         {
-            _ = Refuse(reply, FrontErrors.OfDataPort(spec));
+            _ = Refuse(reply, CrossingRules.OfDataPort(spec));
         }
         else if (_services.Engine.ClusterLevel < ClusterLevel.Sixth && spec.Crossing is not (Crossing.Node or Crossing.Connection or Crossing.Report) && front.Routes.IsSharded)
         {
-            _ = Refuse(reply, $"CLUSTERDOWN The balancer port of a shard needs cluster level {ClusterLevel.Sixth}: upgrade all members, and end their holds");
+            _ = Refuse(reply, $"CLUSTERDOWN The balancer port of a shard needs cluster level {ClusterLevel.Sixth}: {ClusterLevel.UpgradeAdvice}");
         }
         else
         {

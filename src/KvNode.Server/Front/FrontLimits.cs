@@ -21,11 +21,14 @@ internal static class FrontLimits
     /// <summary>Each end of a link sends something within so many milliseconds.</summary>
     public const int BeatMilliseconds = 500;
 
-    /// <summary>A link ends after so many beats without a byte.</summary>
-    public const int SilentBeatsMax = 4;
+    /// <summary>A link ends after so many beats without a byte, or later by <see cref="SilentBeatsFor"/>.</summary>
+    public const int SilentBeatsMin = 4;
 
     /// <summary>A front closes a link after so many beats without a channel.</summary>
     public const int IdleBeatsMax = 120;
+
+    /// <summary>The least time between two <see cref="Sessions.IdleMark"/>s. Each one wakes the front of each waiting worker.</summary>
+    public const int IdleMarkSeconds = 3;
 
     /// <summary>A node that stops waits until its links have carried no command for so long, and for <see cref="LeaveMillisecondsMax"/> at most.</summary>
     public const int LeaveQuietMilliseconds = 50;
@@ -66,4 +69,7 @@ internal static class FrontLimits
     public const int CountsWaitMilliseconds = 250;
 
     private const int KiB = 1024;
+
+    /// <summary>A link bears the longest silence that its shard may bear without an election. Otherwise a short stall would cost the writes in flight.</summary>
+    public static int SilentBeatsFor(int electionMs) => Math.Max(SilentBeatsMin, (int)(2L * electionMs / BeatMilliseconds));
 }

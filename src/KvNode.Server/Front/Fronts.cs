@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
+using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -12,15 +13,21 @@ internal sealed class Fronts : IFronts, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Link, bool> _accepted = new();
+    private readonly MissedMessages _missed;
+    private readonly int _silentBeatsMax;
+    private int _secondsSinceMark;
+    private ulong _markedIndex;
 
-    public Fronts(SessionServices services, ClientList clients, ILogger log, CallShard call)
+    public Fronts(SessionServices services, ClientList clients, ILogger log, int electionMs, CallShard call)
     {
-        Services = services with { Table = services.Table.With(new ChannelCommands(services).Rows), IsBalancerPort = true };
+        _silentBeatsMax = FrontLimits.SilentBeatsFor(electionMs);
+        _missed = new MissedMessages(services);
+        Services = services with { Table = services.Table.With(new ChannelCommands(services, _missed).Rows), IsBalancerPort = true };
         ClientTable = services.Table;
         Clients = clients;
         Logger = log;
         Routes = new ShardRoutes(services);
-        Links = new ShardLinks(Routes, call, _stopping.Token);
+        Links = new ShardLinks(Routes, call, _silentBeatsMax, _stopping.Token);
         Calls = new ShardCalls(this);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
@@ -76,11 +83,16 @@ internal sealed class Fronts : IFronts, IDisposable
     {
         var socket = (connection as AcceptedPeer)?.Socket;
         var sessions = new ConcurrentDictionary<ChannelEnd, Task>();
+        var called = new CalledLink(Services.Executor.Origins);
         var link = new Link(connection, socket?.Loop ?? SocketLoop.At(0), (end, remote, local) =>
         {
-            var serving = sessions[end] = ChannelSession.ServeAsync(this, end, socket, remote, local);
+            var serving = sessions[end] = ChannelSession.ServeAsync(this, end, socket, remote, local, called);
             serving.GetAwaiter().UnsafeOnCompleted(() => sessions.TryRemove(end, out _));
-        });
+        })
+        {
+            SilentBeatsMax = _silentBeatsMax,
+            Report = () => called.TryRenew() ? new LinkPosition(called.Id, Services.Store.AppliedIndex) : null,
+        };
         _accepted[link] = true;
         await link.RunAsync(stopping);
         _ = _accepted.TryRemove(link, out _);
@@ -93,9 +105,12 @@ internal sealed class Fronts : IFronts, IDisposable
         _ = Routes.CheckLayout();
         Links.Poll();
         Users.Poll();
+        _missed.Poll();
+        MarkIdleWrites();
+        Services.Executor.Origins.Kept?.Trim();
     }
 
-    /// <summary>Sends the other nodes' fronts to another member before this one stops. Their writes in flight would get UNKNOWN.</summary>
+    /// <summary>Sends the other nodes' fronts to another member before this one stops. Their writes in flight and their blocked commands then need no inquiry.</summary>
     /// <remarks>The caller admits no further link.</remarks>
     public async Task LeaveAsync()
     {
@@ -107,15 +122,34 @@ internal sealed class Fronts : IFronts, IDisposable
 
         while (Environment.TickCount64 < endMs && !_accepted.IsEmpty)
         {
+            Clients.ForEachOnLink(static session => session.Blocked.HandBack());
             await Task.Delay(FrontLimits.LeaveQuietMilliseconds);
             var areQuiet = _accepted.Keys.All(static link => link.IsRetiredAtBothEnds && Environment.TickCount64 - link.LastDataMs >= FrontLimits.LeaveQuietMilliseconds);
             if (areQuiet && !Clients.OwesRepliesToFronts())
             {
-                return;
+                break;
             }
+        }
+
+        // A front asks for the outcome of a write only after its link has broken, so the links end before their sessions.
+        foreach (var link in _accepted.Keys)
+        {
+            link.Close();
         }
     }
 
     /// <summary>Closes the links that this node has opened. Its clients have gone.</summary>
     public void Dispose() => _stopping.Cancel();
+
+    private void MarkIdleWrites()
+    {
+        var index = Services.Store.AppliedIndex;
+        if (++_secondsSinceMark >= FrontLimits.IdleMarkSeconds && index != _markedIndex && !_accepted.IsEmpty)
+        {
+            _secondsSinceMark = 0;
+            _markedIndex = index;
+            var mark = IdleMark.Encode(index);
+            Clients.ForEachOnLink(session => session.Blocked.TellIfIdle(mark));
+        }
+    }
 }

@@ -1,3 +1,4 @@
+using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
@@ -37,13 +38,25 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
         }
     }
 
+    /// <summary>Drops the waiting messages of a lost channel. Its <see cref="MessageProgress"/> has not counted them, so the next member sends them again.</summary>
+    public void DropHeld(ShardChannel lost) => _held?.RemoveAll(message => message.From == lost);
+
+    /// <summary>Tells a client that caches to drop all keys, as the channel's session would.</summary>
+    public void InvalidateAll(ShardChannel from) => Pass(from, ">2\r\n$10\r\ninvalidate\r\n_\r\n"u8);
+
     /// <exception cref="FrontClosedException">Too many have waited.</exception>
     public void Pass(ShardChannel from, ReadOnlySpan<byte> message)
     {
-        if (_holds > 0)
+        if (from.Purpose == Purpose.Commands && IdleMark.TryRead(message, out var index))
+        {
+            from.IdleIndex = index;
+        }
+        else if (_holds > 0)
         {
             (_held ??= []).Add((from, message.ToArray()));
-            _heldBytes += message.Length;
+
+            // The client never gets a position, so its limit does not count one.
+            _heldBytes += MessagePosition.TryRead(message, out _) ? 0 : message.Length;
             if (_heldBytes > session.Connection.Output.SubscriberBytesMax)
             {
                 throw new FrontClosedException("output buffer limit reached");
@@ -57,7 +70,7 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
         {
             PassInvalidation(from, message);
         }
-        else if (from.Shard == MessageShard || IsOfOwnShard(message))
+        else if (from.Progress?.Admits(message) != false && (from.Shard == MessageShard || IsOfOwnShard(message)))
         {
             output.Push(message);
         }

@@ -8,7 +8,7 @@ namespace KvNode.Server.Front;
 internal sealed class OtherCounts(Fronts fronts)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, KeyspaceCounts> _byShard = [];
+    private readonly Dictionary<ulong, KeyValuePair<int, KeyspaceCounts>[]> _byShard = [];
     private Task _recent = Task.CompletedTask;
     private long _recentBeganMs = long.MinValue / 2;
 
@@ -43,11 +43,12 @@ internal sealed class OtherCounts(Fronts fronts)
             foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
             {
                 var numbers = KeySplit.ElementsOf(reply).ConvertAll(static element => (long)ChannelWords.NumberIn(new ReplyReader(element.Span).ReadText()));
-                _byShard[shard] = new KeyspaceCounts(numbers[0], numbers[1], numbers[2], numbers[3]);
+                _byShard[shard] = [.. numbers.Chunk(5).Select(static line => KeyValuePair.Create((int)line[0], new KeyspaceCounts(line[1], line[2], line[3], line[4])))];
             }
 
-            fronts.Services.Stats.Front.KeysElsewhere = others.Select(shard => _byShard.GetValueOrDefault(shard.Id)).OfType<KeyspaceCounts>()
-                .Aggregate(new KeyspaceCounts(0, 0, 0, 0), static (sum, counts) => sum.Add(counts));
+            fronts.Services.Stats.Front.UncountedShards = others.Length - replies.Count(static reply => reply is not null);
+            fronts.Services.Stats.Front.KeysElsewhere = others.SelectMany(shard => _byShard.GetValueOrDefault(shard.Id) ?? [])
+                .AggregateBy(static database => database.Key, new KeyspaceCounts(0, 0, 0, 0), static (sum, database) => sum.Add(database.Value)).ToDictionary();
         }
     }
 }

@@ -1,4 +1,3 @@
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -28,7 +27,7 @@ internal sealed class OtherUsers(Fronts fronts)
         {
             // The commands within a script meet only the rights of its own shard.
             if (!users.TryGetValue(user.Name, out var rights) || rights.Check(spec, args, out _) != Denial.None
-                || (ScriptCommands.RunsScript(spec) && !rights.IsUnrestricted && !rights.HasReachOf(user.Rights)))
+                || (spec.RunsScript && !rights.IsUnrestricted && !rights.HasReachOf(user.Rights)))
             {
                 return shard;
             }

@@ -7,22 +7,21 @@ internal sealed class Patience(ClientChannels channels, TimeSpan time)
 {
     private static readonly Backoff Pauses = new(minMs: 1, FrontLimits.RepeatPauseMillisecondsMax);
 
-    private long _began;
+    private readonly Stopwatch _clock = new();
     private int _repeats;
+
+    /// <summary>The time until the next failure does not count.</summary>
+    public void Pause() => _clock.Stop();
 
     /// <returns>False: the time is over.</returns>
     public async ValueTask<bool> TryRepeatAsync()
     {
-        if (_repeats++ == 0)
-        {
-            _began = Stopwatch.GetTimestamp();
-        }
-
-        if (_repeats > FrontLimits.PromptRepeatsMax)
+        _clock.Start();
+        if (++_repeats > FrontLimits.PromptRepeatsMax)
         {
             await channels.WaitAsync(Task.Delay(Pauses.After((_repeats / FrontLimits.PromptRepeatsMax) - 1)));
         }
 
-        return Stopwatch.GetElapsedTime(_began) < time;
+        return _clock.Elapsed < time;
     }
 }

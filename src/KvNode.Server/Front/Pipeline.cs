@@ -40,6 +40,17 @@ internal sealed class Pipeline : IDisposable
         return Count - 1;
     }
 
+    /// <summary>Gives an unsent request another last command. Its leading commands stay.</summary>
+    public void ReplaceCommand(int index, ReadOnlySpan<byte> command)
+    {
+        var before = CommandOf(index)[.._places[index].LeadingBytes].ToArray();
+        ref var place = ref CollectionsMarshal.AsSpan(_places)[index];
+        place.CommandAt = _commands.Length;
+        place.CommandBytes = before.Length + command.Length;
+        _commands.Append(before);
+        _commands.Append(command);
+    }
+
     /// <summary>Adds a command for one shard, whatever slots that has.</summary>
     /// <inheritdoc cref="Add" path="/returns"/>
     public int AddFor(ulong shard, ReadOnlySpan<byte> command, bool isWrite = false) => Add(new Request { Shard = shard, IsLoose = true, IsWrite = isWrite }, command);
@@ -58,10 +69,17 @@ internal sealed class Pipeline : IDisposable
     /// <summary>Its offset in that channel.</summary>
     public long OffsetOf(int index) => _places[index].Offset;
 
+    /// <summary>The offset at which it ends there.</summary>
+    public long EndOf(int index) => _places[index].Offset + _places[index].CommandBytes;
+
+    /// <summary>The <see cref="ChannelEnd.CommittedIndex"/> of that channel before it was sent.</summary>
+    public ulong CommittedIndexOf(int index) => _places[index].CommittedIndex;
+
     public void Send(int index, ShardChannel channel)
     {
-        channel.Send(CommandOf(index));
         ref var place = ref CollectionsMarshal.AsSpan(_places)[index];
+        place.CommittedIndex = channel.End.CommittedIndex;
+        channel.Send(CommandOf(index));
         place.Channel = channel;
         place.Offset = channel.SentBytes - place.CommandBytes;
         place.ReplyBytes = 0;
@@ -137,5 +155,6 @@ internal sealed class Pipeline : IDisposable
         public int ReplyBytes;
         public ShardChannel? Channel;
         public long Offset;
+        public ulong CommittedIndex;
     }
 }

@@ -28,6 +28,9 @@ internal sealed class ShardRoutes
     /// <summary>The cluster has met other shards. Until then the own one has all keys, and refuses nothing.</summary>
     public bool IsSharded => SlotTable.Of(_services.Store) is not null;
 
+    /// <summary>This node's rule, which may lack a prefix that another shard has just gained.</summary>
+    public SpreadRule Rule => SpreadRule.Of(_services.Store);
+
     /// <summary>A delegate, so that the <see cref="RunRules"/> get it without an allocation.</summary>
     public Func<int, ulong> OwnerOf { get; }
 
@@ -38,11 +41,18 @@ internal sealed class ShardRoutes
 
     private Hints Current => SlotTable.Of(_services.Store) is var table && table == _hints.Table ? _hints : _hints = new Hints(table);
 
+    /// <summary>The slot that a <c>-MOVED slot address</c> names.</summary>
+    public static int SlotIn(ReadOnlySpan<byte> moved) => Utf8Parser.TryParse(moved["-MOVED "u8.Length..], out int slot, out _) ? slot : 0;
+
     /// <summary>As INFO shards has it.</summary>
     public string NameOf(ulong shard) => $"{(shard == Own ? _shards?.OwnShard ?? 0 : shard):x16}";
 
     /// <summary>The shards that seem to have these slots.</summary>
-    public ulong[] OwnersOf(SlotSet slots) => slots.Count == 1 ? [OwnerOf(slots.Ranges.First().First)] : Current.AllOwners;
+    public ulong[] OwnersOf(SlotSet slots)
+    {
+        var hashed = slots.Count > 1 ? Current.HashedOwners : [OwnerOf(slots.Ranges.First().First)];
+        return slots.HasAnchor ? [.. hashed.Union([OwnerOf(ClusterSlots.Anchor)])] : hashed;
+    }
 
     /// <summary>A slot among these that no shard has; null: there is none.</summary>
     public int? FindOwnerless(SlotSet slots) => Current.Ownerless.Intersect(slots) is { IsEmpty: false } ownerless ? ownerless.Ranges.First().First : null;
@@ -51,9 +61,8 @@ internal sealed class ShardRoutes
     /// <returns>The member that it names; null: this node does not know it yet, or it is of the own shard.</returns>
     public (ulong Shard, string Address)? Learn(ReadOnlySpan<byte> moved)
     {
-        var words = moved["-MOVED "u8.Length..^2];
-        _ = Utf8Parser.TryParse(words, out int slot, out var digits);
-        var address = Encoding.UTF8.GetString(words[(digits + 1)..]);
+        var slot = SlotIn(moved);
+        var address = Encoding.UTF8.GetString(moved[(moved.LastIndexOf((byte)' ') + 1)..^2]);
         foreach (var shard in Others)
         {
             if (Array.Find(shard.Members, member => Is(member.ForClients)) is { Address: not null } member)
@@ -76,7 +85,7 @@ internal sealed class ShardRoutes
     /// <summary>The present layout. It ends an earlier one, so the node also calls it once a second.</summary>
     public Layout CheckLayout()
     {
-        var (messageShard, all) = (OwnerOf(0), All);
+        var (messageShard, all) = (OwnerOf(Rule.MessageSlot), All);
         lock (_lock)
         {
             var last = _layout;
@@ -91,7 +100,7 @@ internal sealed class ShardRoutes
     }
 
     /// <summary>The shards at which clients listen.</summary>
-    /// <param name="messageShard">The owner of slot 0. It has all channels, so their counts and their order are those of one cluster.</param>
+    /// <param name="messageShard">The owner of the <see cref="SpreadRule.MessageSlot"/>. It has all channels, so their counts and their order are those of one cluster.</param>
 #pragma warning disable CA1001 // the sources have no timer, and clients may still register with them
     internal sealed class Layout(ulong messageShard, ulong[] all)
 #pragma warning restore CA1001
@@ -127,7 +136,7 @@ internal sealed class ShardRoutes
 
     private sealed class Hints
     {
-        private ulong[]? _allOwners;
+        private ulong[]? _hashedOwners;
 
         public Hints(SlotTable? table)
         {
@@ -137,21 +146,21 @@ internal sealed class ShardRoutes
                 Owners[slot] = table.OwnerOf(slot);
             }
 
-            Ownerless = table is null ? SlotSet.Empty : SlotSet.Where(slot => table[slot] == SlotState.Foreign && Owners[slot] == Own);
+            Ownerless = table is null ? SlotSet.Empty : SlotSet.Where(slot => table[slot] == SlotState.Foreign && Owners[slot] == Own, table.Rule.HasAnchor);
         }
 
         public SlotTable? Table { get; }
 
-        public ulong[] Owners { get; } = new ulong[ClusterSlots.Count];
+        public ulong[] Owners { get; } = new ulong[ClusterSlots.CountWithAnchor];
 
         public SlotSet Ownerless { get; }
 
-        public ulong[] AllOwners => _allOwners ??= [.. Owners.Distinct()];
+        public ulong[] HashedOwners => _hashedOwners ??= [.. Owners.Take(ClusterSlots.Count).Distinct()];
 
         public void Learn(int slot, ulong shard)
         {
             Volatile.Write(ref Owners[slot], shard);
-            _allOwners = null;
+            _hashedOwners = null;
         }
     }
 }

@@ -37,8 +37,11 @@ internal sealed class ArchiveFeature : INodeFeature, ITies
         {
             Hold = () => state.CopyCheck is { } check && !IsRestoredShard(check) ? check.HoldOn(TieName(_setup!.Archiver)) : null,
             IsCopy = () => state.CopyCheck is { IsCopy: true },
+            KeptFreeBytesIn = store.Reserve.KeptFreeBytesIn,
+            WalSegmentBytes = options.WalSegmentBytes,
             VerifyState = VerifiedBackup.Verify,
             Shard = () => ArchivedShard.Of(state, store),
+            IsSpare = () => ArchivedShard.IsSpare(state, store),
             ShardJoinList = options.IsClusterMode ? options.JoinList : null,
         };
         _setup = new Setup(archiver, options, log);

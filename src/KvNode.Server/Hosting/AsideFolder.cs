@@ -31,6 +31,38 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
             ? new AsideFolder(dataDirectory, logDirectory, Path.GetFileName(path))
             : null;
 
+    /// <returns>The time in the name of an aside folder. Null: the path names another folder.</returns>
+    public static DateTimeOffset? TimeOf(string path)
+    {
+        var name = Path.GetFileName(path.AsSpan());
+        return name.StartsWith(DataFiles.AsidePrefix) && DataFiles.TryReadTime(name[DataFiles.AsidePrefix.Length..], out var time) ? time : null;
+    }
+
+    /// <summary>The folders of a node, each with its time. A folder that has only a log is from the cut of a damaged log.</summary>
+    /// <remarks>The result is only for people, so a folder that cannot be read is no error.</remarks>
+    public static List<(long UnixMs, bool HasOnlyLog)> List(string dataDirectory, string logDirectory)
+    {
+        var found = new List<(long, bool)>();
+        try
+        {
+            var paths = Directory.GetDirectories(dataDirectory, DataFiles.AsidePrefix + "*").Concat(Directory.GetDirectories(logDirectory, DataFiles.AsidePrefix + "*"));
+            foreach (var parts in paths.GroupBy(TimeOf))
+            {
+                if (parts.Key is { } time)
+                {
+                    var hasOnlyLog = parts.SelectMany(Directory.GetFileSystemEntries).All(static entry => Path.GetFileName(entry) == DataFiles.Log);
+                    found.Add((time.ToUnixTimeMilliseconds(), hasOnlyLog));
+                }
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The operator may be deleting a folder at this moment.
+        }
+
+        return found;
+    }
+
     /// <summary>Makes the folder for single files of the log, durably and on their own file system.</summary>
     public string MakePlaceForLog()
     {

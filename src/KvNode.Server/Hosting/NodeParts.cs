@@ -53,12 +53,16 @@ internal sealed class NodeParts
         Features = new NodeFeatures(Executor.State);
         Machine = LoadMachine();
         Users = new UserWatch(Executor.State.Users, Clients, start.Users, Store, log);
-        _snapshots = new SnapshotFolder(options, log);
+        _snapshots = new SnapshotFolder(options, Store.Reserve, log);
         _condition = new MemberCondition(() => SlotTable.Of(Store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
         Engine = NewEngine(start.Users);
         News = new LeaderNews(options, Engine, Executor.Channels, Executor.State.Feature<SentinelNames>(), log);
         Probes = new MemberProbes(Engine, [options.DataDirectory, options.LogDirectory]) { LastBackupMs = _snapshots.FindNewestUnixMs };
-        EventWatch = new EventWatch(Engine, _events, Repair.Health);
+        var asideFolders = AsideFolder.List(options.DataDirectory, options.LogDirectory);
+        Repair.Health.LastLogCutMs = asideFolders.Where(static folder => folder.HasOnlyLog).Select(static folder => folder.UnixMs).DefaultIfEmpty().Max();
+        EventWatch = new EventWatch(Engine, _events, Repair.Health, asideFolders);
+        LossWatch = new LossWatch(_events, member => Probes.Of(member) is { } probe ? probe.RoundTrip is not null : null);
+        ShardWatch = new ShardWatch(_events);
         EventExchange = new EventExchange(Engine, _events);
         Gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
         Listeners = new Listeners(options, Clients, log);
@@ -103,6 +107,10 @@ internal sealed class NodeParts
     public MemberProbes Probes { get; }
 
     public EventWatch EventWatch { get; }
+
+    public LossWatch LossWatch { get; }
+
+    public ShardWatch ShardWatch { get; }
 
     public EventExchange EventExchange { get; }
 
@@ -195,6 +203,13 @@ internal sealed class NodeParts
     {
         var executor = new Executor(CommandTable.Default, Stats, () => Engine.TimeMs);
         executor.State.OwnMemory = new MemoryBound(Options.Memory.WriteMiB);
+        if (Options.IsClusterMode)
+        {
+            executor.Origins.Kept = new KeptReplies(Options.Memory.KeptBytes, TimeProvider.System);
+            executor.Origins.Messages = new KeptMessages(Options.Memory.KeptBytes, TimeProvider.System);
+            executor.Channels.Kept = executor.Origins.Messages;
+        }
+
         ScriptLog.Connect(executor.State.Scripts, Logger);
         return executor;
     }

@@ -34,6 +34,7 @@ internal sealed class Periodic : IAsyncDisposable
             status => parts.News.Addresses.Poll(status, parts.Engine),
             status => parts.Probes.Poll(status, parts.Store.Status.FileBytes),
             _ => parts.EventWatch.Poll(),
+            status => parts.LossWatch.Poll(status, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
             parts.EventExchange.Rounds.Poll,
             .. ownJobs,
         ];

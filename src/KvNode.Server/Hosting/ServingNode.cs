@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Raft;
 using KvNode.Server.Execution;
@@ -109,7 +110,8 @@ internal sealed class ServingNode : Node
     {
         if (Parts.Options.IsClusterMode)
         {
-            _fronts = new Fronts(services, Parts.Clients, Parts.Logger, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop));
+            _fronts = new Fronts(
+                services, Parts.Clients, Parts.Logger, Parts.Options.ElectionMs, (shard, address, stop) => TransferFeatures.CallFrontAsync(Control, shard, address, stop));
             TransferFeatures.AcceptFronts(Control, _fronts.ServeLinkAsync);
         }
 
@@ -135,6 +137,7 @@ internal sealed class ServingNode : Node
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
             _ => ReadReports.Send(engine, stats.KeyUses),
             _ => Parts.Features.Poll(Control),
+            status => Parts.ShardWatch.Poll(status, executor.State.OtherShards, SlotTable.Of(store), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
             _ => ConfirmLogins(),
             _ => Parts.Replies.Sweep(),
             Parts.Users.Compare,

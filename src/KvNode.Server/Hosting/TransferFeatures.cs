@@ -10,6 +10,7 @@ using KvNode.Shards.Moves;
 using KvNode.Shards.Overview;
 using KvNode.Shards.Records;
 using KvNode.Shards.Startup;
+using KvNode.Shards.Tool;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
@@ -66,6 +67,10 @@ internal static class TransferFeatures
 
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
+    public static int PrintRefusals(ServerReply refusals) => ForecastReport.Parse(refusals).Print(Console.Out);
+
+    public static int ChangeShards(ShardsOrder order) => new ReshardTool(order, Console.Out, TimeProvider.System).Run(Console.Error);
+
     public static Invocation Compare(string first, string second, bool isOneMaster, string? password) => new Invocation.Tool(() =>
     {
         var servers = CompareLogins.Complete(ServerAddress.Require(first), ServerAddress.Require(second), password);
@@ -108,6 +113,10 @@ internal sealed class TransferFeatures : IFeature
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => throw new IOException(Missing);
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
+
+    public static int PrintRefusals(ServerReply refusals) => throw new IOException(Missing);
+
+    public static int ChangeShards(ShardsOrder order) => throw new IOException(Missing);
 
     /// <summary>The letters are those of both projects in the <see cref="SystemDatabase"/>. Other nodes would update these records at each write.</summary>
     public void Load(Storage.KeyspaceView view)

@@ -115,7 +115,17 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         }
         else
         {
-            Log.WritesRefused(log, refusal);
+            Log.WritesRefused(log, refusal + AdviseOn(refusal));
         }
+    }
+
+    /// <summary>The refusal itself has no number, because it is also the reply to a logged write, which must be the same on all nodes.</summary>
+    private string AdviseOn(string refusal)
+    {
+        const long MiB = 1 << 20;
+        var missingBytes = store.Reserve.MissingBytes;
+        return refusal == DiskReserve.Refusal && missingBytes > 0
+            ? $". Delete keys or other files to free {(missingBytes + MiB - 1) / MiB} MiB, and writes resume. INFO has the current number as store_reserve_missing_bytes"
+            : "";
     }
 }

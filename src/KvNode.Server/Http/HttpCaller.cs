@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.IO.Pipelines;
+using System.Text;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
@@ -37,6 +38,8 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <summary>Protected mode: nobody has set a password, and the client is not on loopback. Each request asks, because a proxy keeps its connection.</summary>
     public Func<bool> IsLockedOut { get; init; } = static () => false;
 
+    public SessionServices Services => _session.Services;
+
     public StartupGate Startup => _session.Services.Startup;
 
     public int Databases => _session.Services.Executor.State.Databases;
@@ -66,6 +69,9 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
         Hold(0);
         HoldFrame(0);
     }
+
+    /// <summary>The error of the last command of <see cref="TryAsync"/> that has failed.</summary>
+    public string LastError { get; private set; } = "";
 
     /// <summary>The session is over, or has a part of a command whose rest never came. The connection is of no use then.</summary>
     public bool HasEnded => _isOver || _isBroken;
@@ -223,6 +229,11 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     {
         var reply = await RunAsync(1);
         var hasSucceeded = reply.FirstSpan[0] != (byte)'-';
+        if (!hasSucceeded)
+        {
+            LastError = Encoding.UTF8.GetString(reply.Slice(1)).TrimEnd();
+        }
+
         Release();
         return hasSucceeded;
     }

@@ -1,6 +1,5 @@
 using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Connections.Features;
 
 namespace KvNode.Server.Http;
 
@@ -8,7 +7,18 @@ namespace KvNode.Server.Http;
 /// <param name="clients">Registers the sessions, as it does for connections that speak RESP.</param>
 internal sealed class HttpCallers(SessionServices services, RespConnection clients, ClientList list, ILogger log)
 {
-    private readonly HttpMemory _memory = new(() => services.Options.OutputBufferBytesMax);
+    public SessionServices Services => services;
+
+    public RespConnection Clients => clients;
+
+    /// <summary>Registers the sessions that have a front.</summary>
+    public RespConnection FrontClients { get; } = new(services with { IsBalancerPort = true }, list, log);
+
+    public ClientList List => list;
+
+    public ILogger Logger => log;
+
+    public HttpMemory Memory { get; } = new(() => services.Options.OutputBufferBytesMax);
 
     /// <summary>The longest body of a request.</summary>
     public long RequestBytesMax { get; init; } = services.RespLimits.CommandBytesMax;
@@ -21,26 +31,22 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
     public async Task OnConnectedAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
-        var caller = new HttpCaller(_memory)
-        {
-            IsCertified = connection.Features.Get<TlsState>() is { IsCertified: true },
-            IsLockedOut = () => clients.IsLockedOut(connection),
-        };
-        if (clients.Register(connection, caller) is not { } session)
+        var own = new HttpConnection(this, connection);
+        if (!own.TryBegin(isForAllShards: false))
         {
             await RefuseAsync(connection, next);
             return;
         }
 
-        clients.AllowBacklog(session);
-        var running = RunAsync(session, caller, connection);
-        caller.Begin(session);
-        connection.Features.Set(caller);
+        if (services.Fronts is not null)
+        {
+            connection.Features.Set(own);
+        }
 
         // A session that was cut off never answers, so its request must end. It does not end at once: a client may send a command and
         // close, and the session has to run it.
         using var patience = new CancellationTokenSource();
-        await using var interrupt = patience.Token.UnsafeRegister(static caller => ((HttpCaller)caller!).Interrupt(), caller);
+        await using var interrupt = patience.Token.UnsafeRegister(static own => ((HttpConnection)own!).Interrupt(), own);
         await using var ended = connection.ConnectionClosed.UnsafeRegister(
             static patience => ((CancellationTokenSource)patience!).CancelAfter(Limits.EndedClientMilliseconds), patience);
         try
@@ -49,10 +55,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
         }
         finally
         {
-            caller.End();
-            await running;
-            list.Remove(session);
-            session.Dispose();
+            await own.EndAsync();
         }
     }
 
@@ -65,29 +68,5 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
         await using var end = time.Token.UnsafeRegister(
             static connection => ((ConnectionContext)connection!).Abort(new ConnectionAbortedException("too many clients")), connection);
         await next(connection);
-    }
-
-    private async Task RunAsync(Session session, HttpCaller caller, ConnectionContext connection)
-    {
-        try
-        {
-            await session.RunAsync();
-        }
-        catch (Exception e) when (e is IOException or OperationCanceledException)
-        {
-            // The client has gone.
-        }
-        catch (Exception e)
-        {
-            Log.ClientFailed(log, e, session.Info.RemoteAddress);
-            session.Connection.CutOff("a defect");
-        }
-        finally
-        {
-            caller.NoteEnd();
-
-            // The server ends the connection when it has answered the request at hand.
-            connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
-        }
     }
 }

@@ -35,6 +35,12 @@ internal sealed class JsonCommands(HttpSettings settings)
     public async Task AnswerBodyAsync(HttpContext context, HttpCaller caller, ReadOnlyMemory<byte> database, ReadOnlyMemory<byte> body)
     {
         var path = context.Request.Path.Value ?? "";
+        if (Permissions.AreAskedFor(path, WithoutMark(body.Span)))
+        {
+            await AnswerPermissionsAsync(context, caller, body);
+            return;
+        }
+
         var isTransaction = path.EndsWith("/multi-exec", StringComparison.Ordinal);
         var isList = isTransaction || path.EndsWith("/pipeline", StringComparison.Ordinal);
         using var text = new RespWriter();
@@ -134,8 +140,22 @@ internal sealed class JsonCommands(HttpSettings settings)
         return true;
     }
 
+    private async Task AnswerPermissionsAsync(HttpContext context, HttpCaller caller, ReadOnlyMemory<byte> body)
+    {
+        using RespWriter commands = new(), json = new();
+        if (TryTranslate(WithoutMark(body.Span), isList: true, context, commands, out _, isRun: false) is { } problem)
+        {
+            await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, problem);
+            return;
+        }
+
+        Permissions.Write(json, commands.Written, caller, args => IsAllowed(args, context));
+        context.Response.ContentType = "application/json";
+        await HttpBody.WriteAsync(context.Response, json);
+    }
+
     /// <returns>The reason why the body is refused; null when it was translated.</returns>
-    private string? TryTranslate(ReadOnlySpan<byte> body, bool isList, HttpContext context, RespWriter commands, out int count)
+    private string? TryTranslate(ReadOnlySpan<byte> body, bool isList, HttpContext context, RespWriter commands, out int count, bool isRun = true)
     {
         count = 0;
         try
@@ -145,13 +165,13 @@ internal sealed class JsonCommands(HttpSettings settings)
             if (!isList)
             {
                 count = 1;
-                return Translate(ref reader, context, commands) ?? ProblemOfRest(body, reader.BytesConsumed);
+                return Translate(ref reader, context, commands, isRun) ?? ProblemOfRest(body, reader.BytesConsumed);
             }
 
             while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
             {
                 count++;
-                if (Translate(ref reader, context, commands) is { } problem)
+                if (Translate(ref reader, context, commands, isRun) is { } problem)
                 {
                     return problem;
                 }
@@ -177,7 +197,7 @@ internal sealed class JsonCommands(HttpSettings settings)
     private static bool IsWrong(Exception e) => e is JsonException or InvalidOperationException;
 
     /// <summary>Translates one command. The reader stands at its first bracket, and then at its last.</summary>
-    private string? Translate(ref Utf8JsonReader reader, HttpContext context, RespWriter commands)
+    private string? Translate(ref Utf8JsonReader reader, HttpContext context, RespWriter commands, bool isRun)
     {
         if (reader.TokenType != JsonTokenType.StartArray)
         {
@@ -187,7 +207,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         var start = commands.Length;
         var isBase64 = context.Request.QueryString.HasValue && context.Request.Query["arguments"] == "base64";
         return AddWords(ref reader, commands, isBase64) == 0 ? "ERR empty command"
-            : IsAllowed(CommandReader.Parse(commands.Written[start..]), context) ? null
+            : !isRun || IsAllowed(CommandReader.Parse(commands.Written[start..]), context) ? null
             : NotAllowed;
     }
 

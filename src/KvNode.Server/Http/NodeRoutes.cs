@@ -36,6 +36,11 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
 
     private async Task RunAsync(HttpContext context)
     {
+        if (node.IsClusterMode)
+        {
+            await HttpConnection.FollowHeaderAsync(context);
+        }
+
         if (await gate.AdmitAsync(context) is { } caller)
         {
             await webdis.AnswerAsync(context, caller);

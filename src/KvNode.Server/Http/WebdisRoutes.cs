@@ -115,6 +115,8 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         var answer = new WebdisAnswer(path.Word, path.Format, options, options.IsStrict ?? settings.IsStrict);
         if (!await caller.TrySelectAsync(settings.Database, path.Database.Span))
         {
+            // Released clients know one body for all causes, so the web UI reads the cause from a header.
+            context.Response.Headers["KvNode-Select-Error"] = Uri.EscapeDataString(caller.LastError);
             await answer.WriteAsync(context, new ReadOnlySequence<byte>(Encoding.ASCII.GetBytes($"-{HttpCaller.NoDatabase}\r\n")));
             return;
         }

@@ -14,7 +14,7 @@ internal sealed record CliArguments
 
     public const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
 
-    private const string Login = "The node's own variables and file give the address, the password and the certificates. REDISCLI_AUTH overrides the password.";
+    public const string Login = "The node's own variables and file give the address, the password and the certificates. REDISCLI_AUTH overrides the password.";
 
     /// <summary>The words for the parser of the node's flags.</summary>
     public string[] NodeFlags { get; private init; } = [];
@@ -27,7 +27,7 @@ internal sealed record CliArguments
 
     private string[] Command { get; init; } = [];
 
-    private static HelpEntry[] ConnectionEntries =>
+    public static HelpEntry[] ConnectionEntries =>
     [
         new("ADDRESS", "", $"The path of a Unix socket, {ServerTools.AddressForms} Without it, the address of this machine's node."),
         new("--config", "FILE", "The node's file of settings.") { Variable = "KVNODE_CONFIG" },
@@ -43,14 +43,6 @@ internal sealed record CliArguments
         OtherEntries = [.. ConnectionEntries, new("COMMAND", "", "Each word after it is an argument, even one that begins with a dash.")],
         Details = $"{Login} The exit code is 1 for an error reply. See docs/reference/operation.md.",
         Examples = ["cli PING", "cli 10.0.0.2:4920 RAFT SERVER LIST"],
-    };
-
-    public static ToolCommand DescribeShards() => new(ShardsName, "Show the slots, members, sizes, backups and moves of all shards.")
-    {
-        Usage = "[flags] [ADDRESS]",
-        OtherEntries = ConnectionEntries,
-        Details = $"{Login} The exit code is 1 if a shard is down. See docs/shards.md.",
-        Examples = ["shards 10.0.0.1:4920"],
     };
 
     /// <param name="words">The words behind <see cref="Name"/>.</param>

@@ -35,7 +35,7 @@ internal sealed class CommandLine
         var servers = new ServerTools(environment);
         Tools =
         [
-            CliArguments.Describe(), CliArguments.DescribeShards(),
+            CliArguments.Describe(), ShardsArguments.Describe(),
             servers.Backup(), new RestoreArguments(_flags).Command, new CheckArguments(_flags).Command, new LogArguments(_flags).Command, RecoverArguments.Describe(_flags),
             SalvageArguments.Describe(_flags), ClaimArguments.Describe(_flags), SetAsideArguments.Describe(_flags),
             servers.Sync(), servers.Compare(), servers.MoveSlots(),

@@ -31,7 +31,7 @@ internal sealed class FlagTable
         Data = Add<string>("--data", "DIR", "data",
             "Directory of the store and its backups; created if missing.", ValueParsers.Path);
         LogDirectory = Add<string>("--log-dir", "DIR", "",
-            "Directory of the Raft log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
+            "Directory of the Raft log; without it, that of `--data`. Its `snapshots` is a link to the backups.", ValueParsers.Text);
         AddLogLines();
 
         _group = "Addresses";
@@ -151,7 +151,7 @@ internal sealed class FlagTable
             "A follower forwards writes and linearizable reads to the leader, or rejects them with `-TRY` or `-MOVED`.",
             static (options, value) => options with { Follower = value });
         AddSwitch("--cluster-mode", "false",
-            "For clients of Redis Cluster: `CLUSTER` answers, and there is database 0 only. `--follower` decides what followers do.",
+            "For shards and clients of Redis Cluster: `CLUSTER` answers. Without `spread-keys`, the data port has database 0 only. `--follower` decides what followers do.",
             static (options, value) => options with { IsClusterMode = value });
         _ = AddNumber("--leader-wait", Limits.LeaderWaitMilliseconds,
             "Milliseconds that a command waits for a leader to be elected, or for a quorum to store its write.", static (options, value) => options with { LeaderWaitMs = value });

@@ -45,6 +45,9 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>Bytes of writes that wait for the log.</summary>
     public long QueueBytes => Limits.FullQueueBytes >> Halvings;
 
+    /// <summary>A member of a shard keeps so much of its last replies to the fronts of other shards, and as much of its last messages.</summary>
+    public long KeptBytes => QueueBytes / 2;
+
     /// <summary>All clients together may hold so much in unread commands and unsent replies.</summary>
     public long ClientBytes => Limit.Source == MemoryLimit.OfMachine && Halvings == 0 ? Limit.Bytes / 2 : Limit.Bytes / 8 * 3;
 

@@ -8,6 +8,9 @@ internal sealed class ToolCommand(string name, string summary) : Command(name, s
     /// <summary>The words behind the name. Null: the arguments, and then flags.</summary>
     public string? Usage { get; init; }
 
+    /// <summary>Further forms of those words.</summary>
+    public string[] OtherUsages { get; init; } = [];
+
     public required string Details { get; init; }
 
     /// <summary>Command lines without the program's name. A test parses each.</summary>

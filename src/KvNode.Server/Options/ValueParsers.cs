@@ -31,7 +31,8 @@ internal static class ValueParsers
     public static string? Slots(string text, out SlotSet? value)
     {
         value = null;
-        return text.Length == 0 || (SlotSet.TryParse(text, out value) && !value.IsEmpty) ? null : "it must be ranges of slots from 0 to 16383, such as 0-5460,7000";
+        return text.Length == 0 || (SlotSet.TryParse(text, out value) && !value.IsEmpty) ? null
+            : "it must be ranges of slots from 0 to 16383, or the anchor slot 16384, such as 0-5460,7000";
     }
 
     /// <summary>For a secret or its file. A script's variable that is not set must not leave a node open.</summary>

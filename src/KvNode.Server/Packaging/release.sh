@@ -303,6 +303,13 @@ write_changelog() { # version file
         gzip --best --no-name | install -D -m 644 /dev/stdin "$2"
 }
 
+# "dpkg --verify" and debsums read this file. It leaves out the settings, as Debian's packages do, because dpkg keeps their sums itself.
+write_md5sums() ( # tree
+    cd "$1" || exit
+    find . -path ./DEBIAN -prune -o -type f -printf '/%P\n' | grep -vxFf DEBIAN/conffiles | cut -c 2- | LC_ALL=C sort | xargs -d '\n' md5sum |
+        install -m 644 /dev/stdin DEBIAN/md5sums
+)
+
 make_deb() { # version
     local architecture tree=$new/deb
     architecture=$(dpkg --print-architecture)
@@ -323,6 +330,7 @@ make_deb() { # version
     install -d "$tree/DEBIAN"
     install -m 755 "$packaging"/deb/{postinst,prerm,postrm} "$tree/DEBIAN"
     install -m 644 "$packaging/deb/conffiles" "$tree/DEBIAN"
+    write_md5sums "$tree" || return
     sed -e "s/@VERSION@/$1/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@GLIBC@/$(glibc_needed)/" -e "s/@MAINTAINER@/$maintainer/" \
         -e "s/@KIBIBYTES@/$(du -sk --exclude=DEBIAN "$tree" | cut -f 1)/" "$packaging/deb/control" >"$tree/DEBIAN/control"
     quietly dpkg-deb --build --root-owner-group "$tree" "$new/kvnode_$1_$architecture.deb"

@@ -36,6 +36,25 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
     }
 
+    /// <summary>Gives the command that waits back to its front, which sends it to another member. Any thread.</summary>
+    public void HandBack()
+    {
+        if (_waiter is { } waiter)
+        {
+            services.Waiting.End(waiter, RunOrder.Again.ToArray());
+        }
+    }
+
+    /// <summary>Sends an <see cref="IdleMark"/> if a write waits. Any thread.</summary>
+    /// <param name="mark">Of an entry that was applied before this call.</param>
+    public void TellIfIdle(byte[] mark)
+    {
+        if (_waiter is { Spec: WriteCommand } waiter && services.Waiting.HasTakenNothing(waiter))
+        {
+            client.Push(mark);
+        }
+    }
+
     /// <returns>False when the command does not wait: it has not run.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> TryRunAsync(PendingCommand command, WaitRule rule)
@@ -68,7 +87,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         {
             var began = Stopwatch.GetTimestamp();
             reply ??= await WaitAsync(command, waiter, milliseconds);
-            if (rule.LastRead is { } lastRead && WaitingClients.IsNothing(reply) && !connection.IsEnding && !client.Info.Ended.IsCancellationRequested)
+            if (rule.LastRead is { } lastRead && BlockedReplies.IsNothing(reply) && !connection.IsEnding && !client.Info.Ended.IsCancellationRequested)
             {
                 reply = waiter.Refusal!() ?? await ReadLastAsync((ReadCommand)command.Spec, CommandArgs.Encode(lastRead(waiter.Args)));
             }
@@ -78,8 +97,8 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
 
         // A worker looks for another node when its connection ends. Many workers would end by the error, or by a timeout that they have not set.
-        var isSentAway = OutcomeError.IsUnavailable(reply) || (connection.IsEnding && WaitingClients.IsNothing(reply));
-        if (isSentAway || (client.Info.Ended.IsCancellationRequested && WaitingClients.IsNothing(reply)))
+        var isSentAway = OutcomeError.IsUnavailable(reply) || (connection.IsEnding && BlockedReplies.IsNothing(reply));
+        if (isSentAway || (client.Info.Ended.IsCancellationRequested && BlockedReplies.IsNothing(reply)))
         {
             connection.CloseAfterReply();
         }
@@ -92,8 +111,8 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     /// <param name="hasRun">It has run before it waited, and is counted.</param>
     private void Count(CommandSpec command, byte[] reply, bool hasRun)
     {
-        // A refusal of the user is counted where it is made.
-        if (!reply.AsSpan().StartsWith("-NOPERM "u8))
+        // A refusal of the user is counted where it is made, and a repeat at the member that answers it.
+        if (!reply.AsSpan().StartsWith("-NOPERM "u8) && !RunOrder.Again.SequenceEqual(reply))
         {
             _ = command.Stats.Calls.Add(hasRun ? 0 : 1);
             invoker.CountIfError(command, reply);
@@ -125,7 +144,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             Connection = connection,
             Loop = connection.Socket?.Loop,
         };
-        waiter.Sink = new WaitingReply(services, connection, reader, waiter) { Login = connection.Login };
+        waiter.Sink = new WaitingReply(services, connection, reader, waiter) { Login = connection.Login, Kind = OriginKind.Blocked };
         waiter.Refusal = () => EndIfClientLeft(waiter) ?? (client.Login.IsUnrestricted ? null : RefusalOf(command));
         return waiter;
     }
@@ -172,7 +191,12 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     {
         using var reply = connection.NewReply();
         _ = await reader.ReadAsync(view => invoker.Read(command, view, reply), Fix, reply, isSlow: false);
-        waiter.IsBlocked = WaitingClients.IsNothing(reply.Written);
+        waiter.IsBlocked = BlockedReplies.IsNothing(reply.Written);
+        if (waiter is { IsBlocked: true, Rule.Fix: not null } && client.Channel is not null)
+        {
+            client.Push(FixedRead.Encode(waiter.Args));
+        }
+
         return waiter.IsBlocked ? null : reply.Written.ToArray();
 
         void Fix(StoreReadView view) => waiter.Args = waiter.Rule.Fix?.Invoke(waiter.Args, view) ?? waiter.Args;
@@ -234,7 +258,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         connection.Backlog?.NoteBlocked(false);
         Volatile.Write(ref _heldBytes, 0);
 
-        if (delayed is not null && !waiter.IsFresh && WaitingClients.IsNothing(reply))
+        if (delayed is not null && !waiter.IsFresh && BlockedReplies.IsNothing(reply))
         {
             // The connection has ended before the barrier. A client that has closed only its own half could still read the null.
             connection.CloseAfterReply();
@@ -243,7 +267,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
         // The commands behind a wait see the writes from before its end. A pop has its place in the log behind these.
         reader.Shared.Expire();
-        if (command.Spec is WriteCommand && WaitingClients.IsFound(reply))
+        if (command.Spec is WriteCommand && BlockedReplies.IsFound(reply))
         {
             reader.Shared.NotePassed(reader.Shared.Epoch);
         }

@@ -80,6 +80,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Null: no front feeds the session.</summary>
     public SessionChannel? Channel { get; init; }
 
+    /// <summary>The offset in the input at which the present command ends.</summary>
+    public long ParsedBytes { get; set; }
+
     /// <summary>The front of another connection feeds it. The <see cref="Socket"/> is then that of its link or of its client, if there is one.</summary>
     public bool IsFurtherChannel => Channel is { IsOwn: false };
 

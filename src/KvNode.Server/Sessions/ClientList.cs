@@ -160,6 +160,18 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
+    /// <summary>Visits the sessions that serve the fronts of other shards.</summary>
+    public void ForEachOnLink(Action<Session> visit)
+    {
+        foreach (var (_, session) in _sessions)
+        {
+            if (session.Connection.Channel?.Link is not null)
+            {
+                visit(session);
+            }
+        }
+    }
+
     /// <summary>Ends some sessions, after the replies that they are owed.</summary>
     public void SendAway(Func<ClientState, bool> isMeant)
     {

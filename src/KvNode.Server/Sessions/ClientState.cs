@@ -3,7 +3,6 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
@@ -187,7 +186,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public byte[]? LogFormOf(CommandSpec spec, CommandArgs args)
     {
         var form = spec.LogForm?.Invoke(args, Login);
-        if (Channel is not null && ScriptCommands.RunsScript(spec) && _services.Engine.ClusterLevel >= ClusterLevel.Sixth)
+        if (Channel is not null && spec.RunsScript && _services.Engine.ClusterLevel >= ClusterLevel.Sixth)
         {
             form = RunAsCommands.InOneSlot(form is null ? args : CommandReader.Parse(form), isRead: spec is ReadCommand);
         }
@@ -250,7 +249,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         if (!_isBarred)
         {
-            _connection.Replies.Push(deliveries, Protocol);
+            _connection.Replies.Push(deliveries, Protocol, withPositions: Channel?.Link is not null);
         }
     }
 

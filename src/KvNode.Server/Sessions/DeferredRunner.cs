@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvNode.Commands;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Shards;
@@ -39,7 +38,7 @@ internal sealed class DeferredRunner(
         }
 
         await gate.WaitForScriptAsync(command.Spec);
-        if (ScriptCommands.RunsScript(command.Spec))
+        if (command.Spec.RunsScript)
         {
             // It may be the read form of the client's command, which the gate would judge by other rights.
             await RunAsync(command);
@@ -169,7 +168,7 @@ internal sealed class DeferredRunner(
         sink.HasHadLongReply = false;
         connection.Replies.Expect(1);
         invoker.Propose(command, sink);
-        if (connection.ReservedReplyBytes > 0 && ScriptCommands.RunsScript(command.Spec))
+        if (connection.ReservedReplyBytes > 0 && command.Spec.RunsScript)
         {
             await connection.Replies.WhenDrainedAsync();
             services.ReplyRoom.Scripts.Note(command.Args, sink.HasHadLongReply);

@@ -65,7 +65,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>Clients of Redis Cluster have one database.</summary>
     public bool AdmitsDatabase(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (spec.Reach.LeavesDatabase is not null && services.Node.IsClusterMode && ShardCheck.LeavesFirstDatabase(spec, args))
+        if (spec.Reach.LeavesDatabase is not null && !DatabaseNumber.MaySelect(services.Node, client.Info) && ShardCheck.LeavesFirstDatabase(spec, args))
         {
             RespError.NotInClusterMode(reply, spec.Name);
             return false;
@@ -233,7 +233,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             Reject(spec);
             var replyAt = reply.Length;
             _slots.Refuse(table, reply);
-            if (reply.Written[replyAt..].StartsWith("-MOVED "u8))
+            if (reply.Written[replyAt..].StartsWith("-MOVED "u8) || reply.Written[replyAt..].StartsWith(ShardCheck.AnchoredError))
             {
                 client.Channel?.Order.RefuseRest();
             }
@@ -244,7 +244,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private bool AdmitsInOrder(RunOrder order, CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        var step = order.Judge(spec, args);
+        var step = order.Judge(spec, args, client.Info.Database);
         if (step == RunStep.Wait)
         {
             held.Hold(args, BackPressure.Wait);

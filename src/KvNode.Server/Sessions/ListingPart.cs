@@ -58,7 +58,7 @@ internal sealed class ListingPart(SessionServices services, RangeProbe? probe) :
         }
 
         verdict.ArrayHeader(2);
-        verdict.Bulk(SlotTexts.TextOf(ReadProbe.ServedBy(SlotTable.In(view))));
+        verdict.Bulk(SlotTexts.TextOf(SlotTable.In(view) ?? SlotTable.AllServed));
         var change = probe?.FindFirstChange(view, _endMs!.Value);
         verdict.BulkOrNull(change is not null, change);
         return verdict.Written.ToArray();

@@ -92,6 +92,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         var status = parser.TryRead(Following, out var taken, out args);
         Following = Following[taken..];
         _parsedBytes += taken;
+        Connection.ParsedBytes += taken;
         return status != ReadStatus.NeedMore || _received.IsSingleSegment ? status : TryReadNextSegment(parser, out args);
     }
 
@@ -100,6 +101,7 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     {
         Following = Following[bytes..];
         _parsedBytes += bytes;
+        Connection.ParsedBytes += bytes;
         Commands++;
     }
 
@@ -270,7 +272,9 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
     private ReadStatus TryReadNextSegment(CommandReader parser, out CommandArgs args)
     {
         DropParsed();
+        var length = _received.Length;
         var status = parser.TryRead(ref _received, out args);
+        Connection.ParsedBytes += length - _received.Length;
         Following = _received.FirstSpan;
         return status;
     }

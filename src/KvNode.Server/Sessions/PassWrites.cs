@@ -99,7 +99,7 @@ internal static class PassWrites
 
     private static bool NeedsReplyRoom(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
-        if (!pass.Services.Store.HoldsLongValues || (ScriptCommands.RunsScript(spec) && pass.Services.ReplyRoom.Scripts.AreShort(args)))
+        if (!pass.Services.Store.HoldsLongValues || (spec.RunsScript && pass.Services.ReplyRoom.Scripts.AreShort(args)))
         {
             return false;
         }

@@ -38,6 +38,9 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
     /// <summary>MULTI was said.</summary>
     public bool IsOpen { get; private set; }
 
+    /// <summary>The one that its next command speaks of.</summary>
+    public int Database => _database;
+
     /// <summary>One of its commands was refused, so EXEC runs none of them.</summary>
     public bool IsRefused { get; private set; }
 

@@ -155,7 +155,8 @@ internal sealed class ReplyQueue(SessionOutput output)
     /// <summary>Published messages. Messages of subscriptions that have ended are left out: once the client has the reply that says
     /// so, none follows.</summary>
     /// <param name="protocol">The RESP version they are written in.</param>
-    public void Push(ReadOnlySpan<Delivery> deliveries, int protocol)
+    /// <param name="withPositions">See <see cref="MessagePosition"/>.</param>
+    public void Push(ReadOnlySpan<Delivery> deliveries, int protocol, bool withPositions = false)
     {
         var writer = t_messages ??= new RespWriter();
         writer.Protocol = protocol;
@@ -163,7 +164,7 @@ internal sealed class ReplyQueue(SessionOutput output)
         {
             foreach (ref readonly var delivery in deliveries)
             {
-                delivery.WriteTo(writer);
+                delivery.WriteTo(writer, withPositions);
                 if (writer.Length > CommandLimits.ReplyChunkBytes)
                 {
                     PushNow(writer.Written, output.SubscriberBytesMax);

@@ -33,6 +33,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
 
     public long UsersRevision => connection.Login.UsersRevision;
 
+    public WriteOrigin? Origin => connection.Channel?.OriginOf(connection, OriginKind.Answered);
+
     public Backlog Backlog => field ??= new Backlog(this);
 
     public bool IsEnding => connection.IsEnding;
@@ -103,6 +105,10 @@ internal class InnerReply(SessionServices services, ClientConnection connection,
     public override int Database => connection.Info.Database;
 
     public override string User => connection.Info.User;
+
+    public OriginKind Kind { get; init; } = OriginKind.Step;
+
+    public override WriteOrigin? Origin => connection.Channel?.OriginOf(connection, Kind);
 
     /// <summary>False for a client that waits, which keeps its place among the others.</summary>
     public bool MayBePaced { get; init; }

@@ -179,8 +179,9 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
     /// <param name="transport">Brings commands, and takes replies.</param>
     /// <param name="channel">Null: no front stands before the session.</param>
+    /// <param name="isOverHttp">See <see cref="ClientConnection.IsOverHttp"/>.</param>
     /// <returns>Null: there are too many clients.</returns>
-    public Session? Register(ConnectionContext connection, IDuplexPipe transport, SessionChannel? channel = null)
+    public Session? Register(ConnectionContext connection, IDuplexPipe transport, SessionChannel? channel = null, bool isOverHttp = false)
     {
         if (clients.ConnectionCount >= services.Options.ClientsMax)
         {
@@ -215,7 +216,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             Socket = connection.Features.Get<PolledSocket>(),
             Backlog = connection.Features.Get<IBackloggedInput>(),
             Channel = channel,
-            IsOverHttp = channel is null && transport != connection.Transport,
+            IsOverHttp = isOverHttp,
 
             // As Redis sets it: first probe after the interval, then three more within another interval.
             PendingKeepAlive = new KeepAlive(socket, keepAlive, Math.Max(1, keepAlive / 3), Probes: 3),

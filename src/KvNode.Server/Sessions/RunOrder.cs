@@ -32,7 +32,7 @@ internal sealed class RunOrder(SessionServices services)
     /// <summary>The whole reply. No statistic counts it, because no client gets it.</summary>
     public static ReadOnlySpan<byte> Again => "-AGAIN\r\n"u8;
 
-    public RunStep Judge(CommandSpec spec, CommandArgs args)
+    public RunStep Judge(CommandSpec spec, CommandArgs args, int database)
     {
         var leaving = services.Executor.State.OtherShards?.LeavingSlots;
         if ((leaving is null && _leavingSlot is null && !_isRefusing) || !(spec.HasKeys || spec is WriteCommand))
@@ -46,7 +46,7 @@ internal sealed class RunOrder(SessionServices services)
         }
 
         var keys = new KeyPositions(spec, args);
-        if (keys.MoveNext() && ClusterSlots.Of(args[keys.Current]) is var slot && leaving?.Contains(slot) == true)
+        if (keys.MoveNext() && SpreadRule.Of(services.Store).SlotOf(database, args[keys.Current]) is var slot && leaving?.Contains(slot) == true)
         {
             // Nothing overtakes a loose key but a command of its own slot, which leaves with it.
             _leavingSlot = services.Executor.State.LooseKeys.Cover(args[keys.Current]) ? _leavingSlot : slot;

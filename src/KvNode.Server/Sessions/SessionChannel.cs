@@ -14,6 +14,12 @@ internal sealed class SessionChannel(SessionServices services, Func<long> heldBy
     /// <summary>The client waits for another shard, or listens to one. So it is not idle.</summary>
     public bool IsServedElsewhere { get; set; }
 
+    /// <summary>Null: the front is at this node.</summary>
+    public CalledLink? Link { get; init; }
+
+    /// <summary>The channel's number on its <see cref="Link"/>.</summary>
+    public uint Id { get; init; }
+
     public long HeldBytes => heldBytes();
 
     public RunOrder Order { get; } = new(services);
@@ -31,6 +37,9 @@ internal sealed class SessionChannel(SessionServices services, Func<long> heldBy
             field = value;
         }
     }
+
+    /// <summary>For a write of the session's present command.</summary>
+    public WriteOrigin? OriginOf(ClientConnection connection, OriginKind kind) => Link?.OriginOf(Id, connection.ParsedBytes, kind, connection.Info.Protocol);
 
     /// <param name="next">Null: none.</param>
     public void ReplaceProbe(KeyProbe? next)

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
@@ -12,6 +13,10 @@ namespace KvNode.Server.Sessions;
 internal sealed class SlotGate(SessionServices services, ClientState client)
 {
     private readonly bool _isClusterMode = services.Node.IsClusterMode;
+    private readonly ClusterState _state = services.Executor.State;
+
+    // Null until the client has sent a command that shards might refuse.
+    private ForecastGate? _forecast;
 
     // The commands since MULTI.
     private ShardCheck _queued;
@@ -39,22 +44,29 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool PassesUnseen(CommandSpec spec) => SlotTable.Of(services.Store) is { } table
         ? spec.NamesOneKey && !table.HasClosing && !client.Queued.IsOpen && _unseenLeft-- > 0
-        : !_isClusterMode;
+        : !_isClusterMode && !_state.SpreadKeys.HasAnchor;
 
     /// <param name="stoppedBy">The table that <see cref="Refuse"/> needs, if the command does not pass.</param>
     public bool Passes(CommandSpec spec, CommandArgs args, out SlotTable stoppedBy)
     {
-        var (table, database) = (SlotTable.Of(services.Store), client.Info.Database);
+        var table = SlotTable.Of(services.Store);
+        var database = client.Queued.IsOpen ? client.Queued.Database : client.Info.Database;
         (stoppedBy, _unseenLeft) = (table!, 0);
-        if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey : ShardCheck.PassesAtOnce(table, spec, args, database)))
+        if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey && database == 0 : ShardCheck.PassesAtOnce(table, spec, args, database)))
         {
             // The order of a front's commands depends on each slot.
             _unseenLeft = client.Channel is null ? Limits.UnseenCommandsMax : 0;
             return true;
         }
 
+        if (table is null)
+        {
+            (_forecast ??= new ForecastGate(services, client)).Look(spec, args);
+        }
+
         // SUNSUBSCRIBE may name the channels of any slot.
-        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
+        var rule = table?.Rule ?? _state.SpreadKeys;
+        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, rule, database, services.Engine.ClusterLevel);
         var isCrossSlot = check.IsCrossSlot;
         if (spec is TransactionCommand { Step: TransactionStep.Begin } && !client.Queued.IsOpen)
         {
@@ -71,8 +83,8 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         }
         else if (client.Queued.IsOpen && !isCrossSlot)
         {
-            _queued.Add(spec, args, database, services.Engine.ClusterLevel);
-            _hasQueuedScript |= ScriptCommands.RunsScript(spec);
+            _queued.Add(spec, args, rule, database, services.Engine.ClusterLevel);
+            _hasQueuedScript |= spec.RunsScript;
             _hasQueuedWalker |= IsWalker(spec, args);
         }
 
@@ -87,7 +99,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
 
     /// <summary>The command may reach keys without naming them. If it meets a hand-over after it has passed, it must wait and run again.</summary>
     public bool MayMeetHandOver(CommandSpec spec) => !_hasGivenUp && client.WantsReplies && SlotTable.Of(services.Store) is { } table
-        && (!client.Queued.IsOpen ? spec.Reach.HasUnnamedKeys || ScriptCommands.RunsScript(spec)
+        && (!client.Queued.IsOpen ? spec.Reach.HasUnnamedKeys || spec.RunsScript
             : spec is TransactionCommand { Step: TransactionStep.Execute } && (_queued.ReachesUnnamedKeys || _hasQueuedWalker || (_hasQueuedScript && table.IsHandingOver)));
 
     /// <summary>The script is likely to meet a hand-over. Only a command that runs alone can be repeated, and other scripts keep their pipeline.</summary>
@@ -96,7 +108,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
 
     /// <summary>The command has met a hand-over. A script waits here, because <see cref="Passes"/> cannot know its keys.</summary>
     public ValueTask WaitForScriptAsync(CommandSpec spec) =>
-        (client.Queued.IsOpen ? _hasQueuedScript : ScriptCommands.RunsScript(spec)) ? WaitWhileAsync(static table => table?.IsHandingOver == true) : default;
+        (client.Queued.IsOpen ? _hasQueuedScript : spec.RunsScript) ? WaitWhileAsync(static table => table?.IsHandingOver == true) : default;
 
     /// <summary>The command that has not passed waits in <see cref="WaitAsync"/>.</summary>
     public bool MustWait(SlotTable? table) => !_hasGivenUp && client.WantsReplies && table is not null && _stopped?.WaitsIn(table) == true;
@@ -145,7 +157,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
 
     public void NoteInput() => (_hasGivenUp, _unseenLeft) = (false, 0);
 
-    private bool IsWalker(CommandSpec spec, CommandArgs args) => ScriptCommands.RunsScript(spec) && services.Executor.State.Scripts.Walkers.Contains(args);
+    private bool IsWalker(CommandSpec spec, CommandArgs args) => spec.RunsScript && services.Executor.State.Scripts.Walkers.Contains(args);
 
     private async ValueTask WaitWhileAsync(Func<SlotTable?, bool> waits)
     {

@@ -43,12 +43,7 @@ internal static class SubscribesAhead
 
     private static void AddTopics(CommandSpec spec, CommandArgs args, ClientState client, HashSet<byte[]> keys)
     {
-        var kind = spec.Name switch
-        {
-            "PSUBSCRIBE" => TopicKind.Pattern,
-            "SSUBSCRIBE" => TopicKind.ShardChannel,
-            _ => TopicKind.Channel,
-        };
+        var kind = spec.Routing.Topics ?? TopicKind.Channel;
         var bytesMax = kind == TopicKind.Pattern ? CommandLimits.PatternBytesMax : Limits.ChannelBytesMax;
         for (var at = 1; at < args.Count && args[at].Length <= bytesMax; at++)
         {

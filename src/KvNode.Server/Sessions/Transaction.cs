@@ -67,7 +67,7 @@ internal sealed class Transaction(
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
         if (gate.AdmitsAfterMulti(spec, args, reply) && FitsInMemory(spec, args, reply)
-            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode ? 1 : services.Node.State.Databases, ArgumentsMax)
+            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), DatabaseNumber.CountFor(services.Node, client.Info), ArgumentsMax)
                 || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
             reply.Raw("+QUEUED\r\n"u8);
@@ -170,7 +170,7 @@ internal sealed class Transaction(
                 return;
             }
 
-            connection.Replies.Deliver(reply.Written, 1);
+            await CopyAsync(reply.Length, () => connection.Replies.Deliver(reply.Written, 1));
         }
         catch (Exception e) when (e is OperationCanceledException or ReplyTooLargeException)
         {
@@ -330,7 +330,8 @@ internal sealed class Transaction(
                 Login = connection.Login,
                 MayBePaced = true,
             };
-            others.Raw(TryWrite(inner, cost) ? await inner.WaitAsync() : []);
+            var written = TryWrite(inner, cost) ? await inner.WaitAsync() : [];
+            await CopyAsync(written.Length, () => others.Raw(written));
         }
 
         if (!others.Written.StartsWith("*"u8) || others.Written.StartsWith("*-"u8))
@@ -339,24 +340,47 @@ internal sealed class Transaction(
             return;
         }
 
-        reply.ArrayHeader(_queued.Count);
-        var at = others.Written.IndexOf((byte)'\n') + 1;
-        var done = 0;
+        using var locals = connection.NewReply();
+        var ends = new List<int>(_queued.Locals.Count);
         foreach (var local in _queued.Locals)
         {
-            for (; done < local.At; done++)
+            await RunLocalAsync(new PendingCommand(local.Spec, local.Raw), locals);
+            ends.Add(locals.Length);
+        }
+
+        await CopyAsync(others.Length + (long)locals.Length, () => Interleave(others.Written, locals.Written, ends, reply));
+    }
+
+    /// <param name="others">The array of the replies to the other commands.</param>
+    /// <param name="ends">The end of each local command's reply.</param>
+    private void Interleave(ReadOnlySpan<byte> others, ReadOnlySpan<byte> locals, List<int> ends, RespWriter reply)
+    {
+        reply.ArrayHeader(_queued.Count);
+        others = others[(others.IndexOf((byte)'\n') + 1)..];
+        var (done, start) = (0, 0);
+        for (var i = 0; i < ends.Count; i++)
+        {
+            for (; done < _queued.Locals[i].At; done++)
             {
-                var length = ReplyReader.LengthOfFirst(others.Written[at..]);
-                reply.Raw(others.Written.Slice(at, length));
-                at += length;
+                var length = ReplyReader.LengthOfFirst(others);
+                reply.Raw(others[..length]);
+                others = others[length..];
             }
 
-            await RunLocalAsync(new PendingCommand(local.Spec, local.Raw), reply);
+            reply.Raw(locals[start..ends[i]]);
+            start = ends[i];
             done++;
         }
 
-        reply.Raw(others.Written[at..]);
+        reply.Raw(others);
     }
+
+    /// <summary>A copy of many megabytes would hold up the other clients of the socket loop.</summary>
+    private async ValueTask CopyAsync(long bytes, Action copy) => _ = await connection.RunAsync(isSlow: bytes > CommandLimits.PromptBytesMax, () =>
+    {
+        copy();
+        return true;
+    });
 
     private async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {

@@ -33,7 +33,7 @@ internal static class BackupTool
         var backup = Fetch(client, server, draft, output as IJobProgress);
         draft.Commit();
         backup.Report(file, output);
-        if (backup.Slots.Count < ClusterSlots.Count)
+        if (!backup.Slots.Equals(backup.Rule.Slots))
         {
             output.WriteLine($"WARNING: {server} is one shard, and the backup lacks the keys of the others. --all-shards saves them all");
         }
@@ -114,6 +114,8 @@ internal static class BackupTool
 internal sealed record FetchedBackup(ServerAddress Server, string Summary, SlotTable? Table, bool IsCurrent)
 {
     public SlotSet Slots => Table?.SlotsIn(SlotState.Served) ?? SlotSet.All;
+
+    public SpreadRule Rule => Table?.Rule ?? SpreadRule.Everything;
 
     public void Report(string file, TextWriter output)
     {

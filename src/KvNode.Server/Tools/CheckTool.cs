@@ -27,6 +27,7 @@ internal static class CheckTool
     {
         RequireDirectory(dataDirectory);
         RequireDirectory(logDirectory);
+        RefuseAsideFolder(dataDirectory, logDirectory);
         Store.RequireOwnLayout(dataDirectory);
         RestoreTarget.RefuseUnfinished(dataDirectory);
         try
@@ -59,6 +60,18 @@ internal static class CheckTool
 
         output.WriteLine(isSound ? "sound" : "damaged");
         return isSound ? ExitCodes.Ok : ExitCodes.BadData;
+    }
+
+    /// <summary>No node runs on such a folder, so the advice for a node's lost or damaged files would be harmful there.</summary>
+    private static void RefuseAsideFolder(string dataDirectory, string logDirectory)
+    {
+        var folder = new DirectoryInfo(Path.TrimEndingDirectorySeparator(dataDirectory));
+        var aside = folder.Name == DataFiles.Log ? folder.Parent : folder;
+        if (aside is not null && AsideFolder.TimeOf(aside.Name) is not null)
+        {
+            throw new DirectoryNotFoundException(
+                $"'{aside.FullName}' is a set-aside folder, which no node uses any more. kvnode log {OperatorCommands.WordOf(logDirectory)} lists the writes in its log");
+        }
     }
 
     private static bool CheckFiles(string dataDirectory, string logDirectory, TextWriter output)

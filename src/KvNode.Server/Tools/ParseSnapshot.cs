@@ -275,7 +275,8 @@ internal static class ParseSnapshot
     private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Contents contents, Stream output)
     {
         using var writer = new CommandWriter(records, contents.ClockOffset, output);
-        foreach (var (database, key) in contents.Feeds.Where(feed => slots?.ContainsKey(feed.Key) != false))
+        var rule = contents.Table?.Rule ?? SpreadRule.Everything;
+        foreach (var (database, key) in contents.Feeds.Where(feed => slots?.ContainsKey(rule, feed.Database, feed.Key) != false))
         {
             writer.RemoveFeed(database, key);
         }
@@ -285,7 +286,7 @@ internal static class ParseSnapshot
             for (var number = 1L; records.MoveNext(); number++)
             {
                 var key = stripPrefix ? records.Key[1..] : records.Key;
-                if (slots is null || IsIn(slots, records.Database, key))
+                if (slots is null || IsIn(slots, rule, records.Database, key))
                 {
                     writer.Write(key, contents.Plans.GetValueOrDefault(number));
                 }
@@ -303,8 +304,9 @@ internal static class ParseSnapshot
     }
 
     /// <summary>A feed goes with its stream. Other records of the system database have no slot.</summary>
-    private static bool IsIn(SlotSet slots, int database, ReadOnlySpan<byte> key) =>
-        database == KeyspaceView.SystemDatabase ? !FeedKeys.IsRecord(key) || slots.ContainsKey(FeedKeys.KeyOf(key)) : slots.ContainsKey(key);
+    private static bool IsIn(SlotSet slots, SpreadRule rule, int database, ReadOnlySpan<byte> key) => database == KeyspaceView.SystemDatabase
+        ? !FeedKeys.IsRecord(key) || slots.ContainsKey(rule, FeedKeys.DatabaseOf(key), FeedKeys.KeyOf(key))
+        : slots.ContainsKey(rule, database, key);
 
     /// <summary>An open file without a name: gone with the process, however that ends.</summary>
     public static FileStream Spool(Stream input)

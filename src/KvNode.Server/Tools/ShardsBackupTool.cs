@@ -41,7 +41,7 @@ internal sealed class ShardsBackupTool(DirectoryStore folder, TextWriter output)
     {
         using var client = RespClient.Open(server);
         var shards = client.Ask("CLUSTER", "SHARDS");
-        return shards.IsError ? throw new IOException($"{server} does not name its shards: {shards}")
+        return shards.IsError ? throw new IOException($"{server} does not name its shards: {shards}. Name the data port of a shard's node")
             : Array.ConvertAll(shards.Items, shard => Array.ConvertAll(shard.Items[^1].Items, node => server with
             {
                 Host = node.ValueOf("endpoint")!,
@@ -83,7 +83,7 @@ internal sealed class ShardsBackupTool(DirectoryStore folder, TextWriter output)
 
     private int Commit(string directory)
     {
-        var (missing, twice) = (SlotSet.All, SlotSet.Empty);
+        var (missing, twice) = (_backups.Values.Aggregate(SlotSet.All, static (all, backup) => all.Union(backup.Rule.Slots)), SlotSet.Empty);
         foreach (var slots in _backups.Values.Select(static backup => backup.Slots))
         {
             (missing, twice) = (missing.Except(slots), twice.Union(slots.Except(missing)));

@@ -48,7 +48,7 @@ internal static class ClusterCommands
             Tips = ["nondeterministic_output"],
         },
         new LocalCommand("CLUSTER|KEYSLOT", 3, CommandFlags.Stale, "cluster", "Returns the hash slot of a key.",
-            ForClusterClients((ref LocalContext cx) => cx.Reply.Integer(ClusterSlots.Of(cx.Args[2]))))
+            ForClusterClients((ref LocalContext cx) => cx.Reply.Integer(SpreadRule.Of(cx.Node.Store).SlotOf(cx.Client.Info.Database, cx.Args[2]))))
         {
             Syntax = "key",
             Complexity = "O(N) where N is the length of the key.",

@@ -8,6 +8,28 @@ internal enum ClusterEventKind : byte
     Removal = 3,
     Repair = 4,
     Compaction = 5,
+    Loss = 6,
+
+    /// <summary>The member has cut its damaged log, and keeps the damaged segments in an aside folder.</summary>
+    Cut = 7,
+
+    /// <summary>The member keeps its whole former state in an aside folder, and has joined as a new one.</summary>
+    Aside = 8,
+
+    /// <summary>The event has the id of a shard in place of a member's, and the address of that shard's leader.</summary>
+    Shard = 9,
+}
+
+/// <summary>ON THE WIRE by number. INFO has the names in lower case.</summary>
+internal enum ShardChange : byte
+{
+    Join = 1,
+    Removal = 2,
+    Fail = 3,
+    Ok = 4,
+
+    /// <summary>The shard has got slots of another one.</summary>
+    Move = 5,
 }
 
 /// <summary>Something that has happened to one member.</summary>
@@ -18,7 +40,7 @@ internal sealed record ClusterEvent(ClusterEventKind Kind, long UnixMs, ulong Me
     /// <summary>Of an election.</summary>
     public ulong Term { get; init; }
 
-    /// <summary>A repair has ended.</summary>
+    /// <summary>A repair has ended, a lost member answers again, or a member with an aside folder has caught up.</summary>
     public bool IsDone { get; init; }
 
     /// <summary>The size of the store's file before a compaction.</summary>
@@ -26,6 +48,18 @@ internal sealed record ClusterEvent(ClusterEventKind Kind, long UnixMs, ulong Me
 
     /// <summary>Its size after that compaction.</summary>
     public long NewBytes { get; init; }
+
+    /// <summary>The member without a leader that has recorded a loss; 0: a leader has. Earlier releases fix the fields on the wire, so a loss borrows two.</summary>
+    public ulong Observer { get => Term; init => Term = value; }
+
+    /// <summary>The length of a loss that has ended.</summary>
+    public long SilentMs { get => NewBytes; init => NewBytes = value; }
+
+    /// <summary>Of an event about a shard.</summary>
+    public ShardChange Change { get => (ShardChange)Term; init => Term = (ulong)value; }
+
+    /// <summary>The number of slots that a shard has got.</summary>
+    public long Slots { get => NewBytes; init => NewBytes = value; }
 
     /// <summary>ON THE WIRE: the fields of each event, in the order of <see cref="Read"/>, as <see cref="BinaryWriter"/> writes them.</summary>
     public static byte[] Encode(IEnumerable<ClusterEvent> events)

@@ -10,13 +10,13 @@ internal sealed class ClusterEvents
     /// <summary>The list never changes. Another one takes its place, and only when it differs.</summary>
     public IReadOnlyList<ClusterEvent> NewestFirst => Volatile.Read(ref _newestFirst);
 
-    /// <summary>Of two reports of one event, the earlier one stays, because a member that lags sees a join late. The end of a repair replaces its beginning.</summary>
+    /// <summary>Of two reports of one event, the earlier one stays, because a member that lags sees a join late. The end of a repair or a loss replaces its beginning.</summary>
     public void Add(params IEnumerable<ClusterEvent> reports)
     {
         lock (_lock)
         {
             var distinct = new List<ClusterEvent>();
-            foreach (var report in _newestFirst.Concat(reports).OrderBy(static each => each.UnixMs).ThenByDescending(static each => each.IsDone))
+            foreach (var report in _newestFirst.Concat(reports).OrderBy(static each => (each.UnixMs, !each.IsDone, each.SilentMs)))
             {
                 if (!distinct.Exists(report.IsSameAs))
                 {

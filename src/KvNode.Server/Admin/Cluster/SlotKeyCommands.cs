@@ -150,7 +150,7 @@ internal static class SlotKeyCommands
                 return cursor.Key.ToArray();
             }
 
-            if (ClusterSlots.Of(cursor.Key) is var slot && slots.Contains(slot) && cursor.IsLive && !visit(slot, cursor.Key))
+            if (SpreadRule.In(view).SlotOf(database: 0, cursor.Key) is var slot && slots.Contains(slot) && cursor.IsLive && !visit(slot, cursor.Key))
             {
                 break;
             }

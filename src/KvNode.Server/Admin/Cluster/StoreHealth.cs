@@ -21,6 +21,7 @@ internal sealed class StoreHealth
     private readonly Lock _lock = new();
     private long _findings;
     private long _lastRepairMs;
+    private long _lastLogCutMs;
 
     public HealthState State { get; private set; }
 
@@ -32,6 +33,9 @@ internal sealed class StoreHealth
 
     /// <summary>When the last repair was ordered, in milliseconds since 1970; 0: there was none.</summary>
     public long LastRepairMs { get => Interlocked.Read(ref _lastRepairMs); set => Interlocked.Exchange(ref _lastRepairMs, value); }
+
+    /// <summary>When the node last cut a damaged Raft log, by the aside folders that its start has found; 0: there is none.</summary>
+    public long LastLogCutMs { get => Interlocked.Read(ref _lastLogCutMs); set => Interlocked.Exchange(ref _lastLogCutMs, value); }
 
     /// <summary>A worse state keeps its finding.</summary>
     public void Note(HealthState state, string finding)

@@ -52,6 +52,7 @@ internal static class ConnectionCommands
             Syntax = "index",
             RunInScript = SelectInScript,
             IsIndependent = true,
+            Routing = new() { Crossing = Crossing.Connection },
         },
         new LocalCommand("READONLY", 1, Anytime, "cluster",
             "Lets this connection read from this node's own state, which may be old. In cluster mode the leader ignores it.",
@@ -149,7 +150,7 @@ internal static class ConnectionCommands
 
     private static void Select(ref LocalContext cx)
     {
-        if (DatabaseNumber.TryRead(cx.Args[1], cx.Node.IsClusterMode, cx.Node.State.Databases, cx.Reply, out var database))
+        if (DatabaseNumber.TryRead(cx.Args[1], isClusterMode: !DatabaseNumber.MaySelect(cx.Node, cx.Client.Info), cx.Node.State.Databases, cx.Reply, out var database))
         {
             cx.Client.SelectDatabase(database);
             cx.Reply.Ok();
@@ -159,7 +160,7 @@ internal static class ConnectionCommands
     /// <summary>For the rest of the script.</summary>
     private static void SelectInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
     {
-        if (DatabaseNumber.TryRead(args[1], isClusterMode: SlotTable.In(view) is not null, DatabaseNumber.CountIn(view), reply, out var database))
+        if (DatabaseNumber.TryRead(args[1], isClusterMode: SlotTable.In(view) is { Rule.HasAnchor: false }, DatabaseNumber.CountIn(view), reply, out var database))
         {
             view.Database = database;
             reply.Ok();
@@ -254,7 +255,8 @@ internal static class ConnectionCommands
         reply.Pair("version"u8, cx.Node.State.ReportedVersion.ToString());
         reply.Pair("proto"u8, cx.Connection.Info.Protocol);
         reply.Pair("id"u8, cx.Connection.Info.Id);
-        reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode && !cx.Client.IsAtBalancerPort ? "cluster"u8 : "standalone"u8);
+        var mode = cx.Node.IsClusterMode && !cx.Client.IsAtBalancerPort ? "cluster"u8 : "standalone"u8;
+        reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : mode);
         if (!isSentinel)
         {
             reply.Pair("role"u8, cx.Client.IsAtBalancerPort || cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);

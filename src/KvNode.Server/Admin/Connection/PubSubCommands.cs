@@ -73,7 +73,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
             IsAfterWrites = isAfterWrites,
-            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Subscription },
+            Routing = new() { IsForSubscribers = true, Topics = kind, Crossing = Crossing.Subscription },
         };
 
     private static LocalCommand Unsubscribe(string name, string operand, string summary, TopicKind kind) =>
@@ -83,7 +83,7 @@ internal static class PubSubCommands
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            Routing = new() { IsForSubscribers = true, Crossing = Crossing.Subscription },
+            Routing = new() { IsForSubscribers = true, Topics = kind, Crossing = Crossing.Subscription },
         };
 
     private static KeySpec KeysOf(TopicKind kind) => kind == TopicKind.ShardChannel ? KeySpec.From(1) : KeySpec.None;
@@ -164,9 +164,9 @@ internal static class PubSubCommands
         }
 
         // The slot may have left since the gate has looked.
-        if (kind == TopicKind.ShardChannel && SlotTable.Of(cx.Node.Store) is { } slots && !slots.ServesKey(cx.Args[1]))
+        if (kind == TopicKind.ShardChannel && SlotTable.Of(cx.Node.Store) is { } slots && !slots.ServesChannel(cx.Args[1]))
         {
-            cx.Node.Channels.EndShardChannels(slots.ServesKey);
+            cx.Node.Channels.EndShardChannels(slots.ServesChannel);
         }
     }
 

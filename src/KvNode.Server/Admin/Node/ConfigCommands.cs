@@ -1,10 +1,12 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -155,6 +157,13 @@ internal static class ConfigCommands
         }
         else if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Level, cx.Reply) is { } changed)
         {
+            var newRule = changed.SpreadKeys.Text == cx.State.SpreadKeys.Text ? null : new SpreadRule(changed.SpreadKeys);
+            if (newRule is not null && SpreadChange.RefusalOf(cx, newRule) is { } refusal)
+            {
+                RespError.SettingRefused(cx.Reply, ClusterSettings.SpreadKeysName, refusal);
+                return;
+            }
+
             if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
             {
                 RespError.SettingRefused(cx.Reply, "requirepass", problem);
@@ -163,6 +172,12 @@ internal static class ConfigCommands
 
             changed = cx.Level < ClusterLevel.Fifth ? changed.WithoutIdleDefaults() : changed;
             changed.Save(cx.Db);
+            if (newRule is not null && SlotTable.In(cx.Db) is { } table)
+            {
+                // The leader then brings the shard's record in line, and the other shards learn the prefixes from it.
+                table.WithRule(newRule).Save(cx.Db);
+            }
+
             cx.State.TakeSettings(changed, cx.Db, cx.Channels, cx.Stats);
             if (cx.Level < ClusterLevel.Second)
             {

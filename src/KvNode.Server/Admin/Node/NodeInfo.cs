@@ -226,6 +226,7 @@ internal static class NodeInfo
         to.Add("store_file_bytes", store.FileBytes);
         to.Add("store_live_bytes", store.LiveBytes);
         to.Add("store_free_bytes", store.FreeBytes);
+        to.Add("store_reserve_missing_bytes", store.ReserveMissingBytes);
         to.Add("store_map_bytes", store.MapBytes);
         to.Add("store_buffer_bytes", store.BufferBytes);
         to.Add("store_buffer_keys", store.BufferKeys);
@@ -345,17 +346,18 @@ internal static class NodeInfo
             to.Add("balancer_forwarded_requests", node.Stats.Front.Forwarded.Value);
             to.Add("balancer_repeated_reads", Interlocked.Read(ref node.Stats.Front.RepeatedReads));
             to.Add("balancer_errors", Interlocked.Read(ref node.Stats.Front.Errors));
+            to.Add("balancer_uncounted_shards", node.Stats.Front.UncountedShards);
         }
     }
 
     /// <param name="isExact">False: an earlier count may stand in for a dear one.</param>
     /// <param name="elsewhere">The keys of the other shards, for a client that takes them all for one server; else null.</param>
-    public static void Keyspace(InfoFields to, INodeControl node, bool isExact, KeyspaceCounts? elsewhere)
+    public static void Keyspace(InfoFields to, INodeControl node, bool isExact, IReadOnlyDictionary<int, KeyspaceCounts>? elsewhere)
     {
         var databases = CountKeys(node, isExact);
-        if (elsewhere is not null)
+        foreach (var (database, counts) in elsewhere ?? Enumerable.Empty<KeyValuePair<int, KeyspaceCounts>>())
         {
-            databases[0] = databases.GetValueOrDefault(0)?.Add(elsewhere) ?? elsewhere;
+            databases[database] = databases.GetValueOrDefault(database)?.Add(counts) ?? counts;
         }
 
         foreach (var (database, counts) in databases.Where(static pair => pair.Value.Keys > 0))

@@ -46,6 +46,7 @@ internal static class ScrubInfo
 
         text.Gauge("kvnode_store_health", "0: ok. 1: it differs from other members, and no majority agrees. 2: damaged. 3: under repair.", (int)health.State);
         text.Gauge("kvnode_store_last_repair_timestamp_seconds", "When the store was last found to need a repair; 0: never.", health.LastRepairMs / 1000);
+        text.Gauge("kvnode_log_last_cut_timestamp_seconds", "When the damaged Raft log was last cut, by the aside folders; 0: none.", health.LastLogCutMs / 1000);
         text.Gauge("kvnode_scrub_in_progress", "1 during a pass of the scrub.", passes.PresentRecords is null ? 0 : 1);
         text.Counter("kvnode_scrub_passes_total", "Whole passes of the scrub.", passes.Count);
         text.Gauge("kvnode_scrub_last_pass_timestamp_seconds", "The end of the last whole pass; 0: none since the start.", passes.Last?.Ended.ToUnixTimeSeconds() ?? 0);

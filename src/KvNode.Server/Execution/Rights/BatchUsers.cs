@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Commands.Users;
 
@@ -17,11 +18,13 @@ internal enum LoginState : byte
 /// <param name="Name">The empty name is the node itself.</param>
 internal readonly record struct LoggedUser(string Name, LoginState Login);
 
-/// <summary>The users whose commands a batch holds: for people who read the log, and for the <see cref="RightsRecheck"/>.</summary>
+/// <summary>The users whose commands a batch holds: for people who read the log, and for the <see cref="RightsRecheck"/>. The same trailer
+/// names the writes of other shards' fronts.</summary>
 /// <remarks>
 /// <code>
-/// trailer = change ... [i64] u32    the least revision of the users by which a command was admitted; the bytes before this number
-/// change  = u24 u8 u16 name         from this command on, counted from 0: the state of the login, and a name of this length
+/// trailer = [origins] change ... [i64] u32    the least revision of the users by which a command was admitted; the bytes before this number
+/// origins = u24 0xFF origin ...               their count, and each <see cref="WriteOrigin"/> in the order of the commands
+/// change  = u24 u8 u16 name                   from this command on, counted from 0: the state of the login, and a name of this length
 /// </code>
 /// PERSISTED, little-endian. A batch begins with the confirmed user <c>default</c>. Without <see cref="EntryHeader.HasLogins"/> there is no
 /// revision, and all states are 0.
@@ -32,17 +35,22 @@ internal sealed class BatchUsers
     private const int RevisionBytes = 8;
     private const int ChangeBytes = 6;
     private const int CommandMask = 0xFF_FFFF;
+    private const int OriginsHeadBytes = 4;
+    private const byte OriginsMark = 0xFF;
 
+    private readonly List<WriteOrigin> _origins = [];
     private readonly List<(int Command, LoggedUser User)> _changes = [];
     private LoggedUser _user = First;
-    private int _changeBytes;
+
+    // Of the origins and the changes.
+    private int _listBytes;
 
     /// <summary>The least <see cref="ClientLogin.UsersRevision"/> of the batch's operations, its reads included.</summary>
     public long Revision { get; private set; } = long.MaxValue;
 
     public bool HasLogins => Revision != long.MaxValue;
 
-    public int TrailerBytesMax => _changeBytes + RevisionBytes + LengthBytes;
+    public int TrailerBytesMax => _listBytes + RevisionBytes + LengthBytes;
 
     private static LoggedUser First => new(User.DefaultName, LoginState.Confirmed);
 
@@ -54,6 +62,14 @@ internal sealed class BatchUsers
 
     /// <summary>The <see cref="Revision"/> of a payload that <see cref="EntryHeader.HasLogins"/>.</summary>
     public static long RevisionIn(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadInt64LittleEndian(payload[^(RevisionBytes + LengthBytes)..]);
+
+    /// <summary>Of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public static ReadOnlySpan<WriteOrigin> OriginsOf(ReadOnlySpan<byte> payload, EntryHeader header)
+    {
+        var lists = ListsOf(payload, header);
+        return MeasureOrigins(lists) is > 0 and var bytes ? MemoryMarshal.Cast<byte, WriteOrigin>(lists[OriginsHeadBytes..bytes]) : default;
+    }
 
     /// <summary>The user of each command of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
     /// <exception cref="InvalidDataException">The trailer is malformed.</exception>
@@ -87,6 +103,14 @@ internal sealed class BatchUsers
             kept.Note(i, users[commands[i]].Name, users[commands[i]].Login);
         }
 
+        foreach (var origin in OriginsOf(payload, header))
+        {
+            if (commands.BinarySearch(origin.Command) is >= 0 and var command)
+            {
+                kept.Note(command, origin);
+            }
+        }
+
         var trailer = new byte[kept.TrailerBytesMax];
         return trailer.AsSpan(0, kept.WriteTrailer(trailer, header.HasLogins));
     }
@@ -98,6 +122,17 @@ internal sealed class BatchUsers
         for (var rest = ChangesOf(payload, header); !rest.IsEmpty;)
         {
             _ = Take(ref rest, command, header, out command);
+        }
+
+        var last = -1;
+        foreach (var origin in OriginsOf(payload, header))
+        {
+            if (!origin.IsWellFormed || origin.Command <= last || origin.Command >= header.Count)
+            {
+                throw Malformed();
+            }
+
+            last = origin.Command;
         }
     }
 
@@ -119,14 +154,29 @@ internal sealed class BatchUsers
         {
             _user = new LoggedUser(user, login);
             _changes.Add((command, _user));
-            _changeBytes += ChangeBytes + user.Length;
+            _listBytes += ChangeBytes + user.Length;
         }
+    }
+
+    public void Note(int command, in WriteOrigin origin)
+    {
+        _listBytes += WriteOrigin.Bytes + (_origins.Count == 0 ? OriginsHeadBytes : 0);
+        _origins.Add(origin with { Command = command });
     }
 
     /// <returns>Its length.</returns>
     public int WriteTrailer(Span<byte> target, bool hasLogins)
     {
         var length = 0;
+        if (_origins.Count > 0)
+        {
+            var origins = MemoryMarshal.AsBytes(CollectionsMarshal.AsSpan(_origins));
+            BinaryPrimitives.WriteInt32LittleEndian(target, _origins.Count);
+            target[3] = OriginsMark;
+            origins.CopyTo(target[OriginsHeadBytes..]);
+            length = OriginsHeadBytes + origins.Length;
+        }
+
         foreach (var (command, user) in _changes)
         {
             var change = target[length..];
@@ -148,13 +198,31 @@ internal sealed class BatchUsers
 
     public void Reset()
     {
+        _origins.Clear();
         _changes.Clear();
-        _changeBytes = 0;
+        _listBytes = 0;
         _user = First;
         Revision = long.MaxValue;
     }
 
     public static ReadOnlySpan<byte> ChangesOf(ReadOnlySpan<byte> payload, EntryHeader header)
+    {
+        var lists = ListsOf(payload, header);
+        return lists[MeasureOrigins(lists)..];
+    }
+
+    private static int MeasureOrigins(ReadOnlySpan<byte> lists)
+    {
+        if (lists is not [_, _, _, OriginsMark, ..])
+        {
+            return 0;
+        }
+
+        var bytes = OriginsHeadBytes + ((BinaryPrimitives.ReadInt32LittleEndian(lists) & CommandMask) * WriteOrigin.Bytes);
+        return bytes <= lists.Length ? bytes : throw Malformed();
+    }
+
+    private static ReadOnlySpan<byte> ListsOf(ReadOnlySpan<byte> payload, EntryHeader header)
     {
         var trailerBytes = header.HasUsers ? MeasureTrailer(payload[EntryHeader.Bytes..]) : -1;
         var endBytes = LengthBytes + (header.HasLogins ? RevisionBytes : 0);

@@ -127,7 +127,7 @@ internal sealed class ReadProbes : IChangedKeys
         using var locked = _lock.EnterScope();
         foreach (var probe in _all)
         {
-            if (!ReadProbe.ServedBy(table).Equals(probe.Served))
+            if (!probe.HasSlotsOf(table))
             {
                 probe.NoteAnyChange();
             }
@@ -149,13 +149,17 @@ internal sealed class ReadProbes : IChangedKeys
 /// <param name="table">As the store has it before the probe is added.</param>
 internal abstract class ReadProbe(SlotTable? table)
 {
-    /// <summary>The slots that the shard has served all the time, unless the probe <see cref="HasAnyChange"/>.</summary>
-    public SlotSet Served { get; } = ServedBy(table);
+    /// <summary>The shard has served its slots all the time and by its rule, unless the probe <see cref="HasAnyChange"/>.</summary>
+    public SlotTable Table { get; } = table ?? SlotTable.AllServed;
 
     /// <summary>No part of the read is known to be current.</summary>
     public bool HasAnyChange { get; private set; }
 
-    public static SlotSet ServedBy(SlotTable? table) => table?.Served ?? SlotSet.All;
+    public bool HasSlotsOf(SlotTable? present)
+    {
+        present ??= SlotTable.AllServed;
+        return present.Served.Equals(Table.Served) && present.Rule.Equals(Table.Rule);
+    }
 
     /// <summary>Any thread.</summary>
     public void NoteAnyChange() => HasAnyChange = true;

@@ -124,7 +124,7 @@ internal sealed class WatchTracker
         _slots = view.Pinned;
         _history.AddGap();
         Probes.NoteSlots(SlotTable.In(view));
-        Keys.NoteChanged(key => key.Database == 0 && view.Hides(key.Key));
+        Keys.NoteChanged(key => key.Database == 0 && view.Hides(key.Database, key.Key));
     }
 
     /// <summary>As in Redis, a key changes if one of the two databases has it.</summary>

@@ -17,9 +17,9 @@ using static KvNode.Server.Front.ChannelWords;
 
 namespace KvNode.Server.Front;
 
-/// <summary>The commands that only a front can send, because only the sessions of channels know them. They need no right, and none enters the log.</summary>
+/// <summary>The commands that only a front can send, because only the sessions of channels know them. They need no right.</summary>
 /// <remarks>The data of a client's request always comes from the client's own command, between these. So the gate checks it as at a data port.</remarks>
-internal sealed class ChannelCommands(SessionServices services)
+internal sealed class ChannelCommands(SessionServices services, MissedMessages missed)
 {
     private const CommandFlags Hidden = CommandFlags.NoAuth | CommandFlags.NoScript | CommandFlags.SkipMonitor | CommandFlags.SkipSlowLog;
 
@@ -29,6 +29,7 @@ internal sealed class ChannelCommands(SessionServices services)
     public CommandSpec[] Rows =>
     [
         Row(Login, 5, "name hash passwords protocol. Takes the client's login; after an error the session ends.", LoginAsync),
+        Row(Select, 2, "database. Takes the client's database.", SelectDatabase),
         Row(CatchUp, 1, "Applies the acknowledged writes, as the gate does before it refuses.", CatchUpAsync),
         Row(Resume, 1, "Ends the refusals of the RunOrder.", static (ref cx) => Done(cx.Reply, ClientOf(cx).Channel!.Order.Resume)),
         new TransactionCommand(Multi, 1, KeySpec.None, Hidden, "A MULTI that no gate refuses, so the commands after it never run one by one.", TransactionStep.Begin),
@@ -42,7 +43,11 @@ internal sealed class ChannelCommands(SessionServices services)
         Row(Script, 2, "sha1. Returns a script's source, or null.", FindScriptAsync),
         Row(Keep, 2, "source. Loads a script that another shard has.", static async cx => cx.Reply.Raw(await cx.RunAsync(Of("SCRIPT"), Of("LOAD"), cx.Args[1]))),
         Row(State, 2, "kind. Returns a name and a value for each user or setting, or one for all functions.", DescribeStateAsync),
-        Row(Counts, 2, "exact. Returns the numbers of INFO keyspace.", CountKeysAsync),
+        Row(Counts, 2, "exact. Returns each database with its numbers of INFO keyspace.", CountKeysAsync),
+        Row(Outcomes, 5, "link channel offset index. Fences a broken link, and returns the replies to a channel's last writes.", cx => LostWrites.AnswerAsync(services, cx)),
+        Row(Mark, 1, "Returns the position of the messages after the session's subscriptions.", missed.MarkAsync),
+        Row(Missed, 2, "position. Returns the messages for the session's subscriptions from there on.", missed.FindAsync),
+        Row(Invalidate, 1, "Sends the session's client the invalidation of all keys.", InvalidateAll),
     ];
 
     /// <summary>Reads the reply of <see cref="Tell"/> or <see cref="Cursor"/>.</summary>
@@ -102,6 +107,18 @@ internal sealed class ChannelCommands(SessionServices services)
         cx.Reply.Ok();
     }
 
+    private static void SelectDatabase(ref LocalContext cx)
+    {
+        cx.Client.SelectDatabase((int)NumberIn(cx.Args[1]));
+        cx.Reply.Ok();
+    }
+
+    private static void InvalidateAll(ref LocalContext cx)
+    {
+        ClientOf(cx).Info.Tracking?.Send([null]);
+        cx.Reply.Ok();
+    }
+
     private static async ValueTask CatchUpAsync(AsyncContext cx)
     {
         var client = ClientOf(cx);
@@ -134,7 +151,7 @@ internal sealed class ChannelCommands(SessionServices services)
 
         if (cx.Reply.Length == 0)
         {
-            cx.Reply.Bulk(SlotTexts.TextOf(probe.Served));
+            cx.Reply.Bulk(SlotTexts.TextOf(probe.Table));
         }
     }
 
@@ -144,7 +161,7 @@ internal sealed class ChannelCommands(SessionServices services)
         var probe = channel.Probe;
         channel.ReplaceProbe(null);
         var isUnchanged = probe is { HasAnyChange: false } && probe.EarliestExpiryMs > services.Store.ClockMs;
-        cx.Reply.BulkOrNull(isUnchanged, isUnchanged ? SlotTexts.TextOf(probe!.Served) : []);
+        cx.Reply.BulkOrNull(isUnchanged, isUnchanged ? SlotTexts.TextOf(probe!.Table) : []);
     }
 
     private async ValueTask ListAsync(AsyncContext cx)
@@ -177,7 +194,7 @@ internal sealed class ChannelCommands(SessionServices services)
         await services.Executor.Watches.Keys.WhenPublishedAsync();
 
         // The batch that was in progress may have changed the slots before the probe was added.
-        if (!ReadProbe.ServedBy(SlotTable.Of(services.Store)).Equals(probe.Served))
+        if (!probe.HasSlotsOf(SlotTable.Of(services.Store)))
         {
             probe.NoteAnyChange();
         }
@@ -239,7 +256,7 @@ internal sealed class ChannelCommands(SessionServices services)
         }
 
         var databases = await services.SlowCommandPool.RunAsync(SlowQueue.Other, () => NodeInfo.CountKeys(services.Node, isExact), cx.Gone);
-        var counts = databases.GetValueOrDefault(0) ?? new(0, 0, 0, 0);
-        cx.Reply.Bulks([Of((ulong)counts.Keys), Of((ulong)counts.Expiring), Of((ulong)counts.AverageTtlMs), Of((ulong)counts.Timed)]);
+        var numbers = databases.SelectMany(static line => (long[])[line.Key, line.Value.Keys, line.Value.Expiring, line.Value.AverageTtlMs, line.Value.Timed]);
+        cx.Reply.Bulks([.. numbers.Select(static number => Of((ulong)number))]);
     }
 }

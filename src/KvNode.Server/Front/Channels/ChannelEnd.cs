@@ -15,6 +15,11 @@ internal enum ChannelSignal
     Unblock = 3,
 }
 
+/// <summary>The called end of a <see cref="Link"/> reports this at its start, and with each beat.</summary>
+/// <param name="Id">The link's name in the shard's log.</param>
+/// <param name="Index">Of an entry that the shard has committed.</param>
+internal readonly record struct LinkPosition(ulong Id, ulong Index);
+
 /// <summary>The front or the session at one end of a channel. Any thread.</summary>
 internal interface IChannelUser
 {
@@ -56,6 +61,15 @@ internal abstract class ChannelEnd : IDuplexPipe
 
     /// <summary>Its link should get no further commands.</summary>
     public virtual bool IsRetired => false;
+
+    /// <summary>Its number on its link.</summary>
+    public virtual uint Id => 0;
+
+    /// <summary>The other end's shard has committed this entry, so a write that is sent now gets a later one.</summary>
+    public virtual ulong CommittedIndex => 0;
+
+    /// <summary>The first report of its link, if that has broken. Null: it has not, or nothing is known of it.</summary>
+    public virtual LinkPosition? BrokenLink => null;
 
     PipeReader IDuplexPipe.Input => Inbox;
 

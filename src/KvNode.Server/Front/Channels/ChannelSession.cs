@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using KvNode.Commands.Clients;
+using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
 
@@ -28,7 +29,8 @@ internal sealed class ChannelSession : IChannelUser
 
     /// <summary>Serves a channel that is not that of a client's own connection. It begins without a login, or as the open user <c>default</c>.</summary>
     /// <param name="socket">Of the link or of the client. The session shares the batches and read barriers of its loop.</param>
-    public static async Task ServeAsync(Fronts fronts, ChannelEnd end, PolledSocket? socket, string remoteAddress, string localAddress)
+    /// <param name="link">Null: the front is at this node.</param>
+    public static async Task ServeAsync(Fronts fronts, ChannelEnd end, PolledSocket? socket, string remoteAddress, string localAddress, CalledLink? link = null)
     {
         var services = fronts.Services;
         var now = Environment.TickCount64;
@@ -51,7 +53,7 @@ internal sealed class ChannelSession : IChannelUser
         var connection = new ClientConnection(services, end, info, reason => Abort(fronts.Logger, end, info, reason), ended.Token)
         {
             Socket = socket,
-            Channel = new SessionChannel(services, () => FrontLimits.ChannelBytes + end.HeldBytes),
+            Channel = new SessionChannel(services, () => FrontLimits.ChannelBytes + end.HeldBytes) { Link = link, Id = end.Id },
         };
         using var session = new Session(services, connection);
         var channel = new ChannelSession(end, session, ended);

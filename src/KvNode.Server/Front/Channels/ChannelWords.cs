@@ -8,6 +8,7 @@ namespace KvNode.Server.Front;
 internal static class ChannelWords
 {
     public const string Login = "FRONT.LOGIN";
+    public const string Select = "FRONT.SELECT";
     public const string CatchUp = "FRONT.CATCHUP";
     public const string Resume = "FRONT.RESUME";
     public const string Multi = "FRONT.MULTI";
@@ -22,6 +23,10 @@ internal static class ChannelWords
     public const string Keep = "FRONT.KEEP";
     public const string State = "FRONT.STATE";
     public const string Counts = "FRONT.COUNTS";
+    public const string Outcomes = "FRONT.OUTCOMES";
+    public const string Mark = "FRONT.MARK";
+    public const string Missed = "FRONT.MISSED";
+    public const string Invalidate = "FRONT.INVALIDATE";
 
     /// <summary>The words behind <see cref="State"/>.</summary>
     public const string Users = "users";

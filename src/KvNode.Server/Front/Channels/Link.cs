@@ -20,6 +20,7 @@ namespace KvNode.Server.Front;
 ///   5 Close    u64: the bytes that the closing end has seen
 ///   6 Beat     nothing
 ///   7 Retire   nothing: the called node stops soon. The caller answers with the same frame
+///   8 Position u64 u64: a LinkPosition. The called node sends it first, and in the place of each beat
 /// </code>
 /// </remarks>
 /// <param name="loop">It sends the frames that come from outside of a pass.</param>
@@ -36,6 +37,10 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
     private ByteBuffer _unsent;
     private bool _isSending;
     private bool _isClosed;
+
+    // The first report of the called end, under the lock, and the index of its last one.
+    private LinkPosition? _firstPosition;
+    private ulong _committedIndex;
 
     private ByteBuffer _sending;
     private uint _lastId;
@@ -57,6 +62,7 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
         Close = 5,
         Beat = 6,
         Retire = 7,
+        Position = 8,
     }
 
     /// <summary>It is closed, or takes no new channel.</summary>
@@ -64,6 +70,11 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
 
     /// <summary>The caller knows that the link is retired. Until then its commands may be on their way, however quiet the link seems.</summary>
     public bool IsRetiredAtBothEnds => _isRetiredAtBothEnds;
+
+    public int SilentBeatsMax { get; init; } = FrontLimits.SilentBeatsMin;
+
+    /// <summary>At the called end. If it returns null, the link closes.</summary>
+    public Func<LinkPosition?>? Report { get; init; }
 
     public bool HasGoneSilent { get; private set; }
 
@@ -78,6 +89,7 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
         var buffer = BufferPool.Rent<byte>(4 * FrontLimits.FrameBytesMax);
         try
         {
+            SendPosition();
             var length = 0;
             while (await connection.ReceiveAsync(buffer.AsMemory(length), CancellationToken.None) is > 0 and var received)
             {
@@ -198,11 +210,51 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
             case Kind.Retire:
                 TakeRetirement();
                 break;
+            case Kind.Position when accept is null && payload.Length == 2 * sizeof(ulong):
+                TakePosition(new LinkPosition((ulong)NumberIn(payload[..sizeof(ulong)]), (ulong)NumberIn(payload[sizeof(ulong)..])));
+                break;
             case Kind.Beat:
                 break;
             default:
                 throw new IOException($"a front's link has a frame of kind {(int)kind} that makes no sense");
         }
+    }
+
+    private void TakePosition(LinkPosition position)
+    {
+        lock (_lock)
+        {
+            _firstPosition ??= position;
+        }
+
+        Volatile.Write(ref _committedIndex, position.Index);
+    }
+
+    private LinkPosition? PositionIfBroken()
+    {
+        lock (_lock)
+        {
+            return _isClosed ? _firstPosition : null;
+        }
+    }
+
+    private void SendPosition()
+    {
+        if (Report is null)
+        {
+            return;
+        }
+
+        if (Report() is not { } position)
+        {
+            Close();
+            return;
+        }
+
+        Span<byte> payload = stackalloc byte[2 * sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(payload, position.Id);
+        BinaryPrimitives.WriteUInt64LittleEndian(payload[sizeof(ulong)..], position.Index);
+        Send(Kind.Position, id: 0, payload);
     }
 
     private void TakeRetirement()
@@ -239,7 +291,7 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
     private void Beat()
     {
         _idleBeats = _ends.IsEmpty ? _idleBeats + 1 : 0;
-        HasGoneSilent = !_isBusy && Interlocked.Increment(ref _silentBeats) > FrontLimits.SilentBeatsMax;
+        HasGoneSilent = !_isBusy && Interlocked.Increment(ref _silentBeats) > SilentBeatsMax;
         if (HasGoneSilent || (accept is null && _isRetired && _idleBeats > 1))
         {
             Close();
@@ -253,6 +305,7 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
             _idleBeats = 0;
         }
 
+        SendPosition();
         if (!_hasSent)
         {
             Send(Kind.Beat, id: 0, []);
@@ -359,7 +412,11 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
 
     private sealed class End(Link link, uint id) : ChannelEnd
     {
-        public uint Id => id;
+        public override uint Id => id;
+
+        public override ulong CommittedIndex => Volatile.Read(ref link._committedIndex);
+
+        public override LinkPosition? BrokenLink => link.PositionIfBroken();
 
         public override bool IsRetired => link.IsRetired;
 

@@ -71,6 +71,15 @@ internal sealed class ShardChannel(ulong shard, Purpose purpose, Alarm alarm) : 
     /// <summary>Its session holds subscriptions or cached keys. The client learns of their loss only by the end of its connection.</summary>
     public bool IsVital { get; set; }
 
+    /// <summary>For <see cref="Purpose.Messages"/>.</summary>
+    public MessageProgress? Progress { get; set; } = purpose == Purpose.Messages ? new MessageProgress() : null;
+
+    /// <summary>Of its last <see cref="Sessions.IdleMark"/>. No write whose reply is due has run up to this entry.</summary>
+    public ulong IdleIndex { get; set; }
+
+    /// <summary>The one that its session has selected; null: it is not known.</summary>
+    public int? Database { get; set; } = 0;
+
     /// <summary>Its session holds a WATCH.</summary>
     public bool IsWatching { get; set; }
 
@@ -140,7 +149,8 @@ internal sealed class ShardChannel(ulong shard, Purpose purpose, Alarm alarm) : 
         var inbox = End.Inbox;
         while (true)
         {
-            var arrival = inbox.Bytes.IsEmpty ? Arrival.Nothing : CutNext(inbox.Bytes, _setupReplies > 0 ? Cut.Whole : cut);
+            var wanted = _setupReplies > 0 ? Cut.Whole : cut;
+            var arrival = inbox.Bytes.IsEmpty ? Arrival.Nothing : CutNext(inbox.Bytes, wanted);
             if (arrival == Arrival.Reply && _setupReplies > 0)
             {
                 TakeSetupReply();

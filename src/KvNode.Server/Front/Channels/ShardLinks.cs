@@ -10,7 +10,7 @@ internal delegate Task<PeerChannel> CallShard(ulong shard, string address, Cance
 
 /// <summary>The links that this node has opened: one for each other shard and socket loop, from the first request on. Any thread.</summary>
 /// <remarks>A link goes to the shard's leader if that answers, and else to any member, which forwards. It is retired when another member leads.</remarks>
-internal sealed class ShardLinks(ShardRoutes routes, CallShard call, CancellationToken stopping)
+internal sealed class ShardLinks(ShardRoutes routes, CallShard call, int silentBeatsMax, CancellationToken stopping)
 {
     private readonly ConcurrentDictionary<(ulong Shard, int Loop), Line> _lines = new();
 
@@ -76,7 +76,7 @@ internal sealed class ShardLinks(ShardRoutes routes, CallShard call, Cancellatio
         {
             try
             {
-                var link = new Link(await call(shard, member.Address, stopping), loop, accept: null);
+                var link = new Link(await call(shard, member.Address, stopping), loop, accept: null) { SilentBeatsMax = silentBeatsMax };
                 line.Address = member.Address;
                 line.Leader = known.Members[0].Address;
                 line.Preferred = null;

@@ -14,11 +14,11 @@ internal sealed record SlotPart(int Slot, byte[] Raw, List<int> Keys);
 internal static class KeySplit
 {
     /// <param name="args">Its keys have one slot, or its row <see cref="Crossings.extension(Crossing).MaySplit"/>.</param>
-    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args)
+    public static SlotPart[] Cut(CommandSpec spec, CommandArgs args, in KeyScope scope)
     {
         if (!spec.Crossing.MaySplit)
         {
-            return [new SlotPart(ClusterSlots.Of(spec, args), args.Raw.ToArray(), [])];
+            return [new SlotPart(CallKeys.Of(spec, args, scope).Slot!.Value, args.Raw.ToArray(), [])];
         }
 
         var (first, step) = (spec.Keys.First, spec.Keys.Step);
@@ -26,7 +26,7 @@ internal static class KeySplit
         var count = 0;
         foreach (var at in new KeyPositions(spec, args))
         {
-            var slot = ClusterSlots.Of(args[at]);
+            var slot = scope.SlotOf(args[at]);
             if (!bySlot.TryGetValue(slot, out var keys))
             {
                 bySlot[slot] = keys = [];

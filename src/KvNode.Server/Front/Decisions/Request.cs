@@ -27,16 +27,19 @@ internal struct Request()
     public const int NoSlot = -1;
 
     /// <summary><see cref="NoSlot"/>: its <see cref="Shard"/> is fixed.</summary>
-    public int Slot { get; init; } = NoSlot;
+    public int Slot { get; set; } = NoSlot;
 
     public ulong Shard { get; set; }
 
     public bool IsWrite { get; set; }
 
+    /// <summary>The request has no effect except through its shard's log. So the shard can tell its outcome after its link has broken.</summary>
+    public bool IsLogged { get; init; }
+
     /// <summary>It keeps its order only with the requests of its own slot.</summary>
     public bool IsLoose { get; init; }
 
-    /// <summary>It reads the keys that it names and nothing else, so a probe of these keys covers it.</summary>
+    /// <inheritdoc cref="Commands.Table.Shards.CallKeys.IsPlainRead"/>
     public bool IsPlainRead { get; init; }
 
     /// <summary>PUBLISH or SPUBLISH. As at any node, it answers 0 if nobody is known to have got the message, because many programs end on an error.</summary>

@@ -5,7 +5,7 @@ namespace KvNode.Server.Front;
 /// <para>A client that pipelines SET job and LPUSH queue expects a worker to find the job. So requests keep their order, unless one of the two is
 /// loose and their slots differ. A session keeps that order among its own requests. A <em>run</em> is a stretch of the pipeline in which all that
 /// must keep their order go to the same session. The next run leaves when all replies of this one have come.</para>
-/// <para>No write runs twice. A write whose channel is lost stays <see cref="Fate.Lost"/>, and its client gets UNKNOWN.</para>
+/// <para>No write runs twice. A write whose outcome its shard cannot tell stays <see cref="Fate.Lost"/>, and its client gets UNKNOWN.</para>
 /// </remarks>
 internal static class RunRules
 {

@@ -1,26 +1,10 @@
 using KvNode.Commands.Table.Shards;
-using KvNode.Storage;
 
 namespace KvNode.Server.Front;
 
 /// <summary>Decides whether the shards' parts of a list are one list that a single cluster could have given. It has no state, clock or socket.</summary>
 internal static class SnapshotRules
 {
-    /// <summary>The slots in which a pattern can match. A beginning with a whole hash tag names one.</summary>
-    public static SlotSet SlotsOf(ReadOnlySpan<byte> pattern)
-    {
-        var prefix = PrefixOf(pattern);
-        var slot = KeyPattern.IsLiteral(pattern) ? ClusterSlots.Of(prefix) : ClusterSlots.OfPrefix(prefix);
-        return slot is { } only ? SlotSet.Of(only, only) : SlotSet.All;
-    }
-
-    /// <summary>All keys that match the pattern begin so.</summary>
-    public static byte[] PrefixOf(ReadOnlySpan<byte> pattern)
-    {
-        var buffer = new byte[pattern.Length];
-        return buffer[..KeyPattern.LiteralPrefix(pattern, buffer)];
-    }
-
     /// <summary>Each needed slot was served by exactly one part. During a move, no part may have a slot, or two may.</summary>
     public static bool CoverOnce(SlotSet needed, IEnumerable<SlotSet> parts)
     {

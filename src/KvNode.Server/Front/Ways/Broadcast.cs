@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
@@ -17,7 +18,7 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
             return;
         }
 
-        var answers = await SendAsync();
+        var answers = await (command.Spec.Crossing == Crossing.Settings && Array.Exists(SettingNames(), IsSpreadKeys) ? SendToAnchorAsync() : SendAsync());
 
         // Another client's change of the same item may be on its way.
         var patience = front.NewPatience();
@@ -40,6 +41,8 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
             + (cause is null ? "" : $" ({Encoding.UTF8.GetString(cause.AsSpan(1..^2))})"));
     }
 
+    private static bool IsSpreadKeys(byte[] name) => Ascii.EqualsIgnoreCase(name, ClusterSettings.SpreadKeysName);
+
     private string[] UserNames() => [.. command.Args.CopyFrom(2).Take(command.Spec.Name == "ACL|SETUSER" ? 1 : int.MaxValue).Select(Encoding.Latin1.GetString)];
 
     /// <summary>The names of a CONFIG SET.</summary>
@@ -52,7 +55,11 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         var own = names.Count(static name => OwnConfigCommands.OwnNameOf(name) is not null);
         if (Array.Exists(names, static name => Ascii.EqualsIgnoreCase(name, "sync-pairs"u8)))
         {
-            front.Refuse(FrontErrors.OfDataPort(command.Spec));
+            front.Refuse(CrossingRules.OfDataPort(command.Spec));
+        }
+        else if (names.Length > 1 && Array.Exists(names, IsSpreadKeys))
+        {
+            front.Refuse($"ERR CONFIG SET over shards takes {ClusterSettings.SpreadKeysName} in a command of its own");
         }
         else if (own == names.Length)
         {
@@ -82,11 +89,18 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         using var pipeline = new Pipeline();
         Array.ForEach(shards, shard => pipeline.AddFor(shard, command.Raw, isWrite: true));
         await front.Exchange.RunAsync(pipeline);
-        return [.. shards.Select((shard, i) => new ShardAnswer(shard, IsDefinite(pipeline, i) ? pipeline.ReplyOf(i).ToArray() : null, State: null))];
+        return [.. shards.Select((shard, i) =>
+            new ShardAnswer(shard, pipeline[i].Fate == Fate.Answered && IsDefinite(pipeline.ReplyOf(i).Span) ? pipeline.ReplyOf(i).ToArray() : null, State: null))];
     }
 
-    private static bool IsDefinite(Pipeline pipeline, int index) =>
-        pipeline[index].Fate == Fate.Answered && !OutcomeError.IsUnavailable(pipeline.ReplyOf(index).Span) && !pipeline.ReplyOf(index).Span.StartsWith("-TRYAGAIN "u8);
+    /// <summary>The anchor shard decides on a new prefix, and the others learn it from there. So its reply stands for all.</summary>
+    private async ValueTask<ShardAnswer[]> SendToAnchorAsync()
+    {
+        var reply = await front.AskAsync(new Request { Slot = front.Routes.Rule.MessageSlot, IsWrite = true }, command.Raw);
+        return Array.ConvertAll(front.Routes.All, shard => new ShardAnswer(shard, IsDefinite(reply) ? reply : null, State: null));
+    }
+
+    private static bool IsDefinite(ReadOnlySpan<byte> reply) => !OutcomeError.IsUnavailable(reply) && !reply.StartsWith("-TRYAGAIN "u8);
 
     private async ValueTask<ShardAnswer[]> AddStatesAsync(ShardAnswer[] answers)
     {

@@ -1,4 +1,4 @@
-using KvNode.Commands.Settings;
+using KvNode.Commands.Table.Shards;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -9,7 +9,18 @@ internal sealed record FrontParts(
 {
     public ShardRoutes Routes => Fronts.Routes;
 
-    public PrefixList LooseKeys => Session.Services.Executor.State.LooseKeys;
+    /// <summary>For the keys that commands name. It has the prefixes before the first MEET too, because a transaction may be queued before it and run after it.</summary>
+    public KeyScope Scope
+    {
+        get
+        {
+            var (store, state) = (Session.Services.Store, Session.Services.Executor.State);
+            return new(SlotTable.Of(store)?.Rule ?? state.SpreadKeys, Session.Info.Database, state.LooseKeys);
+        }
+    }
+
+    /// <summary>For the keys that commands find. A cluster without shards has no anchor slot to cover.</summary>
+    public KeyScope ScopeOfLists => Scope with { Rule = Routes.Rule };
 
     /// <summary>CLIENT CACHING as the client has sent it before the present command; empty: it has not. Each part of the command needs it.</summary>
     public byte[] Caching { get; set; } = [];

@@ -1,10 +1,7 @@
 using KvNode.Commands.PubSub;
-using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
-using KvNode.Storage;
 
 namespace KvNode.Server.Front;
 
@@ -13,13 +10,14 @@ namespace KvNode.Server.Front;
 /// so that each has one reply, and writes the confirmations with its own counts.</remarks>
 internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
 {
-    // For each kind: the names, and the channels whose sessions have them.
-    private readonly Dictionary<byte[], ShardChannel[]>[] _names = [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+    private readonly SubscribedNames _names = new();
     private ShardRoutes.Layout? _layout;
     private CancellationTokenRegistration _moved;
     private CancellationTokenRegistration _changed;
 
-    public long HeldBytes { get; private set; }
+    public long HeldBytes => _names.HeldBytes;
+
+    private LostChannels Lost => front.Channels.Lost;
 
     /// <summary>The confirmation of a subscription has the command's name.</summary>
     public static bool Subscribes(CommandSpec spec) => !spec.Name.Contains("UNSUB", StringComparison.Ordinal);
@@ -27,15 +25,23 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
     /// <param name="names">Of one command, or of several of the same row that follow each other.</param>
     public async ValueTask RunAsync(CommandSpec spec, IReadOnlyList<byte[]> names)
     {
-        var kind = spec.Name switch
+        var (kind, subscribes) = (spec.Routing.Topics!.Value, Subscribes(spec));
+        Lost.ResumeSubscriptions ??= new SubscriptionResume(front, _names).RunAsync;
+        Lost.IsPaused = true;
+        _ = front.Channels.PassMessages(awaited: null, isIdle: false);
+        names = names.Count > 0 ? names : _names.AllOf(kind);
+        if (names.Count == 0)
         {
-            "SUBSCRIBE" or "UNSUBSCRIBE" => TopicKind.Channel,
-            "PSUBSCRIBE" or "PUNSUBSCRIBE" => TopicKind.Pattern,
-            _ => TopicKind.ShardChannel,
-        };
-        await (Subscribes(spec) ? SubscribeAsync(spec, kind, names) : UnsubscribeAsync(spec, kind, names));
-        front.Messages.IsSubscriber = Array.Exists(_names, static ofKind => ofKind.Count > 0);
-        if (!front.Messages.IsSubscriber)
+            Confirm(spec, kind, name: null);
+        }
+
+        foreach (var part in names.Chunk(FrontLimits.PipelineRequestsMax))
+        {
+            await (subscribes ? SubscribeAsync(spec, kind, part) : RepeatAsync(part, rest => TryUnsubscribeAsync(spec, kind, rest)));
+        }
+
+        Lost.IsPaused = false;
+        if (_names.IsEmpty)
         {
             Dispose();
         }
@@ -49,62 +55,94 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         _moved = default;
         _changed = default;
         _layout = null;
-        Array.ForEach(_names, static ofKind => ofKind.Clear());
-        HeldBytes = 0;
+        _names.Clear();
         front.Messages.IsSubscriber = false;
         front.Channels.CloseAll(static channel => channel.Purpose == Purpose.Messages);
     }
 
-    private static bool HearsEvents(TopicKind kind, byte[] name)
-    {
-        var prefix = kind == TopicKind.Pattern ? SnapshotRules.PrefixOf(name) : name;
-        return kind != TopicKind.ShardChannel && (KeyEvents.IsEventChannel(prefix)
-            || (kind == TopicKind.Pattern && ("__keyspace@"u8.StartsWith(prefix) || "__keyevent@"u8.StartsWith(prefix))));
-    }
-
-    private Dictionary<byte[], ShardChannel[]> NamesOf(TopicKind kind) => _names[(int)kind];
-
-    private async ValueTask SubscribeAsync(CommandSpec spec, TopicKind kind, IReadOnlyList<byte[]> names)
+    private async ValueTask SubscribeAsync(CommandSpec spec, TopicKind kind, byte[][] names)
     {
         front.Messages.Hold();
+        await RepeatAsync(names, rest => TrySubscribeAsync(spec, kind, rest));
+        front.Messages.Release();
+    }
+
+    /// <summary>After a refusal or a lost channel, the rest of the names is sent again. That changes nothing where it has succeeded.</summary>
+    /// <param name="attempt">Returns how many of the first names it has answered.</param>
+    private async ValueTask RepeatAsync(byte[][] names, Func<byte[][], ValueTask<int>> attempt)
+    {
         var patience = front.NewPatience();
-        for (var next = 0; next < names.Count;)
+        while (true)
         {
-            var sent = new List<ShardChannel[]>();
-            foreach (var name in names.Skip(next).Take(FrontLimits.PipelineRequestsMax))
+            await Lost.ResumeAsync();
+            names = names[await attempt(names)..];
+            if (names.Length == 0)
             {
-                sent.Add(await ChannelsForAsync(kind, name));
-                Array.ForEach(sent[^1], channel => channel.Send(ChannelWords.Encode(spec.Name, name)));
+                return;
             }
 
-            front.Channels.Flush();
-            var isRefused = false;
-            foreach (var channels in sent)
+            if (!await patience.TryRepeatAsync())
             {
-                // After a refusal the rest is sent again, which changes nothing where it has succeeded.
-                var error = await TakeRepliesAsync(channels);
-                isRefused |= error is not null && FrontErrors.IsRefusal(error);
-                if (!isRefused)
-                {
-                    NoteSubscribed(spec, kind, names[next++], channels, error);
-                }
-            }
-
-            if (isRefused && !await patience.TryRepeatAsync())
-            {
-                throw new FrontClosedException("the slot of its shard channel is being handed over");
+                throw new FrontClosedException("no shard serves its subscription");
             }
         }
+    }
 
-        front.Messages.Release();
+    /// <summary>The client gets no confirmation before each other shard has told the position from which another member could go on.</summary>
+    private async ValueTask<int> TrySubscribeAsync(CommandSpec spec, TopicKind kind, byte[][] names)
+    {
+        var sent = new List<ShardChannel[]>();
+        foreach (var name in names)
+        {
+            sent.Add(await ChannelsForAsync(kind, name));
+        }
+
+        if (!Lost.IsEmpty)
+        {
+            // The lost channel's successor must not have the new names yet, or the client would get their earlier messages.
+            return 0;
+        }
+
+        ShardChannel[] far = [.. sent.SelectMany(static channels => channels).Where(static channel => channel.Shard != ShardRoutes.Own).Distinct()];
+        Send(spec, names, sent);
+        Array.ForEach(far, static channel => channel.Send(ChannelWords.Encode(ChannelWords.Mark)));
+        front.Channels.Flush();
+        var errors = new List<byte[]?>();
+        foreach (var channels in sent)
+        {
+            errors.Add(await TakeRepliesAsync(channels));
+        }
+
+        var positions = new List<ulong>();
+        foreach (var channel in far)
+        {
+            positions.Add(await TakePositionAsync(channel));
+        }
+
+        if (!Lost.IsEmpty)
+        {
+            return 0;
+        }
+
+        foreach (var (channel, position) in far.Zip(positions))
+        {
+            channel.Progress!.SubscribedAt = position;
+        }
+
+        var answered = errors.TakeWhile(static error => error is null || !FrontErrors.IsRefusal(error)).Count();
+        for (var i = 0; i < answered; i++)
+        {
+            NoteSubscribed(spec, kind, names[i], sent[i], errors[i]);
+        }
+
+        return answered;
     }
 
     private void NoteSubscribed(CommandSpec spec, TopicKind kind, byte[] name, ShardChannel[] channels, byte[]? error)
     {
         if (error is null)
         {
-            HeldBytes += NamesOf(kind).ContainsKey(name) ? 0 : name.Length + FrontLimits.QueuedCommandBytes;
-            NamesOf(kind)[name] = channels;
+            _names.Add(kind, name, channels);
             front.Messages.IsSubscriber = true;
             Confirm(spec, kind, name);
             return;
@@ -117,44 +155,46 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         }
     }
 
-    private async ValueTask UnsubscribeAsync(CommandSpec spec, TopicKind kind, IReadOnlyList<byte[]> names)
+    private async ValueTask<int> TryUnsubscribeAsync(CommandSpec spec, TopicKind kind, byte[][] names)
     {
-        var known = NamesOf(kind);
-        if (names.Count == 0 && known.Count == 0)
+        List<ShardChannel[]> sent = [.. names.Select(name => _names.ChannelsOf(kind, name))];
+        Send(spec, names, sent);
+        front.Channels.Flush();
+        var answered = 0;
+        foreach (var (name, channels) in names.Zip(sent))
         {
-            Confirm(spec, kind, name: null);
+            _ = await TakeRepliesAsync(channels);
+            if (Lost.IsEmpty)
+            {
+                _names.Remove(kind, name);
+                Confirm(spec, kind, name);
+                answered++;
+            }
         }
 
-        foreach (var part in (names.Count > 0 ? names : [.. known.Keys]).Chunk(FrontLimits.PipelineRequestsMax))
-        {
-            var sent = Array.ConvertAll(part, name => known.GetValueOrDefault(name) ?? []);
-            foreach (var (name, channels) in part.Zip(sent))
-            {
-                Array.ForEach(channels, channel => channel.Send(ChannelWords.Encode(spec.Name, name)));
-            }
+        return answered;
+    }
 
-            front.Channels.Flush();
-            foreach (var (name, channels) in part.Zip(sent))
-            {
-                _ = await TakeRepliesAsync(channels);
-                HeldBytes -= known.Remove(name) ? name.Length + FrontLimits.QueuedCommandBytes : 0;
-                Confirm(spec, kind, name);
-            }
+    private static void Send(CommandSpec spec, byte[][] names, List<ShardChannel[]> channelsOfNames)
+    {
+        foreach (var (name, channels) in names.Zip(channelsOfNames))
+        {
+            Array.ForEach(channels, channel => channel.Send(ChannelWords.Encode(spec.Name, name)));
         }
     }
 
-    /// <exception cref="FrontClosedException">A shard does not answer. Redis never refuses a subscription, and some clients would not try again after an error.</exception>
+    /// <inheritdoc cref="OpenAsync" path="/exception"/>
     private async ValueTask<ShardChannel[]> ChannelsForAsync(TopicKind kind, byte[] name)
     {
         var layout = _layout ??= front.Routes.CheckLayout();
         front.Messages.MessageShard = layout.MessageShard;
-        ulong[] shards = [kind == TopicKind.ShardChannel ? front.Routes.OwnerOf(ClusterSlots.Of(name)) : layout.MessageShard];
+        ulong[] shards = [kind == TopicKind.ShardChannel ? front.Routes.OwnerOf(front.Routes.Rule.SlotOf(database: 0, name)) : layout.MessageShard];
         if (kind != TopicKind.ShardChannel && _moved == default)
         {
             _moved = layout.MessageShardMoved.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("its channels have moved to another shard"), front.Session);
         }
 
-        if (HearsEvents(kind, name))
+        if (SubscribedNames.HearsEvents(kind, name))
         {
             shards = layout.All;
             if (_changed == default)
@@ -166,20 +206,55 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         var channels = new ShardChannel[shards.Length];
         foreach (var (i, shard) in shards.Index())
         {
-            channels[i] = await front.Channels.OpenAsync(shard, Purpose.Messages) ?? throw new FrontClosedException("a shard that it would listen to does not answer");
-            channels[i].IsVital = true;
+            channels[i] = await OpenAsync(shard);
         }
 
         return channels;
     }
 
-    /// <returns>The first error; null: there is none.</returns>
+    /// <exception cref="FrontClosedException">The shard does not answer. Redis never refuses a subscription, and some clients would not try again after an error.
+    /// So the client gets one only if trying again cannot help.</exception>
+    private async ValueTask<ShardChannel> OpenAsync(ulong shard)
+    {
+        if (await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
+        {
+            channel.IsVital = true;
+            return channel;
+        }
+
+        if (front.Channels.NeedsUpgrade(shard))
+        {
+            front.Output.Message(front.Channels.Unreachable(shard));
+            await front.Output.FlushAsync();
+        }
+
+        throw new FrontClosedException("a shard that it would listen to does not answer");
+    }
+
+    /// <returns>The reply to FRONT.MARK; <see cref="ulong.MaxValue"/>: there is none.</returns>
+    private async ValueTask<ulong> TakePositionAsync(ShardChannel channel)
+    {
+        if (await front.Channels.NextAsync(channel, Cut.Whole) == Arrival.Closed)
+        {
+            return ulong.MaxValue;
+        }
+
+        var position = channel.Current[0] == ':' ? (ulong)KeySplit.IntegerIn(channel.Current) : ulong.MaxValue;
+        channel.Take();
+        return position;
+    }
+
+    /// <returns>The first error; null: there is none. A channel without a reply is among the <see cref="Lost"/> ones.</returns>
     private async ValueTask<byte[]?> TakeRepliesAsync(ShardChannel[] channels)
     {
         byte[]? error = null;
         foreach (var channel in channels)
         {
-            _ = await front.Channels.NextAsync(channel, Cut.Whole);
+            if (await front.Channels.NextAsync(channel, Cut.Whole) == Arrival.Closed)
+            {
+                continue;
+            }
+
             if (channel.Current[0] == '-')
             {
                 error ??= channel.Current.ToArray();
@@ -192,14 +267,13 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         return error;
     }
 
-    /// <summary>Redis counts channels and patterns together, and shard channels by themselves.</summary>
     private void Confirm(CommandSpec spec, TopicKind kind, byte[]? name)
     {
         var reply = front.Output.BeginOwn();
         reply.PushHeader(3);
         reply.Bulk(ChannelWords.Of(spec.DisplayName));
         reply.BulkOrNull(name is not null, name);
-        reply.Integer(kind == TopicKind.ShardChannel ? NamesOf(kind).Count : NamesOf(TopicKind.Channel).Count + NamesOf(TopicKind.Pattern).Count);
+        reply.Integer(_names.CountFor(kind));
         front.Output.Message(reply.Written);
     }
 }
@@ -209,7 +283,7 @@ internal static class ShardChannelCounts
 {
     public static async ValueTask RunAsync(FrontParts front, PendingCommand command)
     {
-        if (await new AllSlots(front).ReadAsync(SlotSet.All, [command.Raw]) is not { } replies)
+        if (await new AllSlots(front).ReadAsync(static rule => rule.Slots, [command.Raw]) is not { } replies)
         {
             return;
         }

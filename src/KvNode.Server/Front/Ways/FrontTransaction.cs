@@ -1,4 +1,3 @@
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
@@ -7,26 +6,26 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Front;
 
 /// <summary>A client's way from WATCH and MULTI to EXEC. The front queues the commands itself, because only their keys name the shard.</summary>
-/// <remarks>A transaction needs one slot, even if one shard has all its keys, so that no move breaks it. Reads and loose keys are the exceptions.</remarks>
+/// <remarks><see cref="TransactionKeys"/> decides whether it runs. Without other shards it always does.</remarks>
 internal sealed class FrontTransaction(FrontParts front)
 {
     private static readonly byte[] Exec = ChannelWords.Encode("EXEC");
 
     private List<PendingCommand>? _queued;
-    private CallKeys _keys;
+    private TransactionKeys _transaction;
     private bool _isRefused;
 
-    // The session that holds the WATCH, and the slot of its keys. Without other shards there is no slot.
+    // The session that holds the WATCH.
     private ShardChannel? _watching;
-    private int? _watchedSlot;
     private bool _isWatchLost;
-    private bool _isWatchCrossSlot;
 
     public bool IsOpen => _queued is not null;
 
     public long HeldBytes { get; private set; }
 
-    private bool HasWatch => _watching is not null || _isWatchLost || _isWatchCrossSlot;
+    private bool HasWatch => _watching is not null || _isWatchLost || _transaction.HasWatch;
+
+    private CallKeys Keys => _transaction.Keys;
 
     /// <summary>A command was refused. After MULTI, EXEC will run no other one.</summary>
     public void Refuse() => _isRefused = IsOpen;
@@ -34,19 +33,16 @@ internal sealed class FrontTransaction(FrontParts front)
     /// <summary>Queues a command, and writes the reply.</summary>
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        var isAllowed = spec.Crossing is Crossing.Node or Crossing.Connection or Crossing.OneSlot or Crossing.Messages or Crossing.Report or Crossing.Transaction
-            || spec.Crossing.MaySplit || (!front.Routes.IsSharded && spec.Crossing != Crossing.Subscription);
         if (spec.Flags.HasFlag(CommandFlags.NoMulti))
         {
             reply.Error("ERR Command not allowed inside a transaction"u8);
         }
-        else if (!isAllowed || spec.Name is "CLIENT|REPLY" or "CLIENT|TRACKING")
+        else if (spec.Crossing == Crossing.Subscription || spec.Name is "CLIENT|REPLY" or "CLIENT|TRACKING")
         {
-            RespError.Say(reply, FrontErrors.InTransaction(spec));
+            RespError.Say(reply, CrossingRules.InTransaction(spec));
         }
-        else if (front.Routes.IsSharded && spec.ShardRefusal?.Invoke(args) is { } refusal)
+        else if (front.Routes.IsSharded && _transaction.RefusalToQueue(spec, args, front.Scope) is { } refusal)
         {
-            // Its shard would refuse it only at EXEC, while the other parts of a split transaction run.
             RespError.Say(reply, refusal);
         }
         else if (HeldBytes + args.Raw.Length > front.Session.Services.RespLimits.CommandBytesMax)
@@ -56,7 +52,7 @@ internal sealed class FrontTransaction(FrontParts front)
         else
         {
             _queued!.Add(new PendingCommand(spec, args.Raw.ToArray()));
-            _keys.Add(spec, args, front.LooseKeys);
+            _transaction.Add(spec, args, front.Scope, DatabaseNumber.CountFor(front.Session.Services.Node, front.Session.Info));
             HeldBytes += args.Raw.Length + FrontLimits.QueuedCommandBytes;
             front.Session.Info.QueuedCommands = _queued.Count;
             reply.Raw("+QUEUED\r\n"u8);
@@ -101,11 +97,11 @@ internal sealed class FrontTransaction(FrontParts front)
     /// <returns>False: it is for <see cref="RunAsync"/>.</returns>
     public bool TryAddTo(Pipeline pipeline, bool isMuted)
     {
-        var isUsual = !HasWatch && !_isRefused && (_keys is { IsCrossSlot: false, Slot: not null } || !front.Routes.IsSharded)
+        var isUsual = !HasWatch && !_isRefused && (Keys is { IsCrossSlot: false, Slot: not null } || !front.Routes.IsSharded)
             && !_queued!.Exists(static command => command.Spec.Crossing is Crossing.Connection or Crossing.Report || NamesScript(command.Spec));
         if (isUsual)
         {
-            Add(pipeline, _keys.Slot ?? Request.NoSlot, isMuted);
+            Add(pipeline, Keys.Slot ?? Request.NoSlot, isMuted);
             End();
         }
 
@@ -143,12 +139,10 @@ internal sealed class FrontTransaction(FrontParts front)
         }
 
         _queued = null;
-        _keys = default;
+        _transaction = default;
         _isRefused = false;
         _watching = null;
-        _watchedSlot = null;
         _isWatchLost = false;
-        _isWatchCrossSlot = false;
         HeldBytes = 0;
         front.Session.Info.QueuedCommands = -1;
     }
@@ -161,7 +155,10 @@ internal sealed class FrontTransaction(FrontParts front)
         {
             Slot = slot,
             IsWrite = _queued!.Exists(static command => command.Spec is not ReadCommand),
-            IsLoose = _keys.AreLoose && _queued.TrueForAll(static command => command.Spec.HasKeys),
+
+            // Its commands about the node and the connection run only after the logged ones.
+            IsLogged = _queued.Exists(static command => LostWrites.IsLogged(command.Spec)),
+            IsLoose = Keys.AreLoose && _queued.TrueForAll(static command => command.Spec.HasKeys),
             IsMuted = isMuted,
             LeadingReplies = _queued.Count + 1 + (front.Caching.Length > 0 ? 1 : 0),
         };
@@ -174,12 +171,10 @@ internal sealed class FrontTransaction(FrontParts front)
 
     private async ValueTask WatchAsync(PendingCommand command)
     {
-        var keys = CallKeys.Of(command.Spec, command.Args, front.LooseKeys);
-        if (front.Routes.IsSharded && (keys.IsCrossSlot || keys.Slot != (_watchedSlot ??= keys.Slot)))
+        var keys = CallKeys.Of(command.Spec, command.Args, front.Scope);
+        if (front.Routes.IsSharded && _transaction.AddWatch(keys) is { } refusal)
         {
-            // A client that ignores this error must not write without its watch.
-            _isWatchCrossSlot = true;
-            front.Refuse(FrontErrors.CrossSlot);
+            front.Refuse(refusal);
             return;
         }
 
@@ -204,30 +199,28 @@ internal sealed class FrontTransaction(FrontParts front)
 
     private async ValueTask ExecuteAsync()
     {
-        var queued = _queued!;
-        var isSharded = front.Routes.IsSharded;
-        var slot = _keys.Slot ?? _watchedSlot;
-        var isPublishing = queued.Exists(static command => command.Spec.Crossing == Crossing.Messages || ScriptCommands.RunsScript(command.Spec));
-        slot ??= isPublishing ? 0 : null;
+        var (isSharded, rule) = (front.Routes.IsSharded, front.Scope.Rule);
         if (_isRefused)
         {
             front.Output.Reply("-EXECABORT Transaction discarded because of previous errors.\r\n"u8);
         }
-        else if (isSharded && slot is not null && queued.Find(static command => command.Spec.Crossing is Crossing.Connection or Crossing.Report) is { } ofNode)
+        else if (isSharded && _transaction.RefusalToExecute(rule) is { } refusal)
         {
-            front.Refuse($"EXECABORT Transaction discarded because of: {FrontErrors.InTransaction(ofNode.Spec)}");
+            front.Refuse(refusal);
         }
-        else if (isSharded && (_isWatchCrossSlot || (_watchedSlot is { } watched && (_keys.IsCrossSlot || slot != watched))))
+        else if (isSharded && Keys.IsCrossSlot && !_transaction.MayWrite)
         {
-            front.Refuse(FrontErrors.CrossSlot);
+            await new SplitCalls(front).ReadAsync(_queued!, Keys.AreLoose);
         }
-        else if (isSharded && _keys.IsCrossSlot)
+        else if (isSharded && Keys.IsCrossSlot)
         {
-            await ExecuteOverSlotsAsync(queued);
+            await BringScriptsAsync(slot: null);
+            await new SplitCalls(front).WriteAsync(_queued!);
         }
         else
         {
-            await BringScriptsAsync(queued);
+            var slot = _transaction.SlotIn(rule);
+            await BringScriptsAsync(slot);
             await ExecuteInSlotAsync(slot ?? Request.NoSlot);
         }
     }
@@ -236,21 +229,23 @@ internal sealed class FrontTransaction(FrontParts front)
     {
         using var pipeline = new Pipeline();
         Add(pipeline, slot, front.Output.IsMuted);
+
+        // After a SELECT the front must see whether the transaction has run.
+        var emits = _transaction.Database is null;
         if (!HasWatch)
         {
-            await front.Forwarder.RunAsync(pipeline, emits: true);
-            return;
+            await front.Forwarder.RunAsync(pipeline, emits);
         }
-
-        // Only the session with the watch may run it. If that has gone, or the slot has left it, a watched key may have changed.
-        if (!_isWatchLost && _watching is { End.IsClosed: false } channel)
+        else if (!_isWatchLost && _watching is { End.IsClosed: false } channel)
         {
+            // Only the session with the watch may run it. If that has gone, or the slot has left it, a watched key may have changed.
             front.Exchange.Send(pipeline, 0, channel);
             channel.Flush();
-            await front.Exchange.CollectAsync(pipeline, 0, 1, emits: true);
-            front.Exchange.EmitAnswered(pipeline, 1);
+            await front.Exchange.CollectAsync(pipeline, 0, 1, emits);
         }
 
+        FollowSelect(pipeline);
+        front.Exchange.EmitAnswered(pipeline, 1);
         if (pipeline[0] is { Fate: Fate.Lost, IsWrite: true })
         {
             front.Refuse(FrontErrors.Unknown);
@@ -263,33 +258,32 @@ internal sealed class FrontTransaction(FrontParts front)
         }
     }
 
-    private async ValueTask ExecuteOverSlotsAsync(List<PendingCommand> queued)
+    /// <summary>A SELECT within the transaction has changed the session that ran it, and must change the client's own too.</summary>
+    private void FollowSelect(Pipeline executed)
     {
-        if (!queued.TrueForAll(command => command.Spec.HasKeys && (command.Spec.Crossing.MaySplit || CallKeys.Of(command.Spec, command.Args, front.LooseKeys) is
-            { IsCrossSlot: false, Slot: not null })))
+        if (_transaction.Database is not { } database || executed.ChannelOf(0) is not { } channel)
         {
-            front.Refuse(FrontErrors.CrossSlot);
+            return;
         }
-        else if (queued.TrueForAll(static command => CallKeys.IsPlainRead(command.Spec)))
+
+        channel.Database = null;
+        if (executed[0].Fate == Fate.Lost || executed.ReplyOf(0).Span.StartsWith("-UNKNOWN "u8))
         {
-            await new SplitCalls(front).ReadAsync(queued, _keys.AreLoose);
+            throw new FrontClosedException("it is not known whether its SELECT has run");
         }
-        else if (_keys.AreLoose)
+
+        if (executed[0].Fate == Fate.Answered && executed.ReplyOf(0).Span is [(byte)'*', not (byte)'-', ..])
         {
-            await BringScriptsAsync(queued);
-            await new SplitCalls(front).WriteAsync(queued);
-        }
-        else
-        {
-            front.Refuse(FrontErrors.NotLoose);
+            front.Session.Client.SelectDatabase(database);
         }
     }
 
     /// <summary>A NOSCRIPT within the transaction would come too late for the front to mend it.</summary>
-    private async ValueTask BringScriptsAsync(List<PendingCommand> queued)
+    /// <param name="slot">Null: each script runs in the slot of its own keys.</param>
+    private async ValueTask BringScriptsAsync(int? slot)
     {
-        var calls = queued.Where(command => front.Routes.IsSharded && NamesScript(command.Spec))
-            .Select(command => (Name: command.Args[1].ToArray(), Shard: front.Routes.OwnerOf(_keys.IsCrossSlot ? ClusterSlots.Of(command.Spec, command.Args) : _keys.Slot ?? 0)));
+        var calls = _queued!.Where(command => front.Routes.IsSharded && NamesScript(command.Spec))
+            .Select(command => (Name: command.Args[1].ToArray(), Shard: front.Routes.OwnerOf(slot ?? CallKeys.Of(command.Spec, command.Args, front.Scope).Slot!.Value)));
         foreach (var (name, shard) in calls.DistinctBy(static call => (Convert.ToHexString(call.Name), call.Shard)).ToArray())
         {
             _ = await front.Channels.WaitAsync(ScriptCopies.TryBringAsync(front.Fronts, name, [shard]));

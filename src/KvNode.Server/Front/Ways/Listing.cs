@@ -12,6 +12,9 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
     private readonly KeysRequest _request = KeysRequest.Read(command.Args)!;
     private readonly List<Part> _parts = [];
 
+    // Of the present attempt.
+    private SpreadRule _rule = SpreadRule.Everything;
+
     private enum Outcome
     {
         /// <summary>The client has its reply, which may be an error.</summary>
@@ -25,9 +28,8 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
     public async ValueTask RunAsync()
     {
-        var needed = SnapshotRules.SlotsOf(_request.Pattern);
         var patience = front.NewPatience();
-        while (await AttemptAsync(needed) != Outcome.Answered)
+        while (await AttemptAsync(front.ScopeOfLists) != Outcome.Answered)
         {
             _ = Interlocked.Increment(ref front.Session.Services.Stats.Front.RepeatedReads);
             if (!await patience.TryRepeatAsync())
@@ -38,15 +40,17 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
         }
     }
 
-    private async ValueTask<Outcome> AttemptAsync(SlotSet needed)
+    private async ValueTask<Outcome> AttemptAsync(KeyScope scope)
     {
+        var needed = scope.Rule.SlotsOf(command.Spec, command.Args, scope.Database);
+        _rule = scope.Rule;
         _parts.Clear();
         if (await OpenAsync(needed) is not Outcome.Next and var failure)
         {
             return failure;
         }
 
-        var isProbed = _parts.Count > 1 && !front.LooseKeys.Cover(SnapshotRules.PrefixOf(_request.Pattern));
+        var isProbed = _parts.Count > 1 && !scope.LooseKeys.Cover(SpreadRule.PrefixOf(command.Spec, command.Args));
         var outcome = isProbed ? await BeginProbedAsync() : await BeginAsync(isProbed: false);
         if (outcome == Outcome.Next)
         {
@@ -73,6 +77,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
                 return Outcome.Answered;
             }
 
+            front.Channels.FollowDatabase(channel);
             _parts.Add(new Part(channel));
         }
 
@@ -117,7 +122,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
         }
 
         Send(command.Raw);
-        var outcome = await TakeFromEachAsync(Cut.Whole, static (part, verdict) => part.TryTakeVerdict(verdict));
+        var outcome = await TakeFromEachAsync(Cut.Whole, (part, verdict) => part.TryTakeVerdict(verdict, _rule));
         return outcome != Outcome.Next ? outcome : await TakeFromEachAsync(Cut.Header, TakeLength);
     }
 
@@ -145,6 +150,11 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             if (await front.Channels.NextAsync(part.Channel, cut) == Arrival.Closed)
             {
                 front.Exchange.SetupError = part.Channel.SetupError;
+                return Outcome.Changed;
+            }
+
+            if (FrontErrors.IsRefusal(part.Channel.Current))
+            {
                 return Outcome.Changed;
             }
 
@@ -292,7 +302,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             }
         }
 
-        public bool TryTakeVerdict(ReadOnlySpan<byte> verdict)
+        public bool TryTakeVerdict(ReadOnlySpan<byte> verdict, SpreadRule rule)
         {
             var reader = new ReplyReader(verdict);
             if (reader.ReadArray() < 0)
@@ -300,7 +310,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
                 return false;
             }
 
-            Served = SlotTexts.Parse(reader.ReadText());
+            Served = SlotTexts.Parse(reader.ReadText(), rule);
             _ = reader.Read(out var change, out var length);
             FirstChange = length < 0 ? null : change.ToArray();
             return true;

@@ -129,9 +129,16 @@ internal sealed class NodeCalls(FrontParts front) : IDisposable
         using var pipeline = new Pipeline();
         Array.ForEach(layout.All, shard => pipeline.AddFor(shard, ChannelWords.ResumeCommand));
         await front.Exchange.RunAsync(pipeline);
-        if (Enumerable.Range(0, pipeline.Count).Any(i => pipeline[i].Fate != Fate.Answered || pipeline.ReplyOf(i).Span[0] != '+'))
+        for (var i = 0; i < pipeline.Count; i++)
         {
-            throw new FrontClosedException("a shard whose keys it would cache does not answer");
+            if (pipeline[i].Fate != Fate.Answered || pipeline.ReplyOf(i).Span[0] != '+')
+            {
+                // Some shards track for the client already, so only a new connection is in a known state.
+                var silence = FrontErrors.Unreachable(front.Routes.NameOf(layout.All[i]), problem: null);
+                front.Output.Reply(pipeline[i].Fate == Fate.Answered ? pipeline.ReplyOf(i).Span : front.ErrorOf(silence));
+                await front.Output.FlushAsync();
+                throw new FrontClosedException("a shard whose keys it would cache does not answer");
+            }
         }
     }
 

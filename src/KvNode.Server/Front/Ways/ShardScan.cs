@@ -1,6 +1,4 @@
-using System.Text;
 using KvNode.Commands.Table.Replies;
-using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
@@ -8,7 +6,8 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Front;
 
 /// <summary>SCAN over shards, in key order. The cursor stands for a key, so it works at any node and through moves.</summary>
-/// <remarks>Each shard scans from that key, and says how far it has come. The page ends at the least of these positions.</remarks>
+/// <remarks>Each shard scans from that key, and says how far it has come. The page ends at the least of these positions, or after COUNT keys.
+/// The cursor's <see cref="ScanProgress"/> is that of all shards together.</remarks>
 internal sealed class ShardScan(FrontParts front, PendingCommand command)
 {
     // No node gives out a cursor with this bit, so a shard can take it for one call.
@@ -43,9 +42,9 @@ internal sealed class ShardScan(FrontParts front, PendingCommand command)
             command.Args.Behind(2, command.Args[0].ToArray(), borrowed),
             ChannelWords.Encode(ChannelWords.Tell, borrowed),
         ];
-        if (await new AllSlots(front).ReadAsync(NeededSlots(), commands, replies => Array.TrueForAll(replies, ofShard => HasGoneOn(ofShard, start))) is { } pages)
+        if (await new AllSlots(front).ReadAsync(command, commands, replies => Array.TrueForAll(replies, ofShard => HasGoneOn(ofShard, start))) is { } pages)
         {
-            Answer(cursor, start, pages);
+            Answer(cursor, start, progress, pages);
         }
     }
 
@@ -53,21 +52,6 @@ internal sealed class ShardScan(FrontParts front, PendingCommand command)
     private static bool HasGoneOn(byte[][] replies, byte[] start) => ChannelCommands.TryReadPosition(replies[2], out var next, out _)
         ? next.AsSpan().SequenceCompareTo(start) > 0
         : new ReplyReader(KeySplit.ElementsOf(replies[1])[0].Span).ReadText().SequenceEqual("0"u8);
-
-    private SlotSet NeededSlots()
-    {
-        var args = command.Args;
-        var slots = SlotSet.All;
-        for (var i = 2; i + 1 < args.Count; i += 2)
-        {
-            if (Ascii.EqualsIgnoreCase(args[i], "MATCH"u8))
-            {
-                slots = SnapshotRules.SlotsOf(args[i + 1]);
-            }
-        }
-
-        return slots;
-    }
 
     /// <summary>Asks the shards whose members may have given out the cursor. If nobody knows it, the scan begins anew.</summary>
     private async Task FetchAsync(ulong cursor)
@@ -82,26 +66,51 @@ internal sealed class ShardScan(FrontParts front, PendingCommand command)
         }
     }
 
-    private void Answer(ulong cursor, byte[] start, byte[][][] pages)
+    private void Answer(ulong cursor, byte[] start, ScanProgress before, byte[][][] pages)
     {
-        byte[]? end = null;
-        var progress = default(ScanProgress);
-        foreach (var replies in pages)
-        {
-            if (ChannelCommands.TryReadPosition(replies[2], out var next, out var ofShard) && (end is null || next.AsSpan().SequenceCompareTo(end) < 0))
-            {
-                (end, progress) = (next, ofShard);
-            }
-        }
-
+        var (end, progress) = Merge(before, pages);
         var keys = pages.SelectMany(static replies => KeySplit.ElementsOf(KeySplit.ElementsOf(replies[1])[1]))
             .Select(static key => new ReplyReader(key.Span).ReadText().ToArray())
             .Where(key => key.AsSpan().SequenceCompareTo(start) >= 0 && (end is null || key.AsSpan().SequenceCompareTo(end) < 0)).ToArray();
         Array.Sort(keys, static (left, right) => left.AsSpan().SequenceCompareTo(right));
+
+        // Each shard gets the whole COUNT, because one of them may have all keys of the page.
+        var keysMax = Math.Min(ScanWalk.CountIn(command.Args, optionsAt: 2), keys.Length) + before.ExtraNames;
+        if (keys.Length > keysMax)
+        {
+            end = keys[keysMax];
+            keys = keys[..(int)keysMax];
+            progress = progress with { Visited = before.Visited + keysMax };
+        }
+
         var reply = front.Output.BeginOwn();
         reply.ArrayHeader(2);
         reply.Bulk(ChannelWords.Of(end is null ? 0 : _cursors.Remember(cursor, end, progress)));
         reply.Bulks(keys);
         front.Output.Reply(reply.Written);
+    }
+
+    /// <returns>The least position of the shards, or null if all have reached their last key; and the progress there.</returns>
+    private static (byte[]? End, ScanProgress Progress) Merge(ScanProgress before, byte[][][] pages)
+    {
+        byte[]? end = null;
+        var progress = before;
+        var namesAhead = 0L;
+        foreach (var replies in pages)
+        {
+            if (!ChannelCommands.TryReadPosition(replies[2], out var next, out var ofShard))
+            {
+                continue;
+            }
+
+            namesAhead += Math.Max(0, ofShard.Expected - before.Visited);
+            if (end is null || next.AsSpan().SequenceCompareTo(end) < 0)
+            {
+                (end, progress) = (next, ofShard);
+            }
+        }
+
+        // Each shard has counted only its own keys. By that number the scan would be overdue too early, and its pages would grow.
+        return (end, before.NeedsSize && namesAhead > 0 ? progress with { Expected = before.Visited + namesAhead } : progress);
     }
 }

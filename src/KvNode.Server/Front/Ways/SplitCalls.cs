@@ -12,7 +12,7 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>Its row <see cref="Crossings.extension(Crossing).MaySplit"/>, and it reads or has only loose keys.</summary>
     public async ValueTask RunAsync(PendingCommand command, bool isLoose)
     {
-        var parts = KeySplit.Cut(command.Spec, command.Args);
+        var parts = KeySplit.Cut(command.Spec, command.Args, front.Scope);
         var isWrite = command.Spec is WriteCommand;
         using var pipeline = PipelineOf(parts, isWrite, isLoose);
         if (await TryRunAsync(pipeline, isLoose) && !(isWrite && TryAnswerFailure(pipeline)))
@@ -26,7 +26,7 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>A transaction of plain reads.</summary>
     public async ValueTask ReadAsync(IReadOnlyList<PendingCommand> commands, bool isLoose)
     {
-        var parts = commands.Select(static command => KeySplit.Cut(command.Spec, command.Args)).ToArray();
+        var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope)).ToArray();
         using var pipeline = PipelineOf(parts.SelectMany(static ofCommand => ofCommand), isWrite: false, isLoose);
         if (!await TryRunAsync(pipeline, isLoose))
         {
@@ -46,12 +46,13 @@ internal sealed class SplitCalls(FrontParts front)
     /// <summary>A transaction of loose keys becomes one transaction for each slot.</summary>
     public async ValueTask WriteAsync(IReadOnlyList<PendingCommand> commands)
     {
-        var parts = commands.Select(static command => KeySplit.Cut(command.Spec, command.Args)).ToArray();
+        var parts = commands.Select(command => KeySplit.Cut(command.Spec, command.Args, front.Scope)).ToArray();
         var bySlot = parts.SelectMany(static ofCommand => ofCommand).GroupBy(static part => part.Slot).ToArray();
         using var pipeline = new Pipeline();
         foreach (var ofSlot in bySlot)
         {
-            var request = new Request { Slot = ofSlot.Key, IsWrite = true, IsLoose = true, LeadingReplies = ofSlot.Count() + 1 + (front.Caching.Length > 0 ? 1 : 0) };
+            var leadingReplies = ofSlot.Count() + 1 + (front.Caching.Length > 0 ? 1 : 0);
+            var request = new Request { Slot = ofSlot.Key, IsWrite = true, IsLogged = true, IsLoose = true, LeadingReplies = leadingReplies };
             _ = pipeline.Add(request, Exec, [.. front.Caching, .. ChannelWords.MultiCommand, .. ofSlot.SelectMany(static part => part.Raw)]);
         }
 
@@ -68,7 +69,8 @@ internal sealed class SplitCalls(FrontParts front)
         var pipeline = new Pipeline();
         foreach (var part in parts)
         {
-            _ = pipeline.Add(new Request { Slot = part.Slot, IsWrite = isWrite, IsLoose = isLoose, LeadingReplies = front.Caching.Length > 0 ? 1 : 0 }, part.Raw, front.Caching);
+            var request = new Request { Slot = part.Slot, IsWrite = isWrite, IsLogged = isWrite, IsLoose = isLoose, LeadingReplies = front.Caching.Length > 0 ? 1 : 0 };
+            _ = pipeline.Add(request, part.Raw, front.Caching);
         }
 
         return pipeline;

@@ -55,7 +55,7 @@ internal sealed class CompactionPolicy(int slackPercent, TimeProvider time)
             NoteEnd(space.Compaction);
         }
 
-        _dataBytesMax = Math.Max(_dataBytesMax, space.DataBytes);
+        _dataBytesMax = Math.Max(_dataBytesMax, Math.Max(space.DataBytes, space.PeakDataBytes));
         var writeRoomBytes = Math.Min(space.ReplacedBytes - _replacedBefore, WriteRoomBytesMax);
         if (!IsMostlyFree(writeRoomBytes))
         {
@@ -140,6 +140,9 @@ internal sealed record StoreSpace
     /// <inheritdoc cref="Store.CompactedBytes"/>
     public long DataBytes { get; init; }
 
+    /// <inheritdoc cref="StoreCompactor.TakePeakDataBytes"/>
+    public long PeakDataBytes { get; init; }
+
     /// <inheritdoc cref="Store.ReplacedBytes"/>
     public long ReplacedBytes { get; init; }
 
@@ -160,6 +163,7 @@ internal sealed record StoreSpace
         {
             FileBytes = status.FileBytes,
             DataBytes = store.CompactedBytes,
+            PeakDataBytes = store.Compactor.TakePeakDataBytes(),
             ReplacedBytes = store.ReplacedBytes,
             KeyChanges = status.KeyChanges,
             AppliedIndex = store.AppliedIndex,

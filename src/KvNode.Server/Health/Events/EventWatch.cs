@@ -6,11 +6,13 @@ namespace KvNode.Server.Health;
 
 /// <summary>Notes the events that this node sees itself: its own elections, compactions and repairs, and each change of the members.</summary>
 /// <remarks>Any thread.</remarks>
-internal sealed class EventWatch(IConsensusEngine engine, ClusterEvents events, StoreHealth health)
+/// <param name="asideFolders">The node's aside folders at its start. Each is an event until the operator deletes it.</param>
+internal sealed class EventWatch(IConsensusEngine engine, ClusterEvents events, StoreHealth health, List<(long UnixMs, bool HasOnlyLog)> asideFolders)
 {
     private readonly Lock _lock = new();
     private IReadOnlyList<RaftMember> _members = [];
     private bool _hasNotedRepair;
+    private bool _hasCaughtUp;
 
     private static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
@@ -23,6 +25,7 @@ internal sealed class EventWatch(IConsensusEngine engine, ClusterEvents events, 
             var status = engine.Status;
             NoteMembers(status);
             NoteRepair(status);
+            NoteAsideFolders(status);
         }
     }
 
@@ -71,6 +74,19 @@ internal sealed class EventWatch(IConsensusEngine engine, ClusterEvents events, 
         {
             events.Add(new ClusterEvent(ClusterEventKind.Removal, NowMs, member.Id, member.Address));
         }
+    }
+
+    /// <summary>Files are set aside only before a start. Their events are done when the node has caught up after it.</summary>
+    private void NoteAsideFolders(NodeStatus status)
+    {
+        if (_hasCaughtUp || !Has(status.Members, status.NodeId))
+        {
+            return;
+        }
+
+        _hasCaughtUp = status is { LeaderId: not 0, Waiting: null, IsLagging: false };
+        events.Add(asideFolders.Select(folder =>
+            OwnEvent(folder.HasOnlyLog ? ClusterEventKind.Cut : ClusterEventKind.Aside, folder.UnixMs, status) with { IsDone = _hasCaughtUp }));
     }
 
     /// <summary>A repair begins and ends with a restart of the node, so one look after each start is enough.</summary>

@@ -16,4 +16,9 @@ internal static class ArchivedShard
             ? (new ShardNote(shard is null ? [] : [shard.Id], shard?.Others ?? [], $"{table.SlotsIn(SlotState.Served)}"), table.IsSuspended)
             : (ShardNote.OfWholeCluster, false);
     }
+
+    /// <inheritdoc cref="Archive.Writing.Archiver.IsSpare"/>
+    public static bool IsSpare(ClusterState state, Store store) => SlotTable.Of(store) is { } table
+        ? table is { IsSuspended: false, AreAllForeign: true }
+        : state.NewShard?.Waiting is not null;
 }

@@ -11,8 +11,9 @@ internal static class DumpFile
 {
     /// <summary>Replaces the file atomically and durably.</summary>
     /// <param name="state">The <c>state.bin</c> of a backup.</param>
+    /// <param name="room">Of the data directory.</param>
     /// <exception cref="IOException">The earlier file stays.</exception>
-    public static void Replace(string dataDirectory, string state)
+    public static void Replace(string dataDirectory, string state, DiskRoom room)
     {
         var path = Path.Combine(dataDirectory, NodeOptions.DumpFileName);
         var draft = path + ".tmp";
@@ -21,7 +22,7 @@ internal static class DumpFile
             File.Delete(draft);
             if (!HardLink.TryCreate(draft, state))
             {
-                Copy(state, draft, DiskRoom.Of(dataDirectory));
+                Copy(state, draft, room);
             }
 
             // Scripts judge a backup by its age, and SAVE writes no new one for the same state.
@@ -48,7 +49,7 @@ internal static class DumpFile
         using var source = File.OpenRead(state);
         if (room.SpareBytes < source.Length)
         {
-            throw new IOException("the log and the store need the rest of the disk");
+            throw new IOException($"the disk has no room for a copy, because {room.DescribeKept()}");
         }
 
         using var file = PrivateFiles.OpenHandle(draft, FileMode.CreateNew, FileAccess.Write);

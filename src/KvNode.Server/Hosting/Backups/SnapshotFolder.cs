@@ -3,6 +3,7 @@ using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Options;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
@@ -12,13 +13,15 @@ internal sealed class SnapshotFolder : ISnapshotStore
     private readonly SnapshotDirectory _directory;
     private readonly string _root;
     private readonly string _dataDirectory;
+    private readonly DiskReserve _reserve;
     private readonly ILogger _log;
     private SnapshotInfo? _newest;
 
-    public SnapshotFolder(NodeOptions options, ILogger log)
+    public SnapshotFolder(NodeOptions options, DiskReserve reserve, ILogger log)
     {
         (_root, _dataDirectory) = (JoinPlaces(options, log), options.DataDirectory);
-        _directory = new SnapshotDirectory(_root, options.SnapshotsKeep);
+        _reserve = reserve;
+        _directory = new SnapshotDirectory(_root, options.SnapshotsKeep, RoomIn(_root));
         _log = log;
         _newest = _directory.List() is [var newest, ..] ? newest : null;
         Latest = _newest?.Position ?? default;
@@ -48,7 +51,7 @@ internal sealed class SnapshotFolder : ISnapshotStore
         {
             // The same state again would only push an older backup out.
             var id = _directory.List() is [var newest, ..] && newest.Position == reader.Meta.Position ? newest.Id : Write(reader, end);
-            DumpFile.Replace(_dataDirectory, Path.Combine(_root, id, SnapshotDirectory.StateFileName));
+            DumpFile.Replace(_dataDirectory, Path.Combine(_root, id, SnapshotDirectory.StateFileName), RoomIn(_dataDirectory));
             return id;
         }
         catch (IOException e)
@@ -67,6 +70,8 @@ internal sealed class SnapshotFolder : ISnapshotStore
         Log.SnapshotWritten(_log, info.Id, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return info.Id;
     }
+
+    private DiskRoom RoomIn(string directory) => DiskRoom.Of(Path.GetFullPath(directory)).Leaving(() => _reserve.KeptFreeBytesIn(directory));
 
     /// <returns>The folder for new backups.</returns>
     private static string JoinPlaces(NodeOptions options, ILogger log)

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -213,6 +214,12 @@ internal sealed class SettingsWatch : IAsyncDisposable
         {
             // The number only grows, so the highest of all members holds.
             return row.TextOf(row.Change(ClusterSettings.Of(_store), _wanted.Values.GetValueOrDefault(row.Name, present)).Changed!);
+        }
+
+        if (row.Name == ClusterSettings.SpreadKeysName && SlotTable.Of(_store) is not null)
+        {
+            // A shard refuses most changes, and that must not keep the node from starting. It warns of the difference.
+            return present;
         }
 
         if (row.Name == Password)

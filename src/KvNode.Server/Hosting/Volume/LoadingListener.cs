@@ -76,8 +76,14 @@ internal sealed class LoadingListener(Func<LoadProgress> progress) : IAsyncDispo
         using var replies = new RespWriter();
         try
         {
-            // Another member would take a reply for a broken handshake. Without one, it calls again as it does at a closed port.
-            for (var isOpen = !await PeerSniffer.IsPeerAsync(input, CancellationToken.None); isOpen; replies.Reset())
+            // Another member would take -LOADING for a broken handshake, and a closed connection for a refusal.
+            if (await PeerSniffer.IsPeerAsync(input, CancellationToken.None))
+            {
+                _ = await connection.Transport.Output.WriteAsync(PeerMagic.LoadingReply(), CancellationToken.None);
+                return;
+            }
+
+            for (var isOpen = true; isOpen; replies.Reset())
             {
                 var received = await input.ReadAsync(CancellationToken.None);
                 foreach (var piece in received.Buffer)

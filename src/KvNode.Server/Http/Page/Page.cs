@@ -9,8 +9,8 @@ internal static class Page
     // The files become one script, in this order. The last one starts the page.
     private static readonly string[] ScriptFiles =
     [
-        "commands.js", "elements.js", "members.js", "shards.js", "node.js", "events.js", "charts.js", "indexes.js", "feeds.js", "json.js", "series.js",
-        "values.js", "deletion.js", "links.js", "keys.js", "databases.js", "words.js", "replies.js", "console.js", "watch.js",
+        "commands.js", "elements.js", "rights.js", "links.js", "views.js", "source.js", "members.js", "shards.js", "node.js", "events.js", "charts.js", "indexes.js",
+        "feeds.js", "json.js", "series.js", "values.js", "deletion.js", "keys.js", "words.js", "replies.js", "console.js", "watch.js",
     ];
 
     private static readonly string Script = "\"use strict\";\n" + string.Join('\n', ScriptFiles.Select(Read));

@@ -1,4 +1,4 @@
-// Every figure and every action is a command: the page needs nothing that a client has not.
+// Every figure and every action is a command, with the rights of the page's user.
 // A word is a text or bytes. A reply has bytes, so that a key that is not UTF-8 can be named again. A refused command's reply is an Error.
 
 const OWN_NAME = "kvnode-page";
@@ -7,12 +7,12 @@ const NOT_OVER_HTTP = /not allowed over HTTP/;
 // The commands that the node's settings for HTTP forbid.
 const forbidden = new Set();
 
-// The page's commands have a client name, by which it knows them in SLOWLOG. The connection may be a proxy's, so the name ends with the request.
-let mayHaveName = true;
+// With this header a node runs a request at the shards that have its keys, and a list has the keys of all shards.
+const ALL_SHARDS = { "KvNode-Shards": "all" };
 
 const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || NOT_OVER_HTTP.test(reply.message));
 const forbiddenError = name => new Error(`${name} is not allowed over HTTP`);
-const refusedDatabaseError = database => new Error(`NOPERM the node refuses SELECT ${database}: it lacks that database, or you lack the permission`);
+const runForBytes = (...commands) => runNamed(commands, {});
 const run = async (...commands) => decode(await runForBytes(...commands));
 const runOne = async (...command) => orThrow((await run(command))[0]);
 
@@ -23,20 +23,20 @@ function orThrow(reply) {
     return reply;
 }
 
-async function runForBytes(...commands) {
-    if (!mayHaveName) {
-        return runAllowed(commands);
+// The page's commands have a client name, by which it knows them in SLOWLOG. The connection may be a proxy's, so the name ends with the request.
+async function runNamed(commands, headers) {
+    if (!may.name) {
+        return runAllowed(commands, headers);
     }
-    const replies = await runAllowed([["CLIENT", "SETNAME", OWN_NAME], ...commands, ["CLIENT", "SETNAME", ""]]);
-    mayHaveName = !isDenied(replies[0]);
+    const replies = await runAllowed([["CLIENT", "SETNAME", OWN_NAME], ...commands, ["CLIENT", "SETNAME", ""]], headers);
     return replies.slice(1, -1);
 }
 
 // The node runs nothing of a pipeline with a forbidden command, and does not name that command.
-async function runAllowed(commands) {
+async function runAllowed(commands, headers) {
     const allowed = commands.filter(([name]) => !forbidden.has(name));
     try {
-        const replies = allowed.length === 0 ? [] : await postPipeline(allowed);
+        const replies = allowed.length === 0 ? [] : await postPipeline(allowed, headers);
         return commands.map(command => allowed.includes(command) ? replies.shift() : forbiddenError(command[0]));
     } catch (failure) {
         if (!NOT_OVER_HTTP.test(failure.message)) {
@@ -49,7 +49,7 @@ async function runAllowed(commands) {
     const replies = [];
     for (const command of commands) {
         // Two requests may take two connections, so one of them would keep the name.
-        replies.push(...await runAllowed([command[0] === "CLIENT" ? ["CLIENT", "SETNAME", ""] : command]));
+        replies.push(...await runAllowed([command[0] === "CLIENT" ? ["CLIENT", "SETNAME", ""] : command], headers));
     }
     return replies;
 }
@@ -57,28 +57,36 @@ async function runAllowed(commands) {
 const post = (path, body, options) => fetch(location.origin + location.pathname + path, { method: "POST", body, ...options });
 const errorOf = async response => new Error((await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`);
 
-async function postPipeline(commands) {
+async function postJson(route, commands, headers = {}) {
     const body = JSON.stringify(commands.map(words => words.map(toBase64)));
-    const response = await post("pipeline?arguments=base64", body, { headers: { "Content-Type": "application/json", "Upstash-Encoding": "base64" } });
+    const response = await post(`${route}?arguments=base64`, body, { headers: { "Content-Type": "application/json", "Upstash-Encoding": "base64", ...headers } });
     if (!response.ok) {
         throw await errorOf(response);
     }
-    return (await response.json()).map(reply => "error" in reply ? new Error(reply.error) : fromBase64(reply.result));
+    return response.json();
 }
 
-// The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
-const runIn = (database, ...commands) => database === "" ? runForBytes(...commands) : Promise.all(commands.map(command => postPath(database, command)));
+async function postPipeline(commands, headers) {
+    const replies = await postJson("pipeline", commands, headers);
+    return replies.map(reply => "error" in reply ? new Error(reply.error) : fromBase64(reply.result));
+}
 
-async function postPath(database, [name, ...words], signal) {
-    const response = await post("?strict=0", `${[database, name, ...words.map(toPercents)].join("/")}.raw`, { signal });
+// Runs commands on keys. The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
+function runIn(database, ...commands) {
+    const headers = reachesAllShards() ? ALL_SHARDS : {};
+    return database === "" ? runNamed(commands, headers) : Promise.all(commands.map(command => postPath(database, command, { headers })));
+}
+
+async function postPath(database, [name, ...words], options) {
+    const response = await post("?strict=0", `${[database, name, ...words.map(toPercents)].join("/")}.raw`, options);
     if (!response.ok) {
         return response.status === 403 ? forbiddenError(name) : errorOf(response);
     }
 
-    // Each refusal of SELECT has this text. MOVE, COPY and SWAPDB have it for a database among their arguments.
+    // The body has one text for each refusal of SELECT, and this header has the cause.
     const reply = readResp(new Uint8Array(await response.arrayBuffer()));
-    const isRefused = database !== "" && reply?.message === "ERR DB index is out of range" && !/^(MOVE|COPY|SWAPDB)$/i.test(name);
-    return isRefused ? refusedDatabaseError(database) : reply;
+    const cause = response.headers.get("KvNode-Select-Error");
+    return cause === null ? reply : Object.assign(new Error(decodeURIComponent(cause)), { isOfSelect: true });
 }
 
 function readResp(reply) {

@@ -7,14 +7,14 @@ const SUBSCRIBING = new Set(["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR"]
 // A blocked pop would take its element later, maybe when nobody looks at the page. Each has a twin that answers at once.
 const BLOCKING = new Set(["BLPOP", "BRPOP", "BRPOPLPUSH", "BLMOVE", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP"]);
 
+const OF_ONE_SHARD = /works only at a data port.*/;
+
 // The lines stay in memory only, because one may have a password. The last one is the line that is being typed.
 const typedLines = [""];
 let recalled = 0;
 
 // Commands run one after the other, in the order in which they were typed.
 let lastCommand = Promise.resolve();
-
-const promptOf = database => database === "" ? ">" : `[${database}]>`;
 
 // Returns why the console does not send a command, or "". The words are texts in upper case.
 function objectionTo([name, ...words]) {
@@ -54,11 +54,10 @@ async function select(words, signal) {
         return new Error("ERR SELECT takes the number of a database");
     }
     const database = `${Number(words[1])}`;
-    const reply = await postPath(database, ["PING"], signal);
-    if (reply?.message === refusedDatabaseError(database).message) {
+    const reply = await postPath(database, ["PING"], { signal, headers: reachesAllShards() ? ALL_SHARDS : {} });
+    if (reply?.isOfSelect) {
         return reply;
     }
-    closeLink();
     chooseDatabase(database);
     return "OK";
 }
@@ -71,7 +70,13 @@ async function replyTo(words, upper, signal) {
     if (upper[0] === "SELECT") {
         return select(upper, signal);
     }
-    const reply = await postPath(chosenDatabase(), [decode(words[0]), ...words.slice(1)], signal);
+
+    // All shards together appear as one Redis, which has no CLUSTER.
+    const headers = reachesAllShards() && upper[0] !== "CLUSTER" ? ALL_SHARDS : {};
+    const reply = await postPath(place.database, [decode(words[0]), ...words.slice(1)], { signal, headers });
+    if (reply instanceof Error && OF_ONE_SHARD.test(reply.message)) {
+        return new Error(reply.message.replace(OF_ONE_SHARD, 'would cover one shard only. Choose "This shard" above'));
+    }
     if (reply instanceof Error && NOT_OVER_HTTP.test(reply.message)) {
         return new Error(`${reply.message}: it needs a connection of its own, or the settings for HTTP forbid it. Use redis-cli.`);
     }
@@ -79,7 +84,7 @@ async function replyTo(words, upper, signal) {
 }
 
 async function runLine(line, entry) {
-    entry.firstChild.prepend(`${promptOf(chosenDatabase())} `);
+    entry.firstChild.prepend(`${promptText()} `);
     const words = splitWords(line);
     if (words === null) {
         return showPages(entry, "the reply", replyPages(entry, "", new Error("Invalid argument(s): a quote is not closed, or no space follows it")));

@@ -10,7 +10,11 @@ let isAskingIndexes = false;
 
 async function lookAtIndexes(info) {
     // A shard has no indexes.
-    if (info.shard_id || isAskingIndexes || performance.now() < indexesDueAt) {
+    if (isShard || !may.indexes) {
+        showIndexes([], "");
+        return;
+    }
+    if (isAskingIndexes || performance.now() < indexesDueAt) {
         return;
     }
     isAskingIndexes = true;

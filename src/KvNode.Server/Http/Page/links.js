@@ -1,47 +1,36 @@
-// The link of a key: "#key=user:1", or "#db=3&key=%ff" with a database. A browser never sends this part of an address, and opening it only reads.
+// The address of a place in the page: "#cluster", "#console?db=3", "#keys?db=3&shard=this&find=user:*&key=user:1".
+// A browser never sends this part of an address, and opening it only reads.
 
-// The other bytes of a key are percent-encoded.
-const PLAIN_IN_LINK = /[\w:./@-]/;
-
-function linkTo(database, key) {
-    const name = Array.from(key, octet => PLAIN_IN_LINK.test(String.fromCharCode(octet)) ? String.fromCharCode(octet) : `%${hex(octet)}`).join("");
-    return database === "" ? `#key=${name}` : `#db=${database}&key=${name}`;
-}
+// The other bytes of a key or a search are percent-encoded.
+const PLAIN_IN_LINK = /[\w:./@*-]/;
 
 // Anybody can write a link. The database becomes the first word of a request's path, where any text but a number would be a command.
-function readLink() {
-    const [, database = "", name] = /^#(?:db=(\d+)&)?key=(.*)$/.exec(location.hash) ?? [];
-    return name === undefined ? null : { database, key: fromPercents(name) };
+// The key is last, so a person can paste one as it is. Without a view, as in "#key=user:1", a link means the keys.
+const LINK = /^#(?:(cluster|keys|console)(?:\?|$))?(?:db=(\d+)(?:&|$))?(shard=this(?:&|$))?(?:find=([^&]*)(?:&|$))?(?:key=(.*))?$/;
+
+const toLinkText = word => Array.from(toBytes(word), octet => PLAIN_IN_LINK.test(String.fromCharCode(octet)) ? String.fromCharCode(octet) : `%${hex(octet)}`).join("");
+
+// The database is a number as text, or "" for the node's default one. The key is bytes, or null.
+const FIRST_PLACE = { view: "", database: "", isOwnShard: false, find: "", key: null };
+
+function linkTo({ view, database, isOwnShard, find, key }) {
+    const source = [database !== "" && `db=${database}`, isOwnShard && "shard=this"];
+    const search = [find !== "" && `find=${toLinkText(find)}`, key !== null && `key=${toLinkText(key)}`];
+    const fields = { cluster: [], console: source, keys: [...source, ...search] }[view].filter(field => field);
+    return fields.length === 0 ? `#${view}` : `#${view}?${fields.join("&")}`;
 }
 
-async function openLink() {
-    const link = readLink();
-    element("keys").querySelectorAll("a").forEach(markIfOpen);
-    if (link === null) {
-        element("value").replaceChildren(make("p", soft("Choose a key to see its value.")));
-        return;
+// A link has only the fields of its view. The others stay as they are, so a person finds the keys as they left them.
+function readLink(link, present) {
+    const [whole, name, database = "", shard, find = "", key] = LINK.exec(link) ?? [];
+    const view = name ?? (whole?.length > 1 ? "keys" : "");
+    const source = { view, database, isOwnShard: shard !== undefined };
+    switch (view) {
+        case "keys":
+            return { ...source, find: new TextDecoder("utf-8", { ignoreBOM: true }).decode(fromPercents(find)), key: key === undefined ? null : fromPercents(key) };
+        case "console":
+            return { ...present, ...source, key: database === present.database ? present.key : null };
+        default:
+            return { ...present, view };
     }
-    chooseDatabase(link.database);
-    await showValue(link.database, link.key);
 }
-
-const markIfOpen = anchor => anchor.setAttribute("aria-current", anchor.hash === location.hash);
-
-// The browser would ignore a click on the open key, which must load its value again.
-function followLink(event) {
-    if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) {
-        return;
-    }
-    event.preventDefault();
-    if (event.currentTarget.hash !== location.hash) {
-        history.pushState(null, "", event.currentTarget.hash);
-    }
-    openLink();
-}
-
-function closeLink() {
-    history.replaceState(null, "", "#");
-    openLink();
-}
-
-addEventListener("hashchange", openLink);

@@ -8,20 +8,24 @@ function readMembers(info) {
 
 const isSilent = member => member.answers === "0" || member.role === "unreachable";
 
+// The worst state wins, so each branch that can be "bad" comes before those that only warn.
 function showState(info, members) {
     const voters = members.filter(member => member.voter === "1").length;
     let [kind, text] = ["good", `${count(members.length, "member")}, all in step. The leader is ${info.raft_leader}.`];
     const behind = members.filter(member => Number(member.lag) > 1000);
     const silent = members.filter(isSilent);
     const silence = silent.length === 0 ? "" : `${silent.map(member => member.addr).join(" and ")} ${silent.length === 1 ? "does" : "do"} not answer.`;
+    const silentElsewhere = readLines(info, "shard").filter(shard => shard.id !== info.shard_id).reduce((sum, shard) => sum + (shard.members - shard.reachable), 0);
     if (!info.raft_leader) {
         [kind, text] = ["bad", `No leader: nothing can be written, and only old values can be read. ${silence}`];
     } else if (info.write_refusal) {
         [kind, text] = ["bad", `Writes are refused: ${info.write_refusal}`];
+    } else if (info.shards_failed > 0) {
+        [kind, text] = ["bad", `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys. ${silence}`];
     } else if (silence) {
         [kind, text] = [2 * silent.filter(member => member.voter === "1").length >= voters ? "bad" : "warn", silence];
-    } else if (info.shards_failed > 0) {
-        [kind, text] = ["bad", `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys.`];
+    } else if (silentElsewhere > 0) {
+        [kind, text] = ["warn", `${count(silentElsewhere, "member of another shard does", "members of other shards do")} not answer.`];
     } else if (info.archive_error) {
         [kind, text] = ["warn", "The backup fails."];
     } else if (info.raft_role !== "leader") {
@@ -33,6 +37,9 @@ function showState(info, members) {
     } else if (voters === 2) {
         [kind, text] = ["warn", "Two voters: if one fails, the other must stop. Add a third."];
     }
+    if (isShard && info.shards_failed === "0" && silentElsewhere === 0) {
+        text = `This is ${info.shards === "1" ? "the only shard" : `one of ${info.shards} shards`}. ${text}`;
+    }
     element("state").className = kind;
     element("state").replaceChildren(...withAddresses(text));
 }
@@ -41,9 +48,11 @@ function contactOf(info, member) {
     if (isSilent(member)) {
         return make("td", "does not answer", { className: "bad" });
     }
+
+    // A match of 0 is a position that the leader does not know yet. INFO then counts the whole log as the lag.
     const parts = member.id === info.raft_node_id ? ["this node"] : [
         member.round_trip_usec && `round trip ${duration(member.round_trip_usec)}`,
-        member.lag && `${count(member.lag, "entry", "entries")} behind`];
+        member.match > 0 && `${count(member.lag, "entry", "entries")} behind`];
     return make("td", phrases(...parts), { className: Number(member.lag) > 1000 ? "warn" : "soft" });
 }
 
@@ -61,15 +70,16 @@ function diskOf(member) {
 }
 
 function showMembers(info, members) {
+    element("add").hidden = !may.add;
     element("zone-note").replaceChildren(note(info.raft_critical_zone, `The loss of zone ${info.raft_critical_zone} would cost the quorum.`, "warn"));
     element("members").replaceChildren(...members.map(member => {
         const isFollower = member.role !== "leader";
         const actions = make("div", [], { className: "actions" });
-        if (isFollower && member.voter === "1" && !isSilent(member)) {
+        if (may.transfer && isFollower && member.voter === "1" && !isSilent(member)) {
             actions.append(make("button", "Make leader", { onclick: () => act(
                 `Make ${member.addr} the leader? Writes wait for a moment.`, "Make leader", `${member.addr} leads now.`, ["RAFT", "TRANSFER", member.id]) }));
         }
-        if (members.length > 1) {
+        if (may.remove && members.length > 1) {
             actions.append(make("button", "Remove", { onclick: () => act(
                 `Remove ${member.addr} from the cluster? It keeps its files, but gets no more writes.`, "Remove", `${member.addr} is no member any more.`,
                 ["RAFT", "SERVER", "REMOVE", member.id]) }));

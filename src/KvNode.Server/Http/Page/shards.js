@@ -4,7 +4,9 @@ const SLOTS = 16384;
 
 // INFO has these fields only while the cluster is one of several shards.
 function showShardNotes(info) {
-    element("shards-section").hidden = !info.shard_id;
+    element("shards-section").hidden = !(isShard && may.shards);
+    element("members-title").textContent = isShard ? "Members of this shard" : "Members";
+    element("events-title").textContent = isShard ? "Events in this shard" : "Events in the cluster";
     element("shard-notes").replaceChildren(
         note(info.trim_slots > 0, `This shard deletes the keys of ${count(info.trim_slots, "slot")} that it does not serve.`, "soft"),
         note(info.move_jobs_failed > 0, `${count(info.move_jobs_failed, "move of this shard has", "moves of this shard have")} failed. CLUSTER GETSLOTMIGRATIONS says why.`, "warn"),
@@ -16,7 +18,7 @@ function showShardNotes(info) {
 let isAskingShards = false;
 
 async function lookAtShards(ownId) {
-    if (!ownId || isAskingShards) {
+    if (!isShard || !may.shards || isAskingShards) {
         return;
     }
     isAskingShards = true;
@@ -30,6 +32,17 @@ async function lookAtShards(ownId) {
     } finally {
         isAskingShards = false;
     }
+}
+
+// The slot and the shard of a key. They are an extra, so a failure gives "".
+async function homeOf(key) {
+    if (!isShard || !may.slot || !may.shards) {
+        return "";
+    }
+    const [slot, shards] = await run(["CLUSTER", "KEYSLOT", key], ["CLUSTER", "OVERVIEW"]).catch(() => []);
+    const hasSlot = range => Number(range.split("-")[0]) <= slot && slot <= Number(range.split("-").at(-1));
+    const owner = Array.isArray(shards) && shards.map(fieldsOf).find(shard => shard.slots !== "" && shard.slots.split(" ").some(hasSlot));
+    return owner ? phrases(`slot ${slot} of shard ${owner.id}`) : "";
 }
 
 const shortRanges = slots => slots.split(" ").length > 8 ? `${slots.split(" ", 8).join(" ")} …` : slots;

@@ -19,8 +19,14 @@ const types = {
 const typeName = name => types[name]?.name ?? name;
 
 async function showValue(database, key) {
+    if (key === null) {
+        element("value").replaceChildren(note(may.list || may.scan, "Choose a key to see its value.", "soft"));
+        return;
+    }
     const panel = newPanel(element("value"), make("h3", shorten(nameOf(key), 1000)));
     await showPages(panel, "this value", valuePages(panel, database, key));
+
+    // In a narrow window the value is below the list.
     const { top } = panel.getBoundingClientRect();
     if (top > innerHeight / 2 || top < 0) {
         panel.scrollIntoView({ block: "start" });
@@ -28,12 +34,13 @@ async function showValue(database, key) {
 }
 
 async function* valuePages(panel, database, key) {
-    const [name, left] = decode(await runIn(database, ["TYPE", key], ["PTTL", key]));
+    const [facts, mayDelete] = await Promise.all([runIn(database, ["TYPE", key], ["PTTL", key]), mayRun("DEL", key)]);
+    const [name, left] = decode(facts);
     if (orThrow(name) === "none") {
         panel.append(make("p", "There is no such key."));
         return;
     }
-    panel.prepend(deleteButton(panel, database, key));
+    panel.prepend(mayDelete ? deleteButton(panel, database, key) : "");
     const type = types[name];
     if (!type) {
         panel.append(make("p", `This page does not show values of type ${name}.`));
@@ -43,7 +50,9 @@ async function* valuePages(panel, database, key) {
     // A user may have the right to the value without that to its size.
     const [answer] = await runIn(database, [...type.size, key]);
     const size = Array.isArray(answer) ? type.sizeOf(answer) : answer;
-    panel.append(make("p", soft(phrases(typeName(name), size >= 0 && count(size, type.unit, type.many), left > 0 && `expires in ${span(left)}`))));
+    const summary = soft(phrases(typeName(name), size >= 0 && count(size, type.unit, type.many), left > 0 && `expires in ${span(left)}`));
+    panel.append(make("p", summary));
+    homeOf(key).then(home => summary.append(home && `, ${home}`));
     const read = async (command, ...words) => orThrow((await runIn(database, [command, key, ...words.map(String)]))[0]);
     yield* type.pages(panel, read, size);
 }

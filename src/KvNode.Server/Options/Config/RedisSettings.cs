@@ -36,7 +36,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     /// <summary>The command line begins with <c>redis-server</c>, so the lines of <see cref="RedisProcessOptions"/> count.</summary>
     public bool NamesRedis { get; init; }
 
-    /// <summary>The names of the lines without an effect.</summary>
+    /// <summary>The names of the lines without an effect, except those that get a warning of their own.</summary>
     public IReadOnlyList<string> Ignored => _ignored;
 
     /// <summary>Null: no line has <c>client-output-buffer-limit</c>.</summary>
@@ -199,7 +199,6 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             return;
         }
 
-        _ignored.Add(line.Name);
         if (DangerOf(line, value) is { } danger && lines.Last(line.Name) == line)
         {
             throw line.Error($"{line.Name} is not supported: {danger}");
@@ -208,6 +207,10 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         if (WarningOf(line.Name, value) is { } warning)
         {
             warnings.Add($"{line.Source}: {line.Name} has no effect: {warning}");
+        }
+        else
+        {
+            _ignored.Add(line.Name);
         }
     }
 

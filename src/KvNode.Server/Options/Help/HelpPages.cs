@@ -45,7 +45,8 @@ internal sealed class HelpPages
             new("Flags shared with the node", [.. tool.Inherited.Concat(tool.Options.OfType<ISetting>()).Select(HelpEntry.Of)]),
         ];
         var usage = tool.Usage ?? $"{string.Join(' ', tool.Arguments.Select(static argument => argument.Name))} [flags]";
-        return new HelpPage(tool.Name, tool.Description ?? "", [$"{tool.Name} {usage}"], tool.Examples, groups) { Details = tool.Details };
+        string[] usages = [.. tool.OtherUsages.Prepend(usage).Select(words => $"{tool.Name} {words}")];
+        return new HelpPage(tool.Name, tool.Description ?? "", usages, tool.Examples, groups) { Details = tool.Details };
     }
 
     private static HelpPage PageOfNode(IReadOnlyList<ISetting> settings, HelpEntry[] subcommands)

@@ -28,6 +28,7 @@ internal static class ShellCompletion
             _ when isFlag => page.Flags.Select(Describe),
             [] or [HelpRequests.HelpName] => pages.Subcommands.Select(Describe),
             [HelpRequests.CompletionName] => CompletionScripts.Shells,
+            [CliArguments.ShardsName] => ShardsArguments.Actions.Select(Describe),
             _ => [],
         };
     }

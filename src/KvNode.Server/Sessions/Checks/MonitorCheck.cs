@@ -1,5 +1,4 @@
 using KvNode.Commands.Clients;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
 
@@ -25,7 +24,7 @@ internal sealed class MonitorCheck : RareCheck
 
         var client = pass.Client;
         var wasOpen = client.Queued.IsOpen;
-        var isScript = !wasOpen && ScriptCommands.RunsScript(row);
+        var isScript = !wasOpen && row.RunsScript;
         var isLate = isScript || (wasOpen && row is TransactionCommand { Step: TransactionStep.Execute });
         client.Info.Unshown = isLate ? new UnshownCommand(words, isScript) : null;
         var turn = call.Proceed(ref pass);

@@ -38,7 +38,7 @@ internal sealed class PauseCheck : RareCheck, IWait
             return true;
         }
 
-        if (spec is WriteCommand && ScriptCommands.RunsScript(spec))
+        if (spec is WriteCommand && spec.RunsScript)
         {
             using var view = pass.Services.Store.OpenView();
             return !ScriptCommands.DeclaresNoWrites(spec, args, view);

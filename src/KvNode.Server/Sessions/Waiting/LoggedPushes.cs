@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Users;
@@ -64,7 +63,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
         }
     }
 
-    private static bool MayWriteUnnamedKeys(CommandSpec spec) => ScriptCommands.RunsScript(spec) || spec.Reach.LeavesDatabase is not null || spec.KeyRules.TargetWordFrom > 0
+    private static bool MayWriteUnnamedKeys(CommandSpec spec) => spec.RunsScript || spec.Reach.LeavesDatabase is not null || spec.KeyRules.TargetWordFrom > 0
         || spec.Reach.InnerCommandAt > 0 || spec.IsOfNodes || !(spec.HasKeys || spec.Flags.HasFlag(CommandFlags.PubSub));
 
     private bool TryRead(ReadOnlySpan<byte> rest, bool isOwn)
@@ -140,7 +139,7 @@ internal sealed class LoggedPushes(CommandTable table, Func<int, ReadOnlySpan<by
 
     private LoggedPush PushOf(CommandSpec spec, CommandArgs args, int at, WaitedKey key)
     {
-        var isScript = ScriptCommands.RunsScript(spec);
+        var isScript = spec.RunsScript;
         if (isScript || spec.KeyRules.FurtherAccess != KeyAccess.None)
         {
             var guess = PushGuesses.SlotOf(XxHash3.HashToUInt64(args[isScript ? 1 : 0], seed: at));

@@ -125,7 +125,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     public void End(byte[] reply)
     {
         IsOver = true;
-        if (Loop is not null && Spec is WriteCommand && reply.Length <= Limits.LoopReplyBytesMax && WaitingClients.IsFound(reply))
+        if (Loop is not null && Spec is WriteCommand && reply.Length <= Limits.LoopReplyBytesMax && BlockedReplies.IsFound(reply))
         {
             Loop.Post(new LoopWork(bytes => _ended.SetResult((byte[])bytes!), reply));
         }

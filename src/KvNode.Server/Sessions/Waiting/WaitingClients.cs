@@ -199,6 +199,15 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
         }
     }
 
+    /// <summary>The client still waits, and its command is in no entry whose result is pending.</summary>
+    public bool HasTakenNothing(Waiter waiter)
+    {
+        lock (_lock)
+        {
+            return !waiter.IsOver && waiter.RunsFor is null;
+        }
+    }
+
     /// <summary>The reply to a command that this node has run for a client.</summary>
     public void Take(Waiter waiter, byte[] reply)
     {
@@ -209,11 +218,11 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
             waiter.RunsFor = null;
             if (waiter.Guess is { } guess)
             {
-                _pushes.Guesses.Learn(guess, IsFound(reply));
+                _pushes.Guesses.Learn(guess, BlockedReplies.IsFound(reply));
             }
 
             var isPostponed = OutcomeError.IsPostponed(reply);
-            var waitsOn = isPostponed || IsNothing(reply) || (waiter.RunsEarly && IsPrematureError(reply));
+            var waitsOn = isPostponed || BlockedReplies.IsNothing(reply) || (waiter.RunsEarly && IsPrematureError(reply));
             if ((waitsOn ? waiter.LastWord : reply) is { } answer)
             {
                 Finish(waiter, answer);
@@ -352,13 +361,6 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
         // This thread may be a socket loop, and the writes may never pause.
         LookLater();
     }
-
-    /// <summary>Everything but "there was nothing": a null at the top of the reply.</summary>
-    public static bool IsNothing(ReadOnlySpan<byte> reply) =>
-        reply.SequenceEqual("*-1\r\n"u8) || reply.SequenceEqual("$-1\r\n"u8) || reply.SequenceEqual("_\r\n"u8);
-
-    /// <summary>The reply is neither a null nor an error.</summary>
-    public static bool IsFound(ReadOnlySpan<byte> reply) => reply is [not (byte)'-', ..] && !IsNothing(reply);
 
     /// <summary>An early command may fail although nothing has come for it, as when its key has got another type. If something has come, the next look
     /// runs it again. This excludes an error whose pop may have happened, and one that ACL LOG has counted.</summary>

@@ -48,9 +48,9 @@ internal sealed class LogTool : IDisposable
         string? lack = null;
         try
         {
-            if (!ObjectStore.IsS3(_query.From) && LogBrowser.HasLog(_query.From))
+            if (!ObjectStore.IsS3(_query.From) && LogBrowser.FindLogDirectory(_query.From) is { } logDirectory)
             {
-                lack = ListLog();
+                lack = ListLog(logDirectory);
             }
             else
             {
@@ -78,10 +78,10 @@ internal sealed class LogTool : IDisposable
 
     /// <returns>Null, or why the list is not whole.</returns>
     /// <exception cref="LogCorruptException">The log is damaged. All that can be read is listed.</exception>
-    private string? ListLog()
+    private string? ListLog(string logDirectory)
     {
         LogCorruptException? damage = null;
-        var commit = LogBrowser.ReadLog(_query.From, Take, found => damage ??= found);
+        var commit = LogBrowser.ReadLog(logDirectory, Take, found => damage ??= found, scavenges: true);
         if (commit < _read.Last)
         {
             Note($"this log does not say whether the entries after {commit} are committed");

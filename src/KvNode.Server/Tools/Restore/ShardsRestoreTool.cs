@@ -164,13 +164,14 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     {
         while (true)
         {
-            var winners = new SlotClaim?[ClusterSlots.Count];
+            var hasAnchor = _shards.Exists(static shard => shard.Table.Rule.HasAnchor);
+            var winners = new SlotClaim?[hasAnchor ? ClusterSlots.CountWithAnchor : ClusterSlots.Count];
             foreach (var claim in _shards.SelectMany(static shard => shard.Claims).OrderBy(static claim => (claim.Epoch, claim.EndIndex == 0)))
             {
                 claim.Slots.Ranges.ToList().ForEach(range => winners.AsSpan(range.First..(range.Last + 1)).Fill(claim));
             }
 
-            if (SlotSet.Where(slot => winners[slot] is null) is { IsEmpty: false } unowned)
+            if (SlotSet.Where(slot => winners[slot] is null, hasAnchor) is { IsEmpty: false } unowned)
             {
                 throw new MomentNotFoundException(
                     $"the slots {unowned} have no owner at {Moment.Text(timeMs)}. Choose another moment with --to-time, or restore each shard with --history");
@@ -188,10 +189,11 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
 
     private void Finish(RestoredShard[] owners, Dictionary<ulong, HistoryId> living, long timeMs)
     {
+        var hasAnchor = owners.Length > ClusterSlots.Anchor;
         var reports = _shards.ConvertAll(shard => shard.BeginCluster(
             time.GetUtcNow().ToUnixTimeMilliseconds(),
             [.. _absent],
-            SlotSet.Where(slot => owners[slot] != shard && shard.Table[slot] is SlotState.Served or SlotState.Sealed),
+            SlotSet.Where(slot => owners[slot] != shard && shard.Table[slot] is SlotState.Served or SlotState.Sealed, hasAnchor),
             living.TryGetValue(shard.Standing!.Id, out var history) ? history : null));
         _shards.ForEach(static shard => shard.Finish());
         reports.ForEach(output.Write);
@@ -199,7 +201,7 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
         output.WriteLine($"restored {_shards.Count} shards to {Describe(timeMs)}, and each slot has one owner:");
         foreach (var shard in _shards)
         {
-            var slots = SlotSet.Where(slot => owners[slot] == shard);
+            var slots = SlotSet.Where(slot => owners[slot] == shard, hasAnchor);
             output.WriteLine($"  {shard.Directory}  {(slots.IsEmpty ? "no slots" : $"slots {slots}")}  formerly at {string.Join(' ', shard.Standing!.Members)}");
         }
 

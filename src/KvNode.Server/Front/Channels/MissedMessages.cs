@@ -1,0 +1,129 @@
+using System.Collections.Concurrent;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+using KvNode.Storage;
+
+namespace KvNode.Server.Front;
+
+/// <summary>A member's side of subscriptions that outlive their link. It tells each front how far its subscriber has come, and returns the messages
+/// that a subscriber has missed at another member. Any thread.</summary>
+internal sealed class MissedMessages(SessionServices services)
+{
+    // A subscriber of quiet channels needs a new position now and then, or the members would drop the messages after its last one.
+    private const int MarkSeconds = 10;
+
+    private readonly ConcurrentDictionary<ClientState, bool> _subscribers = new();
+    private (ulong Position, long Turnover) _marked;
+    private int _seconds;
+
+    private KeptMessages Kept => services.Executor.Origins.Messages!;
+
+    /// <summary>FRONT.MARK. The messages up to the position that it returns precede its reply, and so does the push of that position.</summary>
+    public async ValueTask MarkAsync(AsyncContext cx)
+    {
+        var client = (ClientState)cx.Connection;
+        _subscribers[client] = true;
+        var position = Mark([client]);
+        var pushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        services.Executor.Channels.AfterMessages(pushed.SetResult);
+        await pushed.Task.WaitAsync(cx.Gone);
+        cx.Reply.Integer((long)position);
+    }
+
+    /// <summary>FRONT.MISSED, after the session has subscribed. ON THE WIRE: null if messages are missing. Else an array of strings: the position at which
+    /// the list ends, and then the position and the push of each message for the session's subscriptions, from the given position on.</summary>
+    public async ValueTask FindAsync(AsyncContext cx)
+    {
+        var client = (ClientState)cx.Connection;
+        if (!await services.Engine.TryCatchUpAsync(ReadLevel.Linearizable))
+        {
+            OutcomeError.ClusterDown(cx.Reply, reason: null);
+            return;
+        }
+
+        // The entry in progress may have published a message before the subscriptions began.
+        for (var end = MessagePosition.EndOf(Kept.EntryIndex); Kept.Released < end;)
+        {
+            await Task.Delay(1, cx.Gone);
+        }
+
+        _subscribers[client] = true;
+        if (await services.SlowCommandPool.RunAsync(SlowQueue.Other, () => List(client.Subscriptions, ChannelWords.NumberIn(cx.Args[1])), cx.Gone) is { } words)
+        {
+            cx.Reply.Bulks([.. words]);
+        }
+        else
+        {
+            cx.Reply.NullArray();
+        }
+    }
+
+    /// <summary>Once a second.</summary>
+    public void Poll()
+    {
+        Kept.Trim();
+        foreach (var (client, _) in _subscribers.Where(static each => !each.Key.IsSubscriber))
+        {
+            _ = _subscribers.TryRemove(client, out _);
+        }
+
+        var isDue = ++_seconds >= MarkSeconds || Kept.Turnover != _marked.Turnover;
+        if (isDue && Kept.Released != _marked.Position && !_subscribers.IsEmpty)
+        {
+            _seconds = 0;
+            _marked.Turnover = Kept.Turnover;
+            _marked.Position = Mark(_subscribers.Keys);
+        }
+    }
+
+    private ulong Mark(ICollection<ClientState> clients)
+    {
+        var position = Kept.Released;
+        services.Executor.Channels.AfterMessages(() =>
+        {
+            using var push = new RespWriter(protocol: 3);
+            MessagePosition.Write(push, position);
+            foreach (var client in clients)
+            {
+                client.Push(push.Written);
+            }
+        });
+        return position;
+    }
+
+    private List<byte[]>? List(Subscriptions subscriptions, ulong first)
+    {
+        var last = Kept.Released;
+        var patterns = Array.ConvertAll(subscriptions.Names(TopicKind.Pattern), static name => (Name: name, Matcher: new KeyMatcher(name)));
+        using var push = new RespWriter(protocol: 3);
+        List<byte[]> words = [ChannelWords.Of(last)];
+        var isComplete = Kept.TryVisit(first, last, (position, kind, body) =>
+        {
+            var channel = new ReplyReader(body).ReadText();
+            if (subscriptions.Has(kind, channel))
+            {
+                Add(position, kind, channel, body);
+            }
+
+            foreach (var (name, matcher) in patterns)
+            {
+                if (kind == TopicKind.Channel && matcher.Matches(channel))
+                {
+                    Add(position, TopicKind.Pattern, name, body);
+                }
+            }
+        });
+        return isComplete ? words : null;
+
+        void Add(ulong position, TopicKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> body)
+        {
+            push.Reset();
+            Delivery.Write(push, kind, name, body);
+            words.AddRange(ChannelWords.Of(position), push.Written.ToArray());
+        }
+    }
+}

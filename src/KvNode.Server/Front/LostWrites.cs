@@ -1,0 +1,65 @@
+using System.Diagnostics;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+using static KvNode.Server.Front.ChannelWords;
+
+namespace KvNode.Server.Front;
+
+/// <summary>Both sides of FRONT.OUTCOMES, by which a front asks any member of a shard what has become of the writes on a broken link.</summary>
+/// <remarks>ON THE WIRE. The reply is an array of strings: 1 if the list is complete, else 0; then the offset and the reply of each write that has run.</remarks>
+internal static class LostWrites
+{
+    /// <summary>The command has no effect except through the log, so a member can tell its outcome. A variant of a write may run in another way.</summary>
+    public static bool IsLogged(CommandSpec spec) => spec is WriteCommand { Routing.Variant: null };
+
+    /// <param name="offset">The start of the first lost write in its channel.</param>
+    /// <param name="index">That write is in no entry up to this one.</param>
+    /// <returns>Null: no member has answered within <c>--leader-wait</c>.</returns>
+    public static async Task<ChannelOutcomes?> AskAsync(Fronts fronts, ulong shard, LinkPosition link, uint channel, long offset, ulong index)
+    {
+        var question = Encode(Outcomes, Of(link.Id), Of(channel), Of((ulong)offset), Of(Math.Max(index, link.Index)));
+        var began = Stopwatch.GetTimestamp();
+        while (fronts.Patience - Stopwatch.GetElapsedTime(began) is var left && left > TimeSpan.Zero)
+        {
+            if (await fronts.Calls.AskAsync(shard, question, left) is { } answer)
+            {
+                return Read(answer);
+            }
+
+            await Task.Delay(FrontLimits.CallPauseMilliseconds);
+        }
+
+        return null;
+    }
+
+    public static async ValueTask AnswerAsync(SessionServices services, AsyncContext cx)
+    {
+        var origins = services.Executor.Origins;
+        var link = NumberIn(cx.Args[1]);
+        if (!origins.Fences.Contains(link) && await OwnReply.ToFenceAsync(services.Proposer, link) is [(byte)'-', ..] error)
+        {
+            cx.Reply.Raw(error);
+            return;
+        }
+
+        var outcomes = await services.SlowCommandPool.RunAsync(
+            SlowQueue.Other, () => origins.Kept!.Find(link, (uint)NumberIn(cx.Args[2]), (long)NumberIn(cx.Args[3]), NumberIn(cx.Args[4])), cx.Gone);
+        cx.Reply.Bulks([Of(outcomes.IsComplete ? 1UL : 0), .. outcomes.Replies.SelectMany(static write => (byte[][])[Of((ulong)write.Key), write.Value])]);
+    }
+
+    private static ChannelOutcomes Read(ReadOnlySpan<byte> answer)
+    {
+        var reader = new ReplyReader(answer);
+        var writes = reader.ReadArray() / 2;
+        var outcomes = new ChannelOutcomes([], IsComplete: NumberIn(reader.ReadText()) == 1);
+        for (var i = 0; i < writes; i++)
+        {
+            var offset = (long)NumberIn(reader.ReadText());
+            outcomes.Replies[offset] = reader.ReadText().ToArray();
+        }
+
+        return outcomes;
+    }
+}

@@ -1,0 +1,38 @@
+// The source of the keys and the target of the console: a database, and on shards either all of them or this node's.
+
+// An option stays, because somebody may have chosen it.
+const knownDatabases = new Set();
+
+const reachesAllShards = () => isShard && !place.isOwnShard;
+
+function noteDatabases(info) {
+    Object.keys(info).filter(name => /^db\d+$/.test(name)).forEach(name => knownDatabases.add(name.slice(2)));
+    showSource();
+}
+
+// The choice of a database appears when one other than 0 has keys.
+function showSource() {
+    const choice = element("database");
+    if (place.database !== "") {
+        knownDatabases.add(place.database);
+    }
+    if (knownDatabases.size >= choice.options.length) {
+        const numbers = [...knownDatabases].sort((first, second) => first - second);
+        choice.replaceChildren(choice.options[0], ...numbers.map(number => new Option(`Database ${number}`, number)));
+    }
+    choice.value = place.database;
+    choice.hidden = place.database === "" && !(may.select && [...knownDatabases].some(number => number !== "0"));
+    Object.assign(element("shard"), { value: place.isOwnShard ? "this" : "all", hidden: !isShard });
+    element("source").hidden = place.view === "cluster";
+    element("prompt").textContent = promptText();
+}
+
+function promptText() {
+    const source = phrases(place.database, isShard && place.isOwnShard && "this shard");
+    return source === "" ? ">" : `[${source}]>`;
+}
+
+const chooseDatabase = database => go({ database, key: null });
+
+element("database").addEventListener("change", event => chooseDatabase(event.currentTarget.value));
+element("shard").addEventListener("change", event => go({ isOwnShard: event.currentTarget.value === "this" }));
