@@ -9,6 +9,9 @@ internal static class ArchiveLimits
     /// <summary>Entries of one segment, before compression. A larger entry has a segment to itself.</summary>
     public const int SegmentBytesMax = 8 * MiB;
 
+    /// <summary>The leader also uploads after so many segments of its Raft log. A node keeps eight for the archive.</summary>
+    public const int WalSegmentsPerUploadMax = 2;
+
     /// <summary>No segment has more, because a write has at least the 16 bytes of its stamp.</summary>
     public const ulong SegmentEntriesMax = SegmentBytesMax / 16;
 

@@ -12,6 +12,9 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
 
     public string Location { get; } = Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory));
 
+    /// <summary>Gives the free space that an object in a folder must leave, where that is more than the usual bound.</summary>
+    public Func<string, long> KeptFreeBytesIn { get; init; } = static _ => 0;
+
     public List<StoredObject> List(string folder, string after = "")
     {
         var options = new EnumerationOptions { IgnoreInaccessible = false };
@@ -49,8 +52,9 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
     public IObjectWriter Create(string name, double urgency = 0)
     {
         var path = PathOf(name);
-        MakeDirectory(Path.GetDirectoryName(path)!);
-        return new Draft(path, keepsReserve ? DiskRoom.Of(Path.GetDirectoryName(path)!) : null, urgency);
+        var folder = Path.GetDirectoryName(path)!;
+        MakeDirectory(folder);
+        return new Draft(path, keepsReserve ? DiskRoom.Of(folder).Leaving(() => KeptFreeBytesIn(folder)) : null, urgency);
     }
 
     public void Delete(string name) => LargeFile.Delete(PathOf(name));

@@ -64,11 +64,22 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <inheritdoc cref="IArchiveSource.Shard"/>
     public Func<(ShardNote Note, bool IsSuspended)> Shard { get; init; } = static () => (ShardNote.OfWholeCluster, false);
 
+    /// <summary>The cluster serves no slots, and imports none. Any thread.</summary>
+    /// <remarks>Each new node of a Redis Cluster starts as such a cluster of one, and most then delete their state to become replicas.
+    /// Nobody would ever continue or delete their histories, so a single node begins none in this state.</remarks>
+    public Func<bool> IsSpare { get; init; } = static () => false;
+
     /// <summary>Says why the node must not change the target, because its cluster may be a copy; null: it may. Any thread.</summary>
     public Func<string?> Hold { get; init; } = static () => null;
 
     /// <summary>The cluster is a copy, and has no archive that could lack its entries. Any thread.</summary>
     public Func<bool> IsCopy { get; init; } = static () => false;
+
+    /// <summary>Gives the free space that a full backup in a folder must leave for the node's store. Any thread.</summary>
+    public Func<string, long> KeptFreeBytesIn { get; init; } = static _ => 0;
+
+    /// <summary>The size of a segment of the node's Raft log.</summary>
+    public long WalSegmentBytes { get; init; } = ArchiveLimits.SegmentBytesMax;
 
     public string Location => _target.Location;
 
@@ -77,6 +88,10 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     /// <summary>The node has stopped with entries that neither the archive nor a running leader is known to have.</summary>
     public bool HasLeftEntries { get; private set; }
+
+    /// <summary>An upload is due when the log has grown by so much. The node keeps only a few segments of its log for the archive.
+    /// If these are small, a later upload would find its entries gone, although the target is healthy.</summary>
+    private long UploadBytes => Math.Min(ArchiveLimits.SegmentBytesMax, ArchiveLimits.WalSegmentsPerUploadMax * WalSegmentBytes);
 
     /// <summary>A problem that no upload shows.</summary>
     private string? Concern => Volatile.Read(ref _leadsSince) == 0 ? _parts?.Checks.Target.Problem
@@ -118,13 +133,17 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         // The uploader goes on from the last segment in clear when the cluster gets its first key.
         var lenient = new KeyedStore(new HeldStore(_target, Hold), options.Keys) { AllowsUnencrypted = true };
         var strict = new KeyedStore(new HeldStore(_target, Hold), options.Keys);
-        var uploader = new LogUploader(lenient, source, _losses, log);
+
+        // Only full backups stop before the store's reserve. The log must reach the archive also while deletions use that reserve.
+        var ofBackups = _target is DirectoryStore ? new DirectoryStore(Location) { KeptFreeBytesIn = KeptFreeBytesIn } : _target;
+        var backups = new KeyedStore(new HeldStore(ofBackups, Hold), options.Keys);
+        var uploader = new LogUploader(lenient, source, _losses, log) { IsSpare = () => IsSpare() && engine.Status.Members.Count == 1 };
         _watchWriter = (original, mayBranch) => new WriterWatch(lenient, source, uploader, original, mayBranch);
         var auditor = new BackupAuditor(strict, source, _losses, Leads, log);
         var parts = _parts = new Parts(
             engine,
             uploader,
-            new BackupKeeper(strict, source, options, () => Leads() ? uploader.Run : null, () => auditor.Finding, _losses, log),
+            new BackupKeeper(backups, source, options, () => Leads() ? uploader.Run : null, () => auditor.Finding, _losses, log),
             new ArchiveChecks(strict, auditor, new TargetWatch(strict, source, dataDirectory, _losses, log)));
         engine.LeaderChanged += _ => _logWake.Set();
         _uploading = RunOnThread("archive-log", () => UploadLog(parts));
@@ -238,7 +257,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         var applied = _parts?.Engine.Status.AppliedIndex ?? 0;
         var timeout = Task.Delay(ArchiveLimits.LastUploadTimeout);
         _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
-        if (_parts is { } parts && !NodeScope.Current.HasFailed && !(IsCopy() && Hold() is not null))
+        if (_parts is { Uploader.IsPostponed: false } parts && !NodeScope.Current.HasFailed && !(IsCopy() && Hold() is not null))
         {
             if (await ArchiveRestAsync(parts, applied, timeout) is { } problem)
             {
@@ -330,6 +349,14 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         (_logError, _backupError) = (null, null);
         for (; !_isStopping && LeadingTerm(engine) == term; Sleep(_logWake, Tick))
         {
+            if (uploader.IsPostponed)
+            {
+                // The archive is not late meanwhile, and the first upload is due as soon as the wait ends.
+                Volatile.Write(ref _leadsSince, 0);
+                dueMs = 0;
+                continue;
+            }
+
             _ = Interlocked.CompareExchange(ref _leadsSince, Stopwatch.GetTimestamp(), 0);
             if (Hold() is { } reason)
             {
@@ -348,7 +375,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             _known = Merge(_known, run);
             _logError = Attempt(() => isDone = uploader.Upload());
             (dueMs, dueBytes) = isDone
-                ? (beganMs + (long)ArchiveLimits.Interval.TotalMilliseconds, bytes + ArchiveLimits.SegmentBytesMax)
+                ? (beganMs + (long)ArchiveLimits.Interval.TotalMilliseconds, bytes + UploadBytes)
                 : (Environment.TickCount64 + (long)pauses.Next().TotalMilliseconds, long.MaxValue);
             if (isDone)
             {

@@ -35,6 +35,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     private readonly HashSet<string> _logged = new(StringComparer.Ordinal);
     private byte[]? _buffer;
     private volatile SegmentRun? _run;
+    private volatile bool _hasPostponed;
 
     // The entry that the other members are asked to upload.
     private (ulong Index, long SinceMs) _awaited;
@@ -48,6 +49,12 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
 
     /// <summary>Null until the end of the archive is found, and after a failure. Any thread.</summary>
     public SegmentRun? Run => _run;
+
+    /// <inheritdoc cref="Archiver.IsSpare"/>
+    public Func<bool> IsSpare { get; init; } = static () => false;
+
+    /// <summary>The cluster has no history, and needs none yet. Any thread.</summary>
+    public bool IsPostponed => _hasPostponed && IsSpare();
 
     /// <summary>The next upload looks for the archive's end again, because another node may write there.</summary>
     public void Forget() => (_run, _buffer, _awaited) = (null, null, default);
@@ -272,6 +279,11 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         var history = Histories.NewestOf(store, source.Cluster);
         var backup = History.ListBackups(store, history).LastOrDefault();
         var end = FindEnd(history, out var problem) ?? (backup is null ? null : new LogEnd(backup.Position, Digest: 0, UntilMs: 0));
+        _hasPostponed = end is null && problem is null && IsSpare();
+        if (_hasPostponed)
+        {
+            return null;
+        }
 
         // After the look at the archive: a deposed leader finds entries there that it does not have, and must not take them for another history's.
         if (!source.TryCatchUp(mayWait: leads))

@@ -48,7 +48,7 @@ internal sealed class CodisFeature : IFeature
     /// <summary>These commands take several entries for one key, or reach keys by other slots. Neither fits a move between shards.</summary>
     private static CommandSpec[] NotInShards(CommandSpec[] rows)
     {
-        Array.ForEach(rows, static row => row.ShardRefusal = _ => $"ERR {row.Name} is not allowed in a shard; CLUSTER MIGRATESLOTS moves keys");
+        Array.ForEach(rows, static row => row.ShardRefusal = (_, _) => $"ERR {row.Name} is not allowed in a shard; CLUSTER MIGRATESLOTS moves keys");
         return rows;
     }
 }

@@ -164,6 +164,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         var (isFullSync, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
         _isReplica = true;
         var modules = CheckModules(AddressOf(source, settings));
+        TrailingKeys? trailing = null;
         if (isFullSync)
         {
             if (!settings.HasRedisOrder)
@@ -171,7 +172,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
                 TransferLog.SourceOrderLost(_log, source.Address);
             }
 
-            Copy(connection, log, skipped, id, offset);
+            trailing = Copy(connection, log, skipped, id, offset);
         }
         else
         {
@@ -187,6 +188,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
             HasFieldTimes = _host.Level >= ClusterLevel.Second,
             CommandBytesMax = log.WriteBytesMax,
             Modules = modules,
+            Trailing = trailing,
         };
         try
         {
@@ -233,7 +235,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         return address with { HasTls = true, Tls = tls };
     }
 
-    private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
+    /// <returns>Null: the file has had all keys.</returns>
+    private TrailingKeys? Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
     {
         var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax, _directory);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy, SettingsProblem = _settingsProblem };
@@ -244,6 +247,13 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
             TransferLog.SourceSkips(_log, log.Position.Address, $"the module {module} has data that belongs to no key");
         }
 
-        TransferLog.SourceCopied(_log, copy.Keys, copy.Bytes, log.Position.Address);
+        var keys = copy.Keys;
+        if (TrailingKeys.EndOf(id, offset) is { } end)
+        {
+            return new TrailingKeys(end, _ => keys++, () => TransferLog.SourceCopied(_log, keys, copy.Bytes + end - offset, _order.Address));
+        }
+
+        TransferLog.SourceCopied(_log, keys, copy.Bytes, log.Position.Address);
+        return null;
     }
 }

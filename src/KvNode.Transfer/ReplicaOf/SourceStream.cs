@@ -51,6 +51,9 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
     /// <summary>Null: nobody compares the settings of the two servers.</summary>
     public ModuleSettingsCheck? Modules { get; init; }
 
+    /// <summary>Null: the stream does not begin with the rest of a full sync.</summary>
+    public TrailingKeys? Trailing { get; init; }
+
     public void Dispose() => _rewritten.Dispose();
 
     /// <summary>Stores what comes until the connection ends, or until it is enough.</summary>
@@ -79,6 +82,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
             {
                 TakePlain(args);
                 _offset = _isWithinTransaction ? _offset : _taken;
+                Trailing?.Reach(_taken);
             }
             else if (status == ReadStatus.TooLarge)
             {
@@ -107,6 +111,16 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
         }
     }
 
+    private void TakeSlots(SlotNote note)
+    {
+        if (note.HasAnchor)
+        {
+            throw new SourceException(SlotNote.SpreadRefusal);
+        }
+
+        SlotsChanged?.Invoke(note);
+    }
+
     private void Take(CommandArgs args)
     {
         _ = CommandTable.Default.TryFindForClients(args, out var spec);
@@ -115,7 +129,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
             case "PING":
                 if (SlotNote.Parse(args) is { } note)
                 {
-                    SlotsChanged?.Invoke(note);
+                    TakeSlots(note);
                 }
 
                 break;
@@ -139,6 +153,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
                 break;
             default:
                 Modules?.Note(spec);
+                Trailing?.Add(spec, args);
                 _rewritten.Reset();
                 target.Add(spec, RelativeTimes.TryReplace(args, timeMs(), _rewritten) ? CommandReader.Parse(_rewritten.Written) : args, _database, _offset);
                 break;

@@ -99,7 +99,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             while (keys.MoveNext())
             {
                 var part = PartOf(keys.Info.Kind);
-                if (Slots?.ContainsKey(keys.Key) == false)
+                if (IsLeftOut(keys.Key))
                 {
                     commands.Remove(database, keys.Key);
                 }
@@ -131,6 +131,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     private static CopyParts PartOf(ValueKind kind) => kind == ItemTimes.Tag ? CopyParts.FieldTimes
         : DataType.Of(kind).Rdb?.Encodings[0].Type <= RdbTypes.OldestMax ? CopyParts.Keys : CopyParts.NewerKeys;
 
+    private bool IsLeftOut(ReadOnlySpan<byte> key) => Slots?.ContainsKey(SpreadRule.In(view), view.Database, key) == false;
+
     private void WriteDatabase(CopyParts parts)
     {
         var isFirst = true;
@@ -141,7 +143,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             var info = keys.Info;
             info = parts.HasFlag(CopyParts.FieldTimes) ? info : info with { Kind = view.Layouts[info.Kind].PlainTag };
             var part = PartOf(info.Kind);
-            if ((parts & part) == CopyParts.None || Slots?.ContainsKey(keys.Key) == false)
+            if ((parts & part) == CopyParts.None || IsLeftOut(keys.Key))
             {
                 continue;
             }

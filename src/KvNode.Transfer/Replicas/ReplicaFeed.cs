@@ -4,6 +4,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Replicas;
 
@@ -116,7 +117,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         // Redis wants to know the length before.
         using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots };
         var length = counted.WriteFile(isServer ? CopyParts.Keys : replica.Filter ?? CopyParts.All);
-        if (counted.Refusal is { } refusal)
+        if ((counted.Refusal ?? (replica.KnowsSlots && SpreadRule.In(view).HasAnchor ? $"ERR {SlotNote.SpreadRefusal}" : null)) is { } refusal)
         {
             using var error = new RespWriter();
             error.Error(Encoding.UTF8.GetBytes(refusal));

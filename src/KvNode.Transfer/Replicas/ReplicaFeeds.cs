@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
@@ -14,9 +13,6 @@ namespace KvNode.Transfer.Replicas;
 internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat, ReplicaStream stream)
 #pragma warning restore CA1001
 {
-    private const int ClusterDigits = 16;
-    private const int HistoryDigits = 8;
-    private const int IdDigits = 40;
     private static readonly TimeSpan PollPeriod = TimeSpan.FromSeconds(1);
 
     public ReplicaBacklog? Backlog => stream.Backlog;
@@ -70,14 +66,14 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     /// <summary>The position where a replica can go on without a full sync.</summary>
     public ReplicaCursor? Find(ReplicaBacklog backlog, ReplicaRequest request)
     {
-        if (request.Id.Length != IdDigits || !request.Id.StartsWith(IdOf(backlog.History, 0)[..(ClusterDigits + HistoryDigits)], StringComparison.OrdinalIgnoreCase)
-            || !long.TryParse(request.Id.AsSpan(ClusterDigits + HistoryDigits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var from))
+        if (ReplicaList.OffsetIn(request.Id) is not { } from
+            || !request.Id.StartsWith(IdOf(backlog.History, 0)[..^ReplicaList.OffsetDigits], StringComparison.OrdinalIgnoreCase))
         {
             return null;
         }
 
         // Redis counts bytes from 1.
-        return from >= 0 && request.Offset - 1 >= from ? backlog.Open(request.Offset - 1) : null;
+        return request.Offset - 1 >= from ? backlog.Open(request.Offset - 1) : null;
     }
 
     private static void CutOffIfSilent(IHandedConnection connection, ReplicaInfo replica)

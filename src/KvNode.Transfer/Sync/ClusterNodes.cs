@@ -156,6 +156,12 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
     public static bool? IsMember(ServerReply info) =>
         info.Field("kvnode_version") is not null ? info.Field("shard_id") is not null : info.Field("cluster_enabled") is { } flag ? flag == "1" : null;
 
+    /// <summary>Whether it is the balancer port of a KvNode's shard, which has all keys, but no transaction over them.</summary>
+    public static bool IsBalancerPort(ServerReply info) => info.Field("shard_id") is not null && info.Field("cluster_enabled") == "0";
+
+    /// <summary>Whether it is a KvNode's shard whose keys are not all hashed, so that CLUSTER SLOTS does not say where they are.</summary>
+    public static bool HasAnchor(ServerReply info) => info.Field("anchor_shard") is not null;
+
     /// <param name="sender">The node that has answered CLUSTER SLOTS.</param>
     public static ServerAddress AddressOf(ServerReply node, ServerAddress sender) =>
         sender with { Host = node.Items[0].ToString() is { Length: > 0 } host ? host : sender.Host, Port = Number(node.Items[1]) };

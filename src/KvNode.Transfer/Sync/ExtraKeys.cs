@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Sync;
@@ -108,7 +109,7 @@ internal sealed class ExtraKeys(ISyncTarget target, SourceKeys? source, SyncOpti
             }
         }
 
-        bool IsInSlots(SourceKey key) => slots?.ContainsKey(Encoding.Latin1.GetBytes(key.Name)) != false;
+        bool IsInSlots(SourceKey key) => slots?.Contains(ClusterSlots.Of(Encoding.Latin1.GetBytes(key.Name))) != false;
 
         bool IsCopied(SourceKey key) => copied.Contains(key.Database, Encoding.Latin1.GetBytes(key.Name));
     }

@@ -91,6 +91,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     public bool Commit(long offset, int database, bool waits)
     {
         RequestTrimmed();
+        repairs.Deletions.TakeMoved(willConfirm: waits || _commands.Count > 0).ForEach(repairs.NoteWrong);
         if (_commands.Count > 0)
         {
             // Otherwise no batch may follow, and the repairs take them.
@@ -98,6 +99,14 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         }
 
         var homes = source.Locate(_keys.Keys);
+        foreach (var (key, number) in _keys)
+        {
+            if (homes[number] is { Stranger: null, HasKey: false })
+            {
+                repairs.Deletions.Add(key);
+            }
+        }
+
         var (requested, putOff) = (new HashSet<int>(), new HashSet<SourceKey>());
         foreach (var command in _commands)
         {

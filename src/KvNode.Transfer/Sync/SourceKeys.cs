@@ -73,6 +73,11 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
             throw new IOException($"the source: {info}");
         }
 
+        if (ClusterNodes.HasAnchor(info))
+        {
+            throw new IOException(SlotNote.SpreadRefusal);
+        }
+
         IsKvNode = info.Field("kvnode_version") is not null;
         IsShard = IsKvNode && (IsShard || info.Field("shard_id") is not null);
         var level = NumberOf(info.Field("raft_cluster_level"));

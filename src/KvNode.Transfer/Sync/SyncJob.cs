@@ -85,6 +85,16 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var connection = progress.WhileBusy(() => addresses.Connect(out _));
         var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
         var info = connection.Ask("INFO");
+        if (ClusterNodes.HasAnchor(info))
+        {
+            throw new SyncException("the target has shards with spread-keys, so no transaction can hold a copy's checkpoint: copy into one cluster, and add shards afterwards");
+        }
+
+        if (ClusterNodes.IsBalancerPort(info))
+        {
+            throw new SyncException("the target is the balancer port of shards: name a data port");
+        }
+
         var isRedis = info.Field("kvnode_version") is null;
         if (!isRedis && !progress.HasNamedOrder && connection.Ask("CONFIG", "GET", ClusterSettings.CollectionOrderName).Texts().Contains("bytes", StringComparer.Ordinal))
         {
@@ -259,6 +269,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         (progress.Offset, progress.Waiting) = (checkpoint.Offset, () => Math.Max(sourceOffset, connection.Received + shift) - progress.Offset);
         progress.Doubt = checkpoint.Doubt;
         progress.BeginStream(hasUnknownBacklog: !isFullSync && source.Offset is null);
+        var copyEnd = isFullSync ? TrailingKeys.EndOf(checkpoint.Id, checkpoint.Offset) : null;
         using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, checkpoint, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
@@ -267,6 +278,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             IsFresh = isFullSync,
             CheckSource = source.Ping,
             SourceOffset = sourceOffset,
+            CopyEnd = copyEnd ?? long.MinValue,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys, new SyncedSlots(target, source, options)) : null;
         if (source is { IsKvNode: true, IsCluster: true } && repairs is not null)
@@ -279,6 +291,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         {
             HasFieldTimes = target.HasFieldTimes,
             Modules = modules,
+            Trailing = copyEnd is { } end ? new TrailingKeys(end, CountKey) : null,
             SlotsChanged = !source.IsKvNode ? null : moved is null ? BeginAnewAsShard : moved.Add,
         };
         stream.Run();
@@ -291,6 +304,18 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         if (writes.Checkpoint.MayHaveDeleted)
         {
             throw new SyncException("the target has all keys of the source, but it may differ from it");
+        }
+    }
+
+    private void CountKey(ReadOnlySpan<byte> key)
+    {
+        if (options.Rules.Keys.Has(key))
+        {
+            progress.Keys++;
+        }
+        else
+        {
+            progress.KeysLeftOut++;
         }
     }
 

@@ -31,7 +31,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     // The offset of each of the images that will serve its request.
     private readonly Dictionary<string, long> _awaited = new(StringComparer.Ordinal);
 
-    // The target has answered a write to them with an error. They become requests.
+    // See NoteWrong.
     private readonly HashSet<SourceKey> _wrong = [];
 
     // From this offset on the target has each key that was requested.
@@ -47,6 +47,8 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
         get;
         set => (field, _hasRequests) = (value, true);
     }
+
+    public LateDeletions Deletions { get; } = new(source);
 
     private string ImportSet => _ownSet + ":imported";
 
@@ -96,15 +98,22 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
         {
             foreach (var key in options.Rules.Keys.SourcesOf(command[named.At].ToArray()))
             {
-                _ = _wrong.Add(new SourceKey(Database: 0, Encoding.Latin1.GetString(key)));
-                (isMended, _settledAt) = (true, long.MaxValue);
+                NoteWrong(new SourceKey(Database: 0, Encoding.Latin1.GetString(key)));
+                isMended = true;
             }
         }
 
         return isMended;
     }
 
-    /// <summary>Adds the requests of <see cref="Mend"/> to the target's batch.</summary>
+    /// <summary>The target may have another state of this key. It becomes a request, also if the stream is idle.</summary>
+    public void NoteWrong(SourceKey key)
+    {
+        _ = _wrong.Add(key);
+        _settledAt = long.MaxValue;
+    }
+
+    /// <summary>Adds the requests of <see cref="NoteWrong"/> to the target's batch.</summary>
     /// <returns>False: there are none.</returns>
     public bool RequestWrong()
     {
@@ -166,6 +175,10 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
                 var time = SuspendedTtls.WithGrace(image.ExpireAtMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
                 _items.Begin(database, key).Command("PEXPIREAT"u8.ToArray(), key, CommandNumbers.Text(time));
             }
+        }
+        else
+        {
+            Deletions.Add(image.Key);
         }
 
         _ = _awaited.Remove(TextOf(image.Key)) && _served.Add(TextOf(image.Key));

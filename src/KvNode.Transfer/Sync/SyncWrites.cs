@@ -39,6 +39,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
     public long SourceOffset { get; init; }
 
+    /// <summary>The commands before this offset are <see cref="TrailingKeys"/>, which the progress counts as keys.</summary>
+    public long CopyEnd { get; init; } = long.MinValue;
+
     /// <inheritdoc cref="SyncItems.HoldsFieldTimes"/>
     public bool HoldsFieldTimes { get; init; }
 
@@ -69,7 +72,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             return;
         }
 
-        progress.Commands++;
+        progress.Commands += offset >= CopyEnd ? 1 : 0;
         _ = AddRepairs(offset, database);
         RequestIfExpired(spec, args, database, offset);
         _rewritten.Reset();

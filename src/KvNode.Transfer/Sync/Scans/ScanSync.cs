@@ -68,7 +68,8 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
     }
 
     /// <summary>A snapshot of a Redis sets this number back, so it can only prove that somebody has written.</summary>
-    private static long? WritesOf(ScannedServer source) => source.Sum("persistence", KeyChanges) ?? source.Sum("persistence", "rdb_changes_since_last_save");
+    private static long? WritesOf(ScannedServer source) =>
+        source.IsBalancerPort ? null : source.Sum("persistence", KeyChanges) ?? source.Sum("persistence", "rdb_changes_since_last_save");
 
     /// <summary>Finds what would end the copy halfway, or destroy the source.</summary>
     /// <returns>The checkpoint that the target has now.</returns>
@@ -118,6 +119,11 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
         if (vanished > 0)
         {
             progress.Say($"{vanished} keys expired or were deleted at the source before their turn");
+        }
+
+        if (source.IsBalancerPort)
+        {
+            progress.Say("a balancer port of shards does not count their changes, so the copy is whole only if all writers were stopped");
         }
 
         if (writes is null or <= 0)

@@ -24,6 +24,9 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
 
     public int Masters => _masters.Count;
 
+    /// <summary>The address stands for several shards, and its INFO counts the changes of only one.</summary>
+    public bool IsBalancerPort { get; private set; }
+
     /// <inheritdoc cref="Pipeline.SentAtMs"/>
     public long AskedAtMs => pipeline.SentAtMs;
 
@@ -49,10 +52,22 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
     {
         var named = RespClient.Open(address);
         _masters.Add(named);
-        var isCluster = isAlone ? false : ClusterNodes.IsMember(named.Ask("INFO"));
-        if (isCluster == false)
+        if (isAlone)
         {
             return;
+        }
+
+        var info = named.Ask("INFO");
+        var isCluster = ClusterNodes.IsMember(info);
+        IsBalancerPort = ClusterNodes.IsBalancerPort(info);
+        if (isCluster == false || IsBalancerPort)
+        {
+            return;
+        }
+
+        if (ClusterNodes.HasAnchor(info))
+        {
+            throw new IOException($"{address} is a data port of shards with spread-keys: name a balancer port, which reaches all their keys");
         }
 
         var slots = named.Ask("CLUSTER", "SLOTS");
