@@ -5,7 +5,7 @@
 #   .ci/nightly.sh stalls       the stages cluster, clients and containers, while all nodes freeze for 2 s at random
 #   .ci/nightly.sh soaks        five minutes of each open-ended test
 #   .ci/nightly.sh upgrades     rolling upgrades from the programs of earlier releases
-#   .ci/nightly.sh trial        an hour of upgrades and faults on three distant nodes with all features on
+#   .ci/nightly.sh trial        an hour of faults on distant nodes, which are upgraded, grow to three shards and shrink again
 #   .ci/nightly.sh days         400 new seeds of an operator's day: restored, lost and damaged volumes
 #   .ci/nightly.sh portable     the stage portable with its longer list of tests
 #   .ci/nightly.sh vm           the packages in a guest with systemd and Docker, and power cuts

@@ -109,7 +109,7 @@ print_tables() {
                 median(rate, key) / median(rate, peer), median(p99, key) / median(p99, peer) }
         END { count = split(servers, names, " ")
               title["cluster"] = "KvNode"; title["old-cluster"] = "baseline"; title["replicated"] = "Valkey"
-              print "| load | server | a second | p50 ms | p99 ms | CPU µs, leader | CPU µs, all three | page faults, leader | page faults, all three |"
+              print "| load | server | requests a second | p50 ms | p99 ms | CPU µs, leader | CPU µs, all three | page faults, leader | page faults, all three |"
               print "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"
               for (l = 1; l <= load_count; l++) for (s = 1; s <= count; s++) print_figures(loads[l], names[s])
               if (servers !~ /replicated/) exit

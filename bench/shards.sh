@@ -39,22 +39,6 @@ meet() { # new first
     await "the start of $1" is_up "$1"
 }
 
-has_moved() { # source
-    local state
-    state=$(ask "$1" cluster getslotmigrations | awk 'last == "state" && !found++; {last = $0}')
-    [[ ! $state =~ failed|cancelled ]] || give_up "the move has failed"
-    [ "$state" = success ]
-}
-
-move() { # source target first last
-    ask "$1" cluster migrateslots slotsrange "$3" "$4" node "$(ask "$2" cluster myid)" >/dev/null
-    local deadline=$((SECONDS + PATIENCE_SECONDS))
-    until has_moved "$1"; do
-        [ $SECONDS -lt $deadline ] || give_up "the move does not end"
-        sleep 0.05
-    done
-}
-
 # New servers for each turn, so that none profits from the pages that an earlier one has freed.
 move_turn() { # kvnode|valkey
     local source=$1-source target=$1-target client began ticks seconds moved_at hand_over worst

@@ -72,6 +72,22 @@ await() { # what command...
     give_up "$1 did not happen within $PATIENCE_SECONDS s"
 }
 
+has_moved() { # source
+    local state
+    state=$(ask "$1" cluster getslotmigrations | awk 'last == "state" && !found++; {last = $0}')
+    [[ ! $state =~ failed|cancelled ]] || give_up "the move has failed"
+    [ "$state" = success ]
+}
+
+move() { # source target first last
+    ask "$1" cluster migrateslots slotsrange "$3" "$4" node "$(ask "$2" cluster myid)" >/dev/null
+    local deadline=$((SECONDS + PATIENCE_SECONDS))
+    until has_moved "$1"; do
+        [ $SECONDS -lt $deadline ] || give_up "the move does not end"
+        sleep 0.05
+    done
+}
+
 # Some virtual machines stall their disk while they return freed memory to their host, so a server would pay for the one before it.
 # Needs the tool "quiet".
 await_quiet_disk() {

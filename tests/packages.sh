@@ -67,6 +67,10 @@ expect_program_once() { # package, and its tar file on standard input
 # This needs no root.
 inspect_deb() { # file
     dpkg-deb --fsys-tarfile "$1" | expect_program_once "the .deb"
+    dpkg-deb --raw-extract "$1" "$work/deb"
+    expect "the files with a checksum in the .deb" "$(cd "$work/deb" && find usr -type f | LC_ALL=C sort)" "$(cut -c 35- "$work/deb/DEBIAN/md5sums")"
+    (cd "$work/deb" && md5sum --check --quiet DEBIAN/md5sums) || die 1 "the .deb has a wrong checksum (see above)"
+    rm -r "$work/deb"
     quietly lintian --allow-root --no-cfg --fail-on error,warning "$1" || die 1 "lintian objects to the .deb (see above)"
 }
 

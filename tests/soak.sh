@@ -63,8 +63,9 @@
 #   OperatorDay.OperatorDayTests
 #                     three and five nodes: restored, lost and damaged volumes, and new addresses; the test follows the advice of the logs.
 #                     KVNODE_DAYS=200 runs so many seeds, whatever time they take. Soaks leaves it out
-#   LongTrialTests    three distant nodes with TLS, a backup and the scrub: the upgrade from 1.4.0, then faults of all kinds; no write is lost,
-#                     and memory, descriptors and files level off. It is meant for 60 minutes, and Soaks leaves it out
+#   LongTrialTests    distant nodes with TLS, a backup and the scrub: the upgrade from 1.4.0, growth to three shards and back, and faults of all kinds;
+#                     no write is lost, and memory, descriptors and files level off. It needs root and eight minutes at least, and is meant for 60.
+#                     It takes KVNODE_FAULTS too, and Soaks leaves it out
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
 #   Containers.KubernetesTests

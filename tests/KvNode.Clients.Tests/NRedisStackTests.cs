@@ -21,6 +21,12 @@ public sealed class NRedisStackTests
         using var node = Nodes.Start(directory.Path);
         var patienceMs = (int)Nodes.Patience.TotalMilliseconds;
         using var redis = ConnectionMultiplexer.Connect($"127.0.0.1:{node.Port},protocol={protocol},connectTimeout={patienceMs},syncTimeout={patienceMs}");
+        Use(redis, meanwhile: static find => find());
+    }
+
+    /// <param name="meanwhile">Calls the queries at least once.</param>
+    internal static void Use(ConnectionMultiplexer redis, Action<Action> meanwhile)
+    {
         var (json, search) = (redis.GetDatabase().JSON(), redis.GetDatabase().FT());
         var schema = new Schema()
             .AddTextField(new FieldName("$.Title", "title"))
@@ -30,7 +36,7 @@ public sealed class NRedisStackTests
         Assert.True(search.Create("bikes", new FTCreateParams().On(IndexDataType.JSON).Prefix("bike:"), schema));
 
         Edit(json);
-        Find(search);
+        meanwhile(() => Find(search));
         FindByTextAndVector(search);
         Aggregate(search);
         Administer(search);
@@ -101,7 +107,7 @@ public sealed class NRedisStackTests
         Assert.Equal(("bikes", 3), (info.IndexName, info.NumDocs));
         Assert.Equal(["title", "brand", "price", "size", "color"], info.Attributes.Select(static field => field["attribute"].ToString()));
         Assert.True(search.DropIndex("bikes", dd: true));
-        Assert.Empty(search._List());
+        Assert.DoesNotContain("bikes", search._List().Select(static name => name.ToString()));
     }
 
     private static IEnumerable<string> Keys(SearchResult result) => result.Documents.Select(static document => document.Id);

@@ -9,7 +9,7 @@ public sealed class PageTests
     public void APersonReadsJsonIndexesAndFeeds() => Visit("page-data.js", "{}");
 
     [Fact]
-    public void APersonWithFewPermissionsGetsTheReasonsAndTheRest() => Visit("page-rights.js", """{"acl": [{"disabled": ["SLOWLOG", "CLIENT"]}]}""");
+    public void APersonIsOfferedOnlyWhatTheirPermissionsAllow() => Visit("page-rights.js", """{"acl": [{"disabled": ["SLOWLOG", "CLIENT"]}]}""");
 
     [Fact]
     public void APersonFindsKeysByPatternsAndLinksAndDeletesThem() => Visit("page-keys.js", "{}");
@@ -43,22 +43,33 @@ public sealed class PageTests
         Assert.Equal("+OK", client.Text("SAVE"));
         Assert.False(client.Call("RAFT", "COMPACT").IsError);
 
-        using var person = Libraries.Run(port, "node", "page-events.js", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}", $"127.0.0.1:{third.Port}");
+        using var person = Libraries.Run(
+            port, "node", "page-events.js", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}", $"127.0.0.1:{third.Port}", $"{repaired.Process.Pid}");
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 
     [Fact]
-    public void APersonSeesAllShardsAndTheirMoves()
+    public void APersonPagesThroughTheKeysOfThreeShardsAndSeesTheirMoves()
     {
         Libraries.RequireInstalled();
         using var directory = new TempDirectory("page");
         var port = Ports.Free();
-        using NodeProcess source = Nodes.Start(directory.Sub("one"), "--cluster-mode", "--slot-move-rate", "5000"),
-            target = Nodes.Start(directory.Sub("two"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
-        using RespClient from = source.Connect(), to = target.Connect();
-        Assert.All(Enumerable.Range(0, 100), i => Assert.Equal("+OK", from.Text("SET", $"key:{i}", new string('x', 20_000))));
-        Assert.Equal("+OK", to.Text("CLUSTER", "MEET", "127.0.0.1", $"{source.Port}"));
-        Assert.Equal("+OK", from.Text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "9999", "NODE", to.Call("CLUSTER", "MYID").Text));
+        string[][] flags = [["--slot-move-rate", "5000"], ["--http", $"127.0.0.1:{port}"], []];
+        NodeProcess[] nodes = [.. flags.AsParallel().AsOrdered().Select((own, i) => Nodes.Start(directory.Sub($"{i}"), ["--cluster-mode", .. own]))];
+        using NodeProcess source = nodes[0], target = nodes[1], third = nodes[2];
+        using RespClient from = source.Connect(), to = target.Connect(), other = third.Connect();
+        RespClient[] shards = [from, to, other];
+        foreach (var (i, shard) in shards.Index())
+        {
+            ClusterOfThree.Until(() => !shard.Call("CLUSTER", "ADDSLOTSRANGE", i * 16384 / 3, ((i + 1) * 16384 / 3) - 1).IsError, "a shard takes no slots");
+        }
+
+        Assert.All(shards[1..], shard => Assert.Equal("+OK", shard.Text("CLUSTER", "MEET", "127.0.0.1", $"{source.Port}")));
+        Array.ForEach(shards, static shard => ClusterOfThree.Until(() => shard.Call("CLUSTER", "SLOTS").Count == 3, "a shard does not know the others"));
+
+        // Only the owner takes a key. The values keep the move from ending.
+        Assert.All(Enumerable.Range(10, 50), i => Assert.Single(shards, shard => !shard.Call("SET", $"key:{i}", new string('x', 200_000)).IsError));
+        Assert.Equal("+OK", from.Text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "4999", "NODE", to.Call("CLUSTER", "MYID").Text));
         using var person = Libraries.Run(port, "node", "page-shards.js", $"{source.Process.Pid}");
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }

@@ -34,23 +34,12 @@ public sealed class RedisOmTests : IDisposable
     }
 
     [Fact]
-    public void QueriesFindTheirObjects()
-    {
-        Fill();
-        Assert.Equal(["Grace"], Names(People.Where(person => person.Age > 36 && person.City != "London")));
-        Assert.Equal(["Ada", "Grace"], Names(People.Where(person => person.Age <= 36 || person.City == "New York")));
-        Assert.Equal(["Ada", "Alan"], Names(People.Where(person => person.Skills.Contains("math"))));
-        Assert.Equal(["Alan", "Grace"], Names(People.Where(person => person.About.Contains("run"))));
-        Assert.Equal(["Ada"], Names(People.Where(person => person.About == "long programs")));
-        Assert.Equal(["Grace"], Names(People.GeoFilter(person => person.Home, -74, 40.7, 50, GeoLocDistanceUnit.Kilometers)));
-        Assert.Equal(["Grace", "Alan", "Ada"], People.OrderByDescending(person => person.Age).Select(person => person.Name).ToList());
-        Assert.Equal(2, People.Count(person => person.City == "London"));
-    }
+    public void QueriesFindTheirObjects() => Use(_redis, meanwhile: static find => find());
 
     [Fact]
     public void ChangesOfTheLibrarysScriptsReachTheIndex()
     {
-        Fill();
+        Fill(_provider);
         var people = People;
         var ada = people.First(person => person.Name == "Ada");
         ada.Age = 37;
@@ -64,7 +53,7 @@ public sealed class RedisOmTests : IDisposable
     [Fact]
     public void AggregationsGroupAndCompute()
     {
-        Fill();
+        Fill(_provider);
         var people = _provider.AggregationSet<Person>(chunkSize: 2);
         Assert.Equal(54, people.Average(row => row.RecordShell!.Age));
         Assert.Equal(2, people.CountDistinct(row => row.RecordShell!.City));
@@ -81,24 +70,45 @@ public sealed class RedisOmTests : IDisposable
     {
         var connection = _provider.Connection;
         Assert.False(connection.DropIndex(typeof(Person)));
-        Fill();
+        Fill(_provider);
         Assert.False(connection.CreateIndex(typeof(Person)));
         Assert.Equal("3", connection.GetIndexInfo(typeof(Person))!.NumDocs);
         Assert.True(connection.DropIndexAndAssociatedRecords(typeof(Person)));
         Assert.Null(People.FindById("Ada"));
     }
 
-    private static IEnumerable<string> Names(IEnumerable<Person> people) => people.Select(static person => person.Name).Order();
-
-    private void Fill()
+    /// <param name="meanwhile">Calls the queries at least once.</param>
+    internal static void Use(ConnectionMultiplexer redis, Action<Action> meanwhile)
     {
-        Assert.True(_provider.Connection.CreateIndex(typeof(Person)));
-        People.Insert(new Person { Name = "Ada", Age = 36, City = "London", Skills = ["math"], About = "writes long programs", Home = new(-0.13, 51.51) });
-        People.Insert(new Person { Name = "Alan", Age = 41, City = "London", Skills = ["math", "chess"], About = "likes running" });
-        People.Insert(new Person { Name = "Grace", Age = 85, City = "New York", About = "runs programs all day long", Home = new(-73.97, 40.78) });
+        var provider = new RedisConnectionProvider(redis);
+        Fill(provider);
+        meanwhile(() => Find(provider.RedisCollection<Person>(chunkSize: 2)));
     }
 
-    [Document(StorageType = StorageType.Json, Prefixes = ["person"])]
+    private static void Find(IRedisCollection<Person> people)
+    {
+        Assert.Equal(["Grace"], Names(people.Where(person => person.Age > 36 && person.City != "London")));
+        Assert.Equal(["Ada", "Grace"], Names(people.Where(person => person.Age <= 36 || person.City == "New York")));
+        Assert.Equal(["Ada", "Alan"], Names(people.Where(person => person.Skills.Contains("math"))));
+        Assert.Equal(["Alan", "Grace"], Names(people.Where(person => person.About.Contains("run"))));
+        Assert.Equal(["Ada"], Names(people.Where(person => person.About == "long programs")));
+        Assert.Equal(["Grace"], Names(people.GeoFilter(person => person.Home, -74, 40.7, 50, GeoLocDistanceUnit.Kilometers)));
+        Assert.Equal(["Grace", "Alan", "Ada"], people.OrderByDescending(person => person.Age).Select(person => person.Name).ToList());
+        Assert.Equal(2, people.Count(person => person.City == "London"));
+    }
+
+    private static IEnumerable<string> Names(IEnumerable<Person> people) => people.Select(static person => person.Name).Order();
+
+    private static void Fill(RedisConnectionProvider provider)
+    {
+        Assert.True(provider.Connection.CreateIndex(typeof(Person)));
+        var people = provider.RedisCollection<Person>();
+        people.Insert(new Person { Name = "Ada", Age = 36, City = "London", Skills = ["math"], About = "writes long programs", Home = new(-0.13, 51.51) });
+        people.Insert(new Person { Name = "Alan", Age = 41, City = "London", Skills = ["math", "chess"], About = "likes running" });
+        people.Insert(new Person { Name = "Grace", Age = 85, City = "New York", About = "runs programs all day long", Home = new(-73.97, 40.78) });
+    }
+
+    [Document(StorageType = StorageType.Json, Prefixes = ["colleague"])]
     public sealed class Person
     {
         [RedisIdField]

@@ -15,6 +15,8 @@ tests:
       - { series: 'kvnode_store_health{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_store_last_repair_timestamp_seconds{instance="well"}', values: 0x30 }
       - { series: 'kvnode_store_last_repair_timestamp_seconds{instance="ill"}', values: 60x30 }
+      - { series: 'kvnode_log_last_cut_timestamp_seconds{instance="well"}', values: 0x30 }
+      - { series: 'kvnode_log_last_cut_timestamp_seconds{instance="ill"}', values: 60x30 }
       # The test's clock begins in 1970, so a pass of two days ago has a negative time.
       - { series: 'kvnode_uptime_seconds{instance="well"}', values: 200000x30 }
       - { series: 'kvnode_uptime_seconds{instance="ill"}', values: 200000x30 }
@@ -85,6 +87,7 @@ tests:
           - { labels: '{alertname="KvNodeMemberWasCopied", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeStoreIsBad", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeStoreWasRepaired", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeLogWasCut", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeScrubIsLate", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeIsSlow", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeLogSyncIsSlow", instance="ill"}', value: 1 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -35,6 +36,29 @@ public sealed class ArchiveTests : IDisposable
 
         RequireRestore(cluster, DigestOf(next), Location, environment);
         Assert.Equal(2, s3.Request("GET", "?list-type=2").Text.Split(".bin</Key>").Length);
+    }
+
+    /// <summary>With these segments a node keeps 8 MiB for its archive. An upload that waited for its interval, or for 8 MiB, would come too late.</summary>
+    [Fact]
+    public void ALeaderUploadsLongBeforeItsSmallLogIsFull()
+    {
+        using var cluster = Start(1, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });
+        var node = cluster.WaitForLeader();
+        WaitUntilArchived(cluster, node);
+        BusyMachine.RequireInTime(() =>
+        {
+            // The first round ends with an upload, so the interval begins anew.
+            _ = WriteUntilUpload();
+            return [new MeasuredTime("an upload after 3 MiB", WriteUntilUpload(), TimeSpan.FromSeconds(3))];
+        });
+
+        TimeSpan WriteUntilUpload()
+        {
+            var (clock, index) = (Stopwatch.StartNew(), node.TryInfo()!.Applied);
+            Write(node, mebibytes: 3);
+            cluster.WaitUntil(() => ulong.Parse(Field(node, "archive_index")) > index, "the archive stays behind");
+            return clock.Elapsed;
+        }
     }
 
     [Fact]

@@ -1,14 +1,12 @@
-using System.Text;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
+using static KvNode.Cluster.Tests.Harness.LogDamage;
 
 namespace KvNode.Cluster.Tests;
 
 /// <summary>A start finds damage in the part of the log that the store lacks, or in a small file. A member goes on, or its message names one command that works.</summary>
 public sealed class DamagedTailTests
 {
-    private const string Cut = "has set the damaged files aside in";
-
     [Fact]
     public void AMemberCutsItsLogAndHelpsNoElectionThatLosesAWrite()
     {
@@ -19,14 +17,17 @@ public sealed class DamagedTailTests
         var value = Write(cluster, "paid");
         a.Kill9();
         b.Kill9();
-        var damaged = FlipInLog(a, value);
+        var damaged = File.ReadAllBytes(FlipIn(a, value));
 
         c.Start();
         a.Start();
         _ = a.Process.LogWith(Cut);
         Assert.Contains(Directory.GetFiles(Assert.Single(Directory.GetDirectories(a.Data, "aside-*")), "*.wal", SearchOption.AllDirectories),
             file => File.ReadAllBytes(file).SequenceEqual(damaged));
+        RequireToolsKnow(Directory.GetDirectories(a.Data, "aside-*")[0]);
         Assert.True(Harness.Cluster.Ask(c, "GET", "paid").IsError);
+        cluster.WaitUntil(() => EventsAt(a, "cut").Length > 0, "no event shows the cut");
+        Assert.EndsWith(",done=0", Assert.Single(EventsAt(a, "cut")), StringComparison.Ordinal);
 
         // The log is sound now, so only the note keeps the node from voting.
         a.Kill9();
@@ -34,7 +35,31 @@ public sealed class DamagedTailTests
         Assert.True(Harness.Cluster.Ask(c, "GET", "paid").IsError);
         b.Start();
         RequireCaughtUp(cluster, a, id, value);
+        _ = a.Process.LogWith("has caught up at entry");
+        cluster.WaitUntil(() => EventsAt(b, "cut") is [var cut] && cut.EndsWith(",done=1", StringComparison.Ordinal), "no event shows that the cut has healed");
         cluster.RequireEqualAndSound();
+    }
+
+    [Fact]
+    public void AMetricHasTheTimeOfTheLastCut()
+    {
+        using var cluster = Harness.Cluster.Start(3);
+        var node = cluster.Nodes[1];
+        var id = Flush(cluster, node);
+        var value = Write(cluster, "paid");
+        _ = Write(cluster, "later");
+        _ = cluster.WaitUntilLevel();
+        node.Kill9();
+        _ = FlipIn(node, value);
+        var (port, before) = (Ports.Free(), DateTimeOffset.UtcNow.ToUnixTimeSeconds());
+        node.Arguments = [.. node.Arguments, "--http", $"127.0.0.1:{port}"];
+        node.Start();
+        _ = node.Process.LogWith(Cut);
+        RequireCaughtUp(cluster, node, id, value);
+
+        var metrics = Containers.Probe.Get(new Uri($"http://127.0.0.1:{port}/metrics"), TimeSpan.FromMinutes(1)).Text;
+        var seconds = long.Parse(metrics.Split("\nkvnode_log_last_cut_timestamp_seconds ")[1].Split('\n')[0]);
+        Assert.InRange(seconds, before, DateTimeOffset.UtcNow.ToUnixTimeSeconds());
     }
 
     [Fact]
@@ -48,17 +73,17 @@ public sealed class DamagedTailTests
         var values = Enumerable.Range(0, 12).Select(_ => Write(cluster, "paid", padding: 400_000)).ToArray();
         _ = cluster.WaitUntilLevel();
         node.Kill9();
-        _ = FlipInLog(node, values[5]);
+        _ = FlipIn(node, values[5]);
         Restart(values[^1]);
 
         Assert.Equal(ExitCodes.Success, node.Terminate());
-        Array.ForEach(FileLoss.UsedSegments(Path.Combine(node.Data, "wal")), static segment => Flip(segment, 20));
+        Array.ForEach(Segments(node), static segment => Flip(segment, 20));
         Restart(values[^1]);
 
         var value = Write(cluster, "paid");
         _ = cluster.WaitUntilLevel();
         node.Kill9();
-        _ = FlipInLog(node, value);
+        _ = FlipIn(node, value);
         File.WriteAllBytes(StoreFaults.FileOf(node), new byte[8192]);
         Restart(value);
         _ = node.Process.LogWith("The store is repaired");
@@ -80,7 +105,7 @@ public sealed class DamagedTailTests
         _ = Flush(cluster, node);
         var value = Write(cluster, "paid");
         node.Kill9();
-        _ = FlipInLog(node, value);
+        _ = FlipIn(node, value);
         var ballast = Path.Combine(node.Data, "ballast");
         _ = Tool.Run("dd", ["if=/dev/zero", $"of={ballast}", "bs=4096"]);
         node.Spawn();
@@ -100,10 +125,10 @@ public sealed class DamagedTailTests
         var index = node.TryInfo()!.LastLog;
         _ = Write(cluster, "paid");
         node.Kill9();
-        var damaged = FlipInLog(node, lost);
+        var damaged = File.ReadAllBytes(FlipIn(node, lost));
         var message = StartAdvice.OfRefusedStart(node, ExitCodes.BadData);
         Assert.Matches($@"entries {index} to {index + 1} \(2 in all\), after 20.*, up to 20", message);
-        Assert.Equal(damaged, File.ReadAllBytes(FileLoss.UsedSegments(Path.Combine(node.Data, "wal"))[^1]));
+        Assert.Equal(damaged, File.ReadAllBytes(Segments(node)[^1]));
         Assert.Empty(Directory.GetDirectories(node.Data, "aside-*"));
 
         Assert.Contains($"entries {index} to {index + 1}", StartAdvice.Follow(message), StringComparison.Ordinal);
@@ -153,6 +178,23 @@ public sealed class DamagedTailTests
         }
     }
 
+    private static string[] EventsAt(ClusterNode node, string kind) =>
+        Array.FindAll(Harness.Cluster.Ask(node, "INFO", "events").Text.Split("\r\n"), line => line.Contains($"kind={kind},", StringComparison.Ordinal));
+
+    private static void RequireToolsKnow(string aside)
+    {
+        var listed = Tool.Run(Repository.NodeBinary, ["log", aside]);
+        foreach (var path in (string[])[aside, Path.Combine(aside, "wal"), Path.Combine(aside, "wal/")])
+        {
+            var log = Tool.Run(Repository.NodeBinary, ["log", path]);
+            Assert.Equal((listed.ExitCode, listed.Text), (log.ExitCode, log.Text));
+            Assert.Contains("commands listed", log.Errors, StringComparison.Ordinal);
+            var check = Tool.Run(Repository.NodeBinary, ["check", path]);
+            Assert.Equal(ExitCodes.NoInput, check.ExitCode);
+            Assert.EndsWith($"is a set-aside folder, which no node uses any more. kvnode log {path.TrimEnd('/')} lists the writes in its log", check.Errors.TrimEnd(), StringComparison.Ordinal);
+        }
+    }
+
     /// <summary>A clean stop puts the members into the store.</summary>
     /// <returns>The node's id.</returns>
     private static string Flush(Harness.Cluster cluster, ClusterNode node)
@@ -171,22 +213,6 @@ public sealed class DamagedTailTests
         using var client = new RetryingClient(() => cluster.Nodes);
         _ = client.Pipeline([["SET", key, value + new string('x', padding)]]);
         return value;
-    }
-
-    /// <returns>The damaged segment.</returns>
-    private static byte[] FlipInLog(ClusterNode node, string value)
-    {
-        var needle = Encoding.ASCII.GetBytes(value);
-        var segment = FileLoss.UsedSegments(Path.Combine(node.Data, "wal")).First(file => File.ReadAllBytes(file).AsSpan().IndexOf(needle) >= 0);
-        return Flip(segment, File.ReadAllBytes(segment).AsSpan().IndexOf(needle));
-    }
-
-    private static byte[] Flip(string file, int offset)
-    {
-        var bytes = File.ReadAllBytes(file);
-        bytes[offset] ^= 1;
-        File.WriteAllBytes(file, bytes);
-        return bytes;
     }
 
     private static void RequireCaughtUp(Harness.Cluster cluster, ClusterNode node, string? id, string value)

@@ -80,6 +80,18 @@ public sealed class FrontFaultTests : IDisposable
         });
     });
 
+    [Fact]
+    public void ABrokenLinkLeavesNoWriteUnknown() => Seeds.Run(nameof(ABrokenLinkLeavesNoWriteUnknown), random =>
+    {
+        Start(members: 3, LongWait);
+        RunChapters(random, () =>
+        {
+            MoveThrough(Fault.BreakLinks, random);
+            MoveThrough(Fault.Kill, random);
+            _sharded.Require(!_load.Errors.Keys.Any(static error => error.StartsWith("UNKNOWN", StringComparison.Ordinal)), string.Join('\n', _load.Errors));
+        });
+    });
+
     /// <summary>The second round reaches the last shard late. Meanwhile a key comes at the first shard, and then one goes at the last. So both are never absent.</summary>
     [Fact]
     public void AReadNoticesAKeyThatGoesBetweenItsRounds()

@@ -1,125 +1,97 @@
 using System.Diagnostics;
 using KvNode.Cluster.Tests.Harness;
+using KvNode.Cluster.Tests.Trial;
 using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
 
-/// <summary>The events of a year of operation, for as long as tests/soak.sh asks. Three distant nodes with TLS, a backup and the scrub serve queues, locks, sessions,
-/// an index, a feed and a time series. They begin as the last release, and are upgraded under load.</summary>
+/// <summary>The events of a year of operation, for as long as tests/soak.sh asks. One cluster of the last release is upgraded under load, grows to three shards,
+/// and shrinks again. Its <see cref="Application"/> keeps one address, and <see cref="Faults"/> come all the time.</summary>
 public sealed class LongTrialTests : IDisposable
 {
-    private const int Sites = 3;
-    private const int FarSite = 1;
     private const int CalmChaptersMin = 4;
+    private const int ChapterSecondsMax = 40;
 
-    /// <summary>These end no process, so they do not hide a leak.</summary>
-    private static readonly string[] CalmFaults = ["isolate leader", "bridge", "cut some ways", "slow sync", "full disk", "step one clock", "step all clocks", "renew certificates"];
-
-    private static readonly string[] AllFaults = [.. CalmFaults, "kill leader", "kill follower", "kill majority", "kill all", "flip a bit", "copy", "replace oldest"];
-
-    /// <summary>A history is checked and begun anew so often: the checker wants it whole, in memory.</summary>
-    private static readonly TimeSpan Chapter = TimeSpan.FromSeconds(40);
-
-    private readonly TempDirectory _directory = new("trial");
-    private readonly ClusterCertificates _certificates = new();
+    private readonly Deployment _deployment = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private readonly Harness.Cluster _cluster;
-    private Random _random = null!;
-    private Nemesis _nemesis = null!;
-    private SessionLoad _sessions = null!;
-
-    public LongTrialTests() => _cluster = Harness.Cluster.Plan(1, new ClusterOptions
-    {
-        WithFaults = true,
-        Certificates = _certificates,
-        Environment = new Dictionary<string, string>(StringComparer.Ordinal) { [ClusterOptions.SecretVariable] = "known to these three sites only" },
-        Arguments = [.. ClusterOptions.Small, "--backup-to", Archive, "--backup-every", "120", "--scrub-interval", "30"],
-        ArgumentsOf = static index => ["--availability-zone", $"site-{index % Sites}"],
-        Route = static (from, to) => new Route(IsFar(from) == IsFar(to) ? 1 : 25, LossShare: 0.01),
-    });
-
-    private string Archive => _directory.Sub("archive");
+    private readonly TimeSpan _time = Soak.Time(TimeSpan.Zero);
+    private Application _application = null!;
+    private Faults _faults = null!;
 
     public void Dispose()
     {
-        _sessions?.Dispose();
-        _cluster.Dispose();
-        _certificates.Dispose();
-        _directory.Dispose();
+        _application?.Dispose();
+        _deployment.Dispose();
     }
 
     [Fact(Explicit = true)]
     public void NoWriteIsLostNoReplyIsWrongAndNothingGrows() => Seeds.Run(nameof(NoWriteIsLostNoReplyIsWrongAndNothingGrows), random =>
     {
-        var time = Soak.Time(TimeSpan.Zero);
-        StartLastRelease(random);
-        _sessions.AddSeries();
-        RunChapter(Upgrade);
-        do
+        try
         {
-            RunEach(AllFaults);
+            Run(random);
         }
-        while (_clock.Elapsed < time * 2 / 3);
-        RequireLevelUsageUntil(time);
-        RequireRestore();
+        finally
+        {
+            SaveLogs();
+        }
     });
 
-    /// <summary>A node that replaces the oldest one gets its site.</summary>
-    private static bool IsFar(int index) => index % Sites == FarSite;
-
-    private void StartLastRelease(Random random)
+    private void Run(Random random)
     {
-        var program = Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0");
-        _cluster.Nodes[0].Program = program;
-        _cluster.Nodes[0].Start();
-        _ = _cluster.Join(program);
-        _ = _cluster.Join(program);
-        _random = random;
-        _sessions = new SessionLoad(_cluster, random);
-        _nemesis = new Nemesis(_cluster, random);
+        _deployment.StartFirst(Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0"));
+        _application = new Application(_deployment, random);
+        _faults = new Faults(_deployment.Sharded, random);
+        var resharding = new Resharding(_deployment, _faults);
+
+        RunChapter("the upgrade", Upgrade);
+        RunFaultsUntil(() => HasPassed(0.25));
+        RunChapter("the growth", load =>
+        {
+            resharding.Prepare(load);
+            _faults.Cause("snapshot volume", load);
+            resharding.Grow(load);
+        });
+        RunFaultsUntil(() => HasPassed(0.55) && _faults.HasCausedEach);
+        RequireLevelUsageUntil(0.8);
+        RunChapter("the way back", resharding.Shrink);
+        RequireLevelUsageUntil(1);
+        RequireRestore();
+        Console.WriteLine($"{_clock.Elapsed.TotalSeconds:f0} s, {_application}\n{_faults}");
     }
+
+    /// <param name="share">Of the trial's time.</param>
+    private bool HasPassed(double share) => _clock.Elapsed >= _time * share;
 
     private void Upgrade(HistoryLoad load)
     {
-        foreach (var node in _cluster.Nodes)
+        var cluster = _deployment.First;
+        foreach (var node in cluster.Nodes)
         {
-            _nemesis.Do("kill leader", load);
+            _faults.Cause("kill leader", load);
             node.Program = Repository.NodeBinary;
             node.RestartWith();
             load.WaitForProgress();
         }
 
-        _cluster.WaitUntil(() => _cluster.WaitForLeader().TryInfo()?.Fields is { } info && info["raft_cluster_level"] == info["raft_program_level"], "the level does not rise");
+        cluster.WaitUntil(() => cluster.WaitForLeader().TryInfo()?.Fields is { } info && info["raft_cluster_level"] == info["raft_program_level"], "the level does not rise");
     }
 
-    /// <summary>Causes each fault once, in random order.</summary>
-    private void RunEach(string[] faults)
+    private void RunFaultsUntil(Func<bool> isOver)
     {
-        string[] shuffled = [.. faults];
-        _random.Shuffle(shuffled);
-        var left = new Queue<string>(shuffled);
-        while (left.Count > 0)
+        while (!isOver())
         {
-            RunChapter(load => CauseFaults(load, () => left.TryDequeue(out var fault) ? fault : null));
+            RunChapter("faults", load => Repeat(() => _faults.CauseNext(load), isOver));
         }
     }
 
-    /// <param name="next">Gives null when no fault is left.</param>
-    private void CauseFaults(HistoryLoad load, Func<string?> next)
+    private void RequireLevelUsageUntil(double share)
     {
-        for (var chapter = Stopwatch.StartNew(); chapter.Elapsed < Chapter && next() is { } fault;)
+        var usage = _deployment.Sharded.Nodes.ToDictionary(static node => node, static _ => new List<NodeUsage>());
+        var processes = usage.Keys.Select(static node => node.Pid).ToList();
+        for (var chapters = 0; chapters < CalmChaptersMin || !HasPassed(share); chapters++)
         {
-            _nemesis.Do(fault, load);
-        }
-    }
-
-    private void RequireLevelUsageUntil(TimeSpan end)
-    {
-        var usage = _cluster.Nodes.ToDictionary(static node => node, static _ => new List<NodeUsage>());
-        var processes = _cluster.Nodes.Select(static node => node.Pid).ToList();
-        for (var chapters = 0; chapters < CalmChaptersMin || _clock.Elapsed < end; chapters++)
-        {
-            RunChapter(load => CauseFaults(load, () => CalmFaults[_random.Next(CalmFaults.Length)]));
+            RunChapter("calm faults", load => Repeat(() => _faults.CauseCalm(load), () => HasPassed(share)));
             foreach (var (node, samples) in usage)
             {
                 samples.Add(NodeUsage.Of(node));
@@ -127,48 +99,59 @@ public sealed class LongTrialTests : IDisposable
             }
         }
 
-        _cluster.Require(processes.SequenceEqual(_cluster.Nodes.Select(static node => node.Pid)), "a node has ended without a fault that ends nodes");
+        _deployment.Sharded.Require(processes.SequenceEqual(usage.Keys.Select(static node => node.Pid)), "a node has ended without a fault that ends nodes");
         foreach (var (node, samples) in usage)
         {
             NodeUsage.RequireLevel(node, samples);
         }
     }
 
-    private void RunChapter(Action<HistoryLoad> events)
+    /// <summary>Causes at least one fault, and more for the time of a chapter.</summary>
+    private static void Repeat(Action fault, Func<bool> isOver)
     {
-        var load = new HistoryLoad(_cluster, _random, new LoadOptions { Clients = 12, Groups = 6, OperationsPerEpoch = 600 }).Start();
-        var queues = new QueueLoad(_cluster, _random).Start();
-        _sessions.Start();
-        load.WaitForProgress();
-        events(load);
-        load.StopAndCheck();
-        queues.StopAndCheck();
-        _sessions.StopAndCheck();
-        _cluster.RequireEqualStates();
-        StoreFaults.RequireNoDifference(_cluster);
-        DeleteKeysOfHistories();
-        Console.WriteLine($"{_clock.Elapsed.TotalSeconds:f0} s, {_sessions.Steps} steps: {_nemesis.Summary()}");
+        var chapter = Stopwatch.StartNew();
+        do
+        {
+            fault();
+        }
+        while (chapter.Elapsed.TotalSeconds < ChapterSecondsMax && !isOver());
     }
 
-    /// <summary>Each history has keys of its own. The data must level off, or the files cannot.</summary>
-    private void DeleteKeysOfHistories()
+    private void RunChapter(string name, Action<HistoryLoad> events)
     {
-        using var client = new RetryingClient(_cluster);
-        foreach (var keys in client.Require("KEYS", "*").Texts().Where(static key => !key.StartsWith(SessionLoad.Prefix, StringComparison.Ordinal)).Chunk(1000))
-        {
-            _ = client.Require(["DEL", .. keys.Select(static key => (RespArgument)key)]);
-        }
+        _application.RunChapter(events);
+        Console.WriteLine($"{_clock.Elapsed.TotalSeconds:f0} s, after {name}: {_application}");
     }
 
     /// <summary>After a clean shutdown the archive must have every acknowledged write.</summary>
     private void RequireRestore()
     {
-        _cluster.RequireEqualAndSound();
-        var check = Tool.Run(Repository.NodeBinary, ["check", Archive], timeout: TimeSpan.FromMinutes(10));
-        Assert.True(check.ExitCode == ExitCodes.Success, check.Text + check.Errors);
-        _ = Tool.RunOk(Repository.NodeBinary, ["restore", Archive, "--data", _directory.Sub("restored")], timeout: TimeSpan.FromMinutes(10));
-        using var restored = NodeProcess.Start(_directory.Sub("restored"));
+        var (archive, data) = (_deployment.Archive, _deployment.NewPath("restored"));
+        var history = _deployment.First.WaitForLeader().TryInfo()!.ClusterId + "-1";
+        _deployment.First.RequireEqualAndSound();
+        RequireSoundArchive();
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--history", history, "--data", data], timeout: TimeSpan.FromMinutes(10));
+        using var restored = NodeProcess.Start(data);
         using var client = restored.Connect(TimeSpan.FromMinutes(1));
-        _sessions.RequireAll(words => client.Call(words));
+        _application.RequireAll(words => client.Call(words));
+    }
+
+    /// <summary>The archive may have a gap only where all disks of a shard were full.</summary>
+    private void RequireSoundArchive()
+    {
+        var check = Tool.Run(Repository.NodeBinary, ["check", _deployment.Archive], timeout: TimeSpan.FromMinutes(10));
+        var damage = Array.FindAll(check.Text.Split('\n'), static line => line.StartsWith("DAMAGE:", StringComparison.Ordinal));
+        Assert.True(check.ExitCode == (damage.Length == 0 ? ExitCodes.Success : ExitCodes.BadData), check.Text + check.Errors);
+        Assert.All(damage, line => Assert.True(IsGapOnFullDisks(line), line));
+
+        bool IsGapOnFullDisks(string line) => line.Split(' ') is [_, var history, "has", "a", "gap", "from", "entry", var word, ..] && ulong.Parse(word) is var index
+            && _faults.EntriesOnFullDisks.Any(range => history.StartsWith(range.ClusterId, StringComparison.Ordinal) && range.First <= index && index <= range.Last);
+    }
+
+    /// <summary>A failure prints only the ends of the logs, and its cause may be many faults earlier.</summary>
+    private void SaveLogs()
+    {
+        var folder = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "soak"));
+        File.WriteAllLines(Path.Combine(folder.FullName, "LongTrialTests.nodes.log"), _deployment.Sharded.Nodes.Select(static node => node.AllLog()));
     }
 }

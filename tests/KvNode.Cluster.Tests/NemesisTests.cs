@@ -10,9 +10,6 @@ namespace KvNode.Cluster.Tests;
 /// </summary>
 public sealed class NemesisTests
 {
-    /// <summary>Names the faults to draw, with commas between them. Without it all are drawn.</summary>
-    private static readonly string[] OnlyFaults = Environment.GetEnvironmentVariable("KVNODE_FAULTS")?.Split(',') ?? [];
-
     /// <summary>A history is checked and begun anew so often: the checker wants it whole, in memory.</summary>
     private static readonly TimeSpan Chapter = TimeSpan.FromSeconds(45);
 
@@ -39,7 +36,7 @@ public sealed class NemesisTests
                 load.WaitForProgress();
                 do
                 {
-                    nemesis.DoSomething(load, OnlyFaults);
+                    nemesis.DoSomething(load, Nemesis.OnlyFaults);
                 }
                 while (chapter.Elapsed < Chapter && clock.Elapsed < time);
                 load.StopAndCheck();

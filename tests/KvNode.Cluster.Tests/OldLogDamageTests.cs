@@ -1,7 +1,7 @@
-using System.Text;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
+using static KvNode.Cluster.Tests.Harness.LogDamage;
 
 namespace KvNode.Cluster.Tests;
 
@@ -9,7 +9,6 @@ namespace KvNode.Cluster.Tests;
 public sealed class OldLogDamageTests
 {
     private const string Value = "a value that is easy to find";
-    private const string Dropped = "The node drops its log up to entry";
 
     // The store does not flush by itself, and the log stays.
     private static readonly string[] Flags = ["--wal-segment-size", "1mb", "--write-buffer", "64mb", "--log-keep", "64mb", "--scrub-interval", "0"];
@@ -32,7 +31,7 @@ public sealed class OldLogDamageTests
         Assert.Equal(ExitCodes.Success, leader.Terminate());
         leader.Start();
         cluster.WaitUntil(() => leader.TryInfo() is not null, "the node does not start");
-        var segment = FlipValue(leader);
+        var segment = FlipIn(leader, Value);
         late.Start();
 
         cluster.WaitUntil(() => !Ask(late, "SET", "after", "1").IsError, "the two members do not serve");
@@ -53,7 +52,7 @@ public sealed class OldLogDamageTests
         using var cluster = Start(1, new ClusterOptions { Arguments = Flags });
         var node = cluster.WaitForLeader();
         Write(node, laterMebibytes);
-        var segment = FlipValue(node);
+        var segment = FlipIn(node, Value);
         Assert.False(Ask(node, "RAFT", "SCRUB", 100).IsError);
         _ = node.Process.LogWith(Dropped);
         cluster.WaitUntil(() => !File.Exists(segment), "the damaged segment stays");
@@ -114,7 +113,7 @@ public sealed class OldLogDamageTests
         File.WriteAllText(folder.Sub("file"), "");
         Point(folder.Sub("file"));
         Write(node, laterMebibytes: 0);
-        _ = FlipValue(node);
+        _ = FlipIn(node, Value);
         Point(target);
 
         _ = node.Process.LogWith(Dropped);
@@ -144,25 +143,5 @@ public sealed class OldLogDamageTests
         }
 
         Assert.Equal("+OK", client.Text("SET", "last", "1"));
-    }
-
-    private static string[] Segments(ClusterNode node) => FileLoss.UsedSegments(Path.Combine(node.Data, "wal"));
-
-    /// <returns>The segment.</returns>
-    private static string FlipValue(ClusterNode node)
-    {
-        var (segment, at) = Segments(node).Select(static path => (path, at: File.ReadAllBytes(path).AsSpan().IndexOf(Encoding.ASCII.GetBytes(Value))))
-            .First(static found => found.at >= 0);
-        Flip(segment, at);
-        return segment;
-    }
-
-    private static void Flip(string path, long offset)
-    {
-        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
-        var one = new byte[1];
-        _ = RandomAccess.Read(file, one, offset);
-        one[0] ^= 1;
-        RandomAccess.Write(file, one, offset);
     }
 }

@@ -18,6 +18,10 @@ public sealed class PortablePeerTests
         Assert.Contains("need a cluster secret or TLS here", Assert.Throws<NodeStartException>(() => NodeProcess.Start(joiner)).Message, StringComparison.Ordinal);
 
         var ofLinux = joiner with { Program = Path.Combine(Repository.Root, "artifacts", "kvnode", "kvnode") };
-        Assert.Contains("as all nodes on Windows and macOS do", Assert.Throws<NodeStartException>(() => NodeProcess.Start(ofLinux)).Message, StringComparison.Ordinal);
+
+        // This node listens before it asks to join, so it may answer a client before the refusal ends it.
+        using var refused = NodeProcess.Spawn(ofLinux, Ports.Free());
+        Assert.NotEqual(ExitCodes.Success, refused.WaitForExit());
+        Assert.Contains("as all nodes on Windows and macOS do", refused.ErrorText, StringComparison.Ordinal);
     }
 }

@@ -54,6 +54,7 @@ public sealed class RestoredVolumeTests : IDisposable
         A.Start();
         RequireKeys("later");
         _ = A.Process.LogWith("has gone back in time");
+        _ = A.Process.LogWith("has caught up at entry");
 
         // An ordinary restart with one member dead serves.
         Stop(A, B, C);
@@ -115,6 +116,7 @@ public sealed class RestoredVolumeTests : IDisposable
         RequireKeys("common", "new");
         Assert.Equal(":0", Ask(A, "EXISTS", "lost"));
         _ = Assert.Single(Directory.GetDirectories(A.Data, "aside-*"));
+        _cluster.WaitUntil(() => Harness.Cluster.Ask(B, "INFO", "events").Text.Contains("kind=aside,", StringComparison.Ordinal), "no event shows the folder");
     }
 
     [Fact]
@@ -210,19 +212,11 @@ public sealed class RestoredVolumeTests : IDisposable
     {
         _cluster.WaitUntil(() => nodes.All(static node => File.Exists(Path.Combine(node.Data, "seats"))), "a member stores no seat");
         Array.ForEach(nodes, static node => node.Pause());
-        Array.ForEach(nodes, node => Tool.RunOk("cp", ["-a", node.Data, SnapshotOf(node)]));
+        Array.ForEach(nodes, node => Volumes.Copy(node.Data, SnapshotOf(node)));
         Array.ForEach(nodes, static node => node.Resume());
     }
 
-    /// <summary>The directory keeps its inode, so no start can tell.</summary>
-    private void Restore(params ClusterNode[] nodes)
-    {
-        foreach (var node in nodes)
-        {
-            _ = Tool.RunOk("find", [node.Data, "-mindepth", "1", "-delete"]);
-            _ = Tool.RunOk("cp", ["-a", $"{SnapshotOf(node)}/.", node.Data]);
-        }
-    }
+    private void Restore(params ClusterNode[] nodes) => Array.ForEach(nodes, node => Volumes.RestoreInPlace(SnapshotOf(node), node.Data));
 
     /// <summary>Afterwards each running member has the key, and has told the others so.</summary>
     private void Write(string key)

@@ -212,6 +212,27 @@ public sealed partial class ShardMemberTests : IDisposable
     }
 
     [Fact]
+    public void NodesThatBecomeReplicasLeaveNoHistoryInTheArchive()
+    {
+        var archive = Directory.CreateDirectory(_directory.Sub("archive")).FullName;
+        _flags = ["--backup-to", archive, "--meet", "wait"];
+        var nodes = Start(1, 1, 1, 1);
+        var (first, replica, second, spare) = (nodes[0], nodes[1], nodes[2], nodes[3]);
+        Assert.All([replica, second], node => Assert.Equal("+OK", Meet(node, first)));
+        Until(() => Directory.GetFiles(archive, "*.bin", SearchOption.AllDirectories).Length > 0, "the first shard has no full backup");
+        Assert.Equal("+OK", Ask(replica, "CLUSTER", "REPLICATE", IdOf(first)).ToString());
+        Until(() => Voters(first) == 2, "the replica has not joined");
+        Assert.Equal(0, spare.Terminate());
+        Assert.DoesNotMatch(" (warning|error) [0-9]+ .*archive", spare.LogWith("Stopped"));
+        _ = Assert.Single(Directory.GetDirectories(archive));
+
+        // A shard of one member begins its history when it gets slots.
+        Assert.Equal("+OK", Ask(first, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "9", "NODE", IdOf(second)).ToString());
+        Until(() => Directory.GetDirectories(archive).Count(static history => File.Exists(Path.Combine(history, "shard"))) == 2, "the second shard has no history");
+        Assert.Equal(2, Directory.GetDirectories(archive).Length);
+    }
+
+    [Fact]
     public void AnEmptyNodeWaitsWhileItCannotReadItsArchive()
     {
         // A link to itself cannot be read.

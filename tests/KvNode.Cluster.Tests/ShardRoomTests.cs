@@ -145,6 +145,34 @@ public sealed class ShardRoomTests
         Assert.Equal(keys + 101, Ask(a, "DBSIZE").Integer + Ask(b, "DBSIZE").Integer);
     }
 
+    /// <summary>A member whose log finds the disk full falls behind, and then has no room for a snapshot.</summary>
+    [Fact]
+    public void AShardRefusesWritesBeforeItsDiskIsFullAndResumesAfterDeletions()
+    {
+        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode", .. ClusterOptions.Small], DiskSize = "60m" });
+        var node = sharded[0].Nodes[0];
+        var (random, value, keys) = (new Random(1), new byte[1 << 20], 0);
+        for (var filling = 0; filling < 2; filling++)
+        {
+            sharded.WaitUntil(() => File.Exists(Path.Join(node.Data, "store.reserve")) && Text(node, "SET", "foo", "1") == "+OK", "the node takes no writes");
+            sharded.WaitUntil(() => Write().Contains("its last space is kept", StringComparison.Ordinal), "the node takes writes into the last MiB of its disk");
+            while (keys > 0)
+            {
+                Assert.False(Ask(node, "DEL", $"large:{--keys}").IsError);
+            }
+        }
+
+        Assert.DoesNotContain("No space", node.AllLog(), StringComparison.OrdinalIgnoreCase);
+
+        // The node measures its disk only from time to time, so the last MiB get no large values.
+        string Write()
+        {
+            random.NextBytes(value);
+            var hasRoom = new DriveInfo(node.Data).AvailableFreeSpace + Number(node, "store_file_bytes") - Number(node, "store_live_bytes") > 7 << 20;
+            return hasRoom ? Ask(node, "SET", $"large:{keys++}", value).ToString() : Text(node, "SET", "foo", "1");
+        }
+    }
+
     [Fact]
     public void AFullTargetDropsSealedSlotsAndNothingElseUnsealsThem()
     {

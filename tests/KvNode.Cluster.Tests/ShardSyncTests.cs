@@ -97,6 +97,34 @@ public sealed class ShardSyncTests : IDisposable
         Assert.Null(Difference());
     }
 
+    /// <summary>The old shard's trim does not name the key, because that shard has deleted it.</summary>
+    [Fact]
+    public void ALateDeletionOfTheOldShardDoesNotTakeTheNewShardsKey()
+    {
+        Meet();
+        Fill();
+        SyncOnce(1);
+        using var relay = new HoldingRelay(_target.Port, "{b}late");
+        using var sync = new ChildProcess(new ChildStart { Program = Repository.NodeBinary, Arguments = ["sync", AddressOf(0), $"127.0.0.1:{relay.Port}"] });
+        Do(0, "SET {c}followed 1");
+        Until(() => IsAtTarget("{c}followed"));
+        Assert.False(Ask(0, "EVAL", "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[2])", "2", "{b}late", "{b}name").IsError);
+        relay.WhileHeld(() =>
+        {
+            BeginMove(0);
+            WaitForMove(0);
+            Do(1, "SET {b}name again");
+            SyncOnce(1);
+        });
+        Do(0, "SET {c}caught-up 1");
+        Until(() => IsAtTarget("{c}caught-up"));
+        Until(() =>
+        {
+            SyncOnce(1);
+            return Difference() is null;
+        });
+    }
+
     private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, Patience));
 
     private NodeProcess Start(string name) =>

@@ -79,6 +79,43 @@ public sealed class ShardViewTests : IDisposable
     }
 
     [Fact]
+    public void TheViewDoesNotShowTheWholeLogAsADeadMembersLag()
+    {
+        var shard = StartShard(hosts: 3);
+        var (leader, next, dead) = (shard[0], shard[1], shard[2]);
+        Assert.All(Enumerable.Range(0, 100), i => Assert.Equal("+OK", Ask(leader, "SET", "key", i).ToString()));
+        Until(() => RowOfDead() is [_, _, "follower", "0", _]);
+        dead.Kill9();
+        Until(() => RowOfDead() is [_, _, "unreachable", _, _]);
+
+        // The order in which its two connections end decides whether the leader keeps its position. A new leader never has it.
+        Assert.Matches(@"^[-\d]$", RowOfDead()[3]);
+
+        Assert.Equal("+OK", Ask(leader, "RAFT", "TRANSFER", AddressOf(next)).ToString());
+        Until(() => InfoOf(next).IsLeader && RowOfDead() is [_, _, "unreachable", _, _]);
+        Assert.Equal("-", RowOfDead()[3]);
+
+        string[] RowOfDead() => Shards(next).Text.Split('\n').Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .FirstOrDefault(cells => cells.Contains(AddressOf(dead)), []);
+    }
+
+    /// <summary>The only piece leaves at once, and the move then waits until the rate would have allowed it.</summary>
+    [Fact]
+    public void AMoveThatWaitsForItsRateIsNotShownAsComplete()
+    {
+        var (a, b) = (StartShard(hosts: 1)[0], StartShard(hosts: 1)[0]);
+        Until(() => !Ask(b, "CLUSTER", "MEET", "127.0.0.1", $"{a.Port}").IsError);
+        Assert.Equal("+OK", Ask(a, "SET", "b", new string('x', 10_000)).ToString());
+        Assert.Equal("+OK", Ask(a, "CONFIG", "SET", "slot-move-rate", "50").ToString());
+        Until(() => !Ask(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "9999", "NODE", Ask(b, "CLUSTER", "MYID").Text).IsError);
+        Until(() => Number("percent") > 0);
+        Assert.InRange(Number("percent"), 1, 50);
+        Assert.InRange(Number("seconds_left"), 100, 1000);
+
+        long Number(string name) => Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field(name)?.Integer ?? -1;
+    }
+
+    [Fact]
     public void TheViewWarnsOfAFailedMoveUntilTheNextOneHasEnded()
     {
         var (a, b) = (StartShard(hosts: 1)[0], StartShard(hosts: 1)[0]);

@@ -9,7 +9,7 @@ public sealed class ReadmeTests : IDisposable
     private readonly TempDirectory _directory = new("readme");
     private readonly List<ChildProcess> _nodes = [];
     private readonly (string Written, string Used)[] _ports =
-        [("4920", FreePort()), ("4921", FreePort()), ("4922", FreePort())];
+        [("4920", FreePort()), ("4921", FreePort()), ("4922", FreePort()), ("6379", FreePort())];
 
     private string _path = Environment.GetEnvironmentVariable("PATH") ?? "";
 
@@ -91,7 +91,7 @@ public sealed class ReadmeTests : IDisposable
     private static string FreePort()
     {
         var port = $"{Ports.Free()}";
-        return port.Contains("492", StringComparison.Ordinal) ? FreePort() : port;
+        return port.Contains("492", StringComparison.Ordinal) || port.Contains("6379", StringComparison.Ordinal) ? FreePort() : port;
     }
 
     /// <summary>The real run.sh builds and starts the program of build.sh, so any other program under test stands in for it.</summary>

@@ -25,9 +25,7 @@ public sealed class AutoCompactionTests : IDisposable
         Assert.Equal("+OK", client.Text("FLUSHALL"));
         Assert.Equal("+OK", client.Text("SET", "before", "1"));
         AwaitShrinking(client, storeBytesMax: MiB);
-
-        // A quiet store has two reasons. The node looks once a second, so it may not have seen the data that it has lost.
-        Assert.Contains("and the store is quiet", node.Current.LogWith("Automatic compaction"), StringComparison.Ordinal);
+        Assert.Contains("and the store is quiet after it has lost most of its data", node.Current.LogWith("Automatic compaction"), StringComparison.Ordinal);
         Waiting.Until(() => BytesIn("data") < 5 * MiB, "the log's files stay", pauseMs: 50);
 
         Assert.Equal("+OK", client.Text("SET", "after", "2"));
@@ -48,9 +46,11 @@ public sealed class AutoCompactionTests : IDisposable
         using var atSecond = second.Connect();
         RespClient[] clients = [atOff, atFirst, atSecond];
         Fill(atOff, Keys);
-        Waiting.Until(() => FileBytes(atFirst) > Keys * ValueBytes && FileBytes(atSecond) > Keys * ValueBytes, "the stores are not flushed", pauseMs: 50);
-        _ = atOff.Call(["DEL", .. Enumerable.Range(0, Keys).Where(static i => i % 10 != 0).Select(static i => (RespArgument)$"key:{i}")]);
-        Assert.Equal("+OK", atOff.Text("RAFTSHRINKLOG"));
+
+        // The files have all the data for less than the second between two looks of a node.
+        Array.ForEach(clients, Flush);
+        Assert.Equal($":{Keys - (Keys / 10)}", atOff.Text(["DEL", .. Enumerable.Range(0, Keys).Where(static i => i % 10 != 0).Select(static i => (RespArgument)$"key:{i}")]));
+        Array.ForEach(clients, Flush);
 
         // A member that compacts both before and after a look at the other one has compacted during that look.
         Waiting.Until(
@@ -99,6 +99,13 @@ public sealed class AutoCompactionTests : IDisposable
         {
             Assert.Equal("+OK", client.Text("SET", $"key:{i}", value));
         }
+    }
+
+    /// <summary>The read lets a follower catch up first.</summary>
+    private static void Flush(RespClient client)
+    {
+        Assert.Equal(":1", client.Text("EXISTS", "key:0"));
+        Assert.Equal("+OK", client.Text("RAFTSHRINKLOG"));
     }
 
     private static void AwaitShrinking(RespClient client, long storeBytesMax)

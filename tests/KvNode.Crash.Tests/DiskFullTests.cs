@@ -166,6 +166,52 @@ public sealed class DiskFullTests : IDisposable
     }
 
     [Fact]
+    public void ANodeOnItsReserveSaysHowMuchToFree()
+    {
+        Mount("64m");
+        var filler = Path.Combine(_mount, "filler");
+        File.WriteAllBytes(filler, new byte[20 << 20]);
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        _ = FillToTheReserve(client);
+        _ = node.LogWith("kept for commands that delete. Delete keys or other files to free ");
+        Assert.InRange(long.Parse(CompactionTests.Info(client, "store_reserve_missing_bytes")), 1, 10 << 20);
+
+        File.Delete(filler);
+        SetWhenAccepted(client, "resumed", [1]);
+        Assert.Equal("0", CompactionTests.Info(client, "store_reserve_missing_bytes"));
+    }
+
+    /// <summary>The reserve is 16 MiB, and a backup of the 20 MiB of values would leave about 10.</summary>
+    [Fact]
+    public void BackupsStopBeforeTheReserve()
+    {
+        Mount("64m");
+        var data = Path.Combine(_mount, "data");
+        string[] flags = ["--wal-segment-size", "1mb", "--disk-reserve", "25"];
+        using (var first = NodeProcess.Start(data, flags))
+        {
+            using var writer = first.Connect();
+            Assert.All(Enumerable.Range(0, 26), batch => Assert.Equal("+OK", writer.Text(["MSET", .. PairsOf(batch)])));
+            Assert.Equal("+OK", writer.Text("RAFTSHRINKLOG"));
+            Assert.Equal(ExitCodes.Success, first.Terminate());
+        }
+
+        File.WriteAllBytes(Path.Combine(_mount, "filler"), new byte[Math.Max(0, new DriveInfo(_mount).AvailableFreeSpace - (30 << 20))]);
+        using var node = NodeProcess.Start(data, [.. flags, "--backup-to", Path.Combine(_mount, "archive")]);
+        using var client = node.Connect();
+        _ = node.LogWith("/full' is nearly full");
+        Assert.Matches(@"^-ERR .*no space left in .*, where 2\d MiB must stay free", client.Text("RAFTSNAPSHOT"));
+        Assert.Equal("+OK", client.Text("SET", "still", "taken"));
+
+        File.Delete(Path.Combine(_mount, "filler"));
+        Remount("200m");
+        Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
+
+        static IEnumerable<RespArgument> PairsOf(int batch) => Enumerable.Range(100 * batch, 100).SelectMany(static i => (RespArgument[])[Key(i), Value(i)]);
+    }
+
+    [Fact]
     public void ANodeThatCanBeAShardLetsItsUserDeleteTheirWayOut()
     {
         Mount("128m");

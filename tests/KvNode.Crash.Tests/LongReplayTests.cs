@@ -22,7 +22,7 @@ public sealed class LongReplayTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void ClientsGetLoadingMeanwhileAndMembersGetNoReply()
+    public void ClientsGetLoadingMeanwhileAndMembersAreToldToCallAgain()
     {
         using var node = StartSlowly(new FaultControl(_directory, Data, "raft"), syncMs: 600_000);
         using var client = node.Connect();
@@ -31,6 +31,9 @@ public sealed class LongReplayTests : IDisposable
 
         using var member = new TcpClient("127.0.0.1", node.Port);
         member.GetStream().Write(PeerMagic.Value);
+        var reply = new byte[PeerMagic.LoadingReply().Length];
+        member.GetStream().ReadExactly(reply);
+        Assert.Equal(PeerMagic.LoadingReply()[..12], reply[..12]);
         Assert.Equal(-1, member.GetStream().ReadByte());
         node.Kill9();
     }
@@ -46,10 +49,29 @@ public sealed class LongReplayTests : IDisposable
         Assert.Equal("kept", client.Call("GET", "key").Text);
     }
 
-    private NodeProcess StartSlowly(FaultControl faults, int syncMs)
+    [Fact]
+    public void AMemberAdvisesNoRecoveryWhileAnotherOneReplays()
+    {
+        using var first = NodeProcess.Start(new NodeOptions { DataDirectory = Data });
+        using var second = NodeProcess.Start(_directory.Sub("second"), "--join", $"127.0.0.1:{first.Port}");
+        _ = second.LogWith("is a voter of cluster");
+        Assert.Equal(0, second.Terminate());
+        first.Kill9();
+
+        using var slow = StartSlowly(new FaultControl(_directory, Data, "raft"), syncMs: 600_000, first.Port);
+        using var waiting = NodeProcess.Spawn(second.Options, second.Port);
+        var log = waiting.LogWith("this node has no quorum");
+        Assert.Contains($"waits for the start of 127.0.0.1:{first.Port}", log, StringComparison.Ordinal);
+        Assert.DoesNotContain("kvnode recover", log, StringComparison.Ordinal);
+
+        slow.Kill9();
+        _ = waiting.LogWith("kvnode recover");
+    }
+
+    private NodeProcess StartSlowly(FaultControl faults, int syncMs, int? port = null)
     {
         faults.Set($"fsync=delay:{syncMs}");
-        var node = NodeProcess.Spawn(new NodeOptions { DataDirectory = Data, Environment = faults.Environment }, Ports.Free());
+        var node = NodeProcess.Spawn(new NodeOptions { DataDirectory = Data, Environment = faults.Environment }, port ?? Ports.Free());
         _ = node.LogWith("Replaying the log");
         return node;
     }

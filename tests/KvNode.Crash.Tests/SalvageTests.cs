@@ -92,7 +92,7 @@ public sealed class SalvageTests : IDisposable
     }
 
     [Fact]
-    public void TheToolsReadADamagedLogUpToTheDamage()
+    public void SalvageEndsAtTheDamageOfALogAndTheListGoesOn()
     {
         _data.Fill();
         WriteAndKill("SET before 1", "SET damaged value-in-the-log", "SET after 1");
@@ -100,7 +100,7 @@ public sealed class SalvageTests : IDisposable
         var lines = Salvage(ExitCodes.BadData);
         Assert.Matches("^lost: all writes after entry [0-9]+: the log is damaged", lines[0]);
         Assert.StartsWith("saved 14 keys", lines[1], StringComparison.Ordinal);
-        Assert.Contains("before", ListDamagedLog(), StringComparison.Ordinal);
+        Assert.Matches("(?s)before.*after", ListDamagedLog());
     }
 
     [Fact]

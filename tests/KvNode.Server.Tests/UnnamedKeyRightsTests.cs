@@ -95,7 +95,7 @@ public sealed class UnnamedKeyRightsTests : IDisposable
     {
         LogIn("%W~pay:* ~own:*");
         Assert.Equal($"OK OK {replies} 0", Ask($"{OwnRule} ; {commands} ; EXISTS pay:b"));
-        Assert.StartsWith("[[count 1 reason key ", Ask("ACL LOG"), StringComparison.Ordinal);
+        Assert.Matches(@"^\[\[count 1 reason key context \w+ object pay:b ", Ask("ACL LOG"));
         Assert.Equal("OK OK OK", Ask("RENAME own:l pay:l ; TS.CREATE own:plain ; RENAME own:plain pay:plain"));
     }
 

@@ -28,6 +28,23 @@ public sealed class ReservePlanTests
         Assert.Equal(isInUse, ReservePlan.Of(new VolumeSpace(1000 * MiB, room - MiB, MiB, live, MiB), percent: 10, wasInUse).IsInUse);
 
     [Theory]
+    [InlineData(10, 0, 50 * MiB, 150 * MiB)]
+    [InlineData(10, 40 * MiB, 400 * MiB, 110 * MiB)]
+    [InlineData(10, 200 * MiB, 400 * MiB, 0)]
+    [InlineData(10, 0, (50 * MiB) - 1, 0)]
+    [InlineData(0, 0, 400 * MiB, 0)]
+    public void ABackupLeavesTheReserveOfAStoreThatHasData(int percent, long freePages, long live, long kept) =>
+        Assert.Equal(kept, ReservePlan.Of(new VolumeSpace(1000 * MiB, 300 * MiB, freePages, live, MiB), percent, wasInUse: false).KeptFreeBytes);
+
+    [Theory]
+    [InlineData(false, 100 * MiB, 0)]
+    [InlineData(false, 90 * MiB, 60 * MiB)]
+    [InlineData(true, 140 * MiB, 10 * MiB)]
+    [InlineData(true, 150 * MiB, 0)]
+    public void ARefusalKnowsTheRoomThatEndsIt(bool wasInUse, long room, long missing) =>
+        Assert.Equal(missing, ReservePlan.Of(new VolumeSpace(1000 * MiB, room - MiB, MiB, 500 * MiB, MiB), percent: 10, wasInUse).MissingBytes);
+
+    [Theory]
     [InlineData(500 * MiB, 0, 100 * MiB)]
     [InlineData(200 * MiB, 0, 25 * MiB)]
     [InlineData(0, 0, 100 * MiB / 8)]

@@ -116,24 +116,7 @@ public sealed class NodeProcess : IDisposable
     /// <summary>The same node again, after it ended.</summary>
     public NodeProcess Restart() => Start(Options);
 
-    public RespClient Connect(TimeSpan? timeout = null)
-    {
-        var client = new RespClient(new IPEndPoint(Options.Address, Port), timeout);
-        try
-        {
-            if (Options.Tls is { } tls)
-            {
-                client.UseTls(tls);
-            }
-
-            return client;
-        }
-        catch
-        {
-            client.Dispose();
-            throw;
-        }
-    }
+    public RespClient Connect(TimeSpan? timeout = null) => RespClient.Open(new IPEndPoint(Options.Address, Port), timeout, Options.Tls);
 
     /// <summary>kill -9 and wait until it is gone.</summary>
     public void Kill9() => Process.Kill9();

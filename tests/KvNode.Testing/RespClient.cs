@@ -65,6 +65,26 @@ public sealed class RespClient : IDisposable
         }
     }
 
+    /// <summary>Connects, and makes the TLS handshake if there are options for one.</summary>
+    public static RespClient Open(IPEndPoint server, TimeSpan? timeout, SslClientAuthenticationOptions? tls)
+    {
+        var client = new RespClient(server, timeout);
+        try
+        {
+            if (tls is not null)
+            {
+                client.UseTls(tls);
+            }
+
+            return client;
+        }
+        catch
+        {
+            client.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>Makes the TLS handshake. It comes before the first command.</summary>
     public void UseTls(SslClientAuthenticationOptions options)
     {

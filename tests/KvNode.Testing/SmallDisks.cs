@@ -9,6 +9,8 @@ public sealed class SmallDisks : IDisposable
 
     public IReadOnlyList<NodeProcess> Nodes => _nodes;
 
+    public int LeaderWaitMilliseconds { get; set; } = 60_000;
+
     /// <summary>Returns when all members vote.</summary>
     public void Start(int members, params string[] arguments)
     {
@@ -18,7 +20,7 @@ public sealed class SmallDisks : IDisposable
             Tmpfs.Mount(mount, "64m");
             _mounts.Add(mount);
             string[] join = i == 0 ? [] : ["--join", $"127.0.0.1:{_nodes[0].Port}"];
-            _nodes.Add(NodeProcess.Start(Path.Combine(mount, "data"), ["--wal-segment-size", "64mb", "--leader-wait", "60000", .. arguments, .. join]));
+            _nodes.Add(NodeProcess.Start(Path.Combine(mount, "data"), ["--wal-segment-size", "64mb", "--leader-wait", $"{LeaderWaitMilliseconds}", .. arguments, .. join]));
         }
 
         foreach (var node in _nodes)

@@ -17,6 +17,8 @@ cd "$work/out"
 # The files of a cluster name the addresses of its members, so these are fixed: 127.27.0.NODE.
 port=14927
 cli() { redis-cli -h "127.27.0.$1" -p $port "${@:2}"; }
+balancer_port=14928
+front() { redis-cli -h "127.27.0.$1" -p $balancer_port "${@:2}"; }
 
 await() {
     for _ in $(seq 600); do
@@ -34,7 +36,12 @@ start() { # node directory flags...
     "$earlier" --addr "127.27.0.$1:$port" --data "$2" --wal-segment-size 1mb "${flags[@]}" 2>>"$work/$1.log" &
     directories[$1]=$2
     pids[$1]=$!
-    await cli "$1" PING
+    await has_loaded "$1"
+}
+
+has_loaded() {
+    local reply
+    reply=$(cli "$1" PING) && [[ $reply != LOADING* ]]
 }
 
 stop() { # node signal
@@ -44,7 +51,9 @@ stop() { # node signal
 }
 
 repeat() { head -c "$2" /dev/zero | tr '\0' "$1"; }
-write() { "$@" | cli 1 --no-raw | { ! grep -F '(error)' >&2; } || exit 1; }
+has_no_error() { ! grep -F '(error)' >&2; }
+write() { "$@" | cli 1 --no-raw | has_no_error || exit 1; }
+write_at_front() { "${@:2}" | front "$1" --no-raw | has_no_error || exit 1; } # node command...
 has_voters() { [ "$(cat "$work"/[23].log | grep -c 'is a voter')" -ge "$1" ]; }
 expect() { cli 1 --csv <reads >"$1"; }
 shows() { cli "${@:2}" | grep -q "$1"; } # pattern node command...
@@ -212,8 +221,24 @@ fifth_level_reads() {
         'FT.SEARCH texts "\"word w7\"" LIMIT 0 0' 'FT.SEARCH texts "\"word common\"" NOCONTENT' 'FT.SEARCH texts "common word" LIMIT 0 0'
 }
 
+# The forms of cluster level 6: its settings, and keys that have taken their options from them.
+sixth_level_settings=(
+    ts-retention-policy 5000 ts-duplicate-policy max ts-compaction-policy 'avg:100m:0m;max:1s:1h:5m' ts-encoding uncompressed ts-chunk-size-bytes 128
+    ts-ignore-max-time-diff 2 ts-ignore-max-val-diff 0.5 bf-error-rate 0.001 bf-initial-size 7 bf-expansion-factor 3 loose-keys 'cache:*' spread-keys 'cache:*'
+)
+
+sixth_level_writes() {
+    echo "CONFIG SET ${sixth_level_settings[*]}"
+    printf '%s\n' 'TS.ADD preset 1 1' 'TS.MADD preset 150 2 preset 150 1 preset 1200 4 preset 5100 8' "BF.MADD preset-filter $(seq -s ' ' 30)"
+}
+
+sixth_level_reads() {
+    printf '%s\n' 'TS.RANGE preset - +' 'TS.RANGE preset_AVG_100 - + LATEST' 'TS.RANGE preset_MAX_1000_5 - + LATEST' 'BF.INFO preset-filter'
+}
+
 # An export as commands does not have this state.
 state_reads() {
+    ! is_since 1.5.0 || printf 'CONFIG GET %s\n%.0s' "${sixth_level_settings[@]}"
     ! is_since 1.4.0 || echo 'CONFIG GET redis-version'
     printf '%s\n' 'CONFIG GET databases' 'CONFIG GET collection-order' 'ACL GETUSER reader' \
         "EVAL_RO \"return redis.pcall('XREAD', 'STREAMS', KEYS[1], '1').err:sub(1, 7)\" 1 ended"
@@ -254,6 +279,7 @@ later_writes() {
 write_later() {
     ! is_since 1.3.0 || write_fourth_level
     ! is_since 1.4.0 || write_fifth_level
+    ! is_since 1.5.0 || write sixth_level_writes
     write later_writes
 }
 
@@ -282,15 +308,25 @@ record_single_nodes() {
     stop 1 TERM
 }
 
+leads() { cli "$1" RAFT TRANSFER "127.27.0.$1:$port" && shows '^Leader' "$1" RAFTSTATE; }
+
+# A term has a name only if it begins in a cluster of several members.
+name_terms() {
+    await leads 2
+    await leads 1
+}
+
 # Node 1 leads. Node 2 has all that was committed, and has flushed nothing. Node 3 began with a snapshot, and is behind.
 record_cluster() {
     local slow=(--election-timeout 10000)
     start 1 node1 "${slow[@]}"
     start 2 node2 "${slow[@]}" --join "127.27.0.1:$port"
     await has_voters 1
+    ! is_since 1.5.0 || name_terms
     write first_writes && write filler
     start 3 node3 "${slow[@]}" --join "127.27.0.1:$port"
     await has_voters 2
+    ! is_since 1.5.0 || name_terms
     if is_since 1.4.0; then
         write echo 'RAFT SCRUB 100'
         await shows '^scrub_last_pass_members:3' 1 INFO persistence
@@ -378,9 +414,64 @@ record_shards() {
     stop 2 KILL
 }
 
+anchored_writes() {
+    echo "CONFIG SET spread-keys session:* loose-keys session:*"
+    seq -f 'SET session:%g first' 100
+    printf '%s\n' 'RPUSH jobs a b c d' 'FT.CREATE products PREFIX 1 product: SCHEMA name TEXT' 'HSET product:1 name bicycle' 'TS.ADD heat 1 20 LABELS room a'
+    printf '%s\n' 'SELECT 1' 'SET session:1 anchored'
+}
+
+# Each kind of write that the log names by its link, and scripts in the form of a balancer port.
+front_writes() { # round
+    printf '%s\n' 'INCR counter' 'BLMOVE jobs active LEFT RIGHT 1' MULTI 'INCR counter' "HSET product:$1 name bell" EXEC
+    printf '%s\n' "EVAL \"return redis.call('INCR', 'undeclared')\" 0" "EVAL \"return redis.call('APPEND', KEYS[1], 'x')\" 1 session:$1"
+    echo "MSET $(seq -s ' ' -f "session:%g round-$1" 50 60)"
+    seq -f 'INCR cache:%g' 20
+}
+
+anchor_reads() {
+    seq -f 'GETREV session:%g' 100
+    printf '%s\n' "MGET $(seq -s ' ' -f 'cache:%g' 20) counter undeclared" 'LRANGE jobs 0 -1' 'LRANGE active 0 -1' 'FT.SEARCH products bell NOCONTENT' \
+        'TS.QUERYINDEX room=a' DBSIZE 'CONFIG GET spread-keys' 'CONFIG GET loose-keys' 'SELECT 1' 'GET session:1'
+}
+
+start_with_front() { start "$1" "shard$1" --cluster-mode --balancer-addr "127.27.0.$1:$balancer_port"; }
+
+# Shard 3 dies while a client of shard 4 waits there. Shard 4 then logs a fence for the broken link, before it asks for the outcome.
+fence_link() {
+    front 4 BLPOP absent 5 >/dev/null 2>&1 &
+    local waiting=$!
+    await shows '^blocked_clients:1' 3 INFO clients
+    stop 3 KILL
+    start_with_front 3
+    wait $waiting || true
+}
+
+# Shard 3 is the anchor shard. It has one fence and one round of writes from shard 4 in its store, and one of each in its log.
+record_anchor() {
+    start_with_front 3
+    start_with_front 4
+    write_at_front 3 anchored_writes
+    await shows OK 4 CLUSTER MEET 127.27.0.3 $port
+    await shows OK 3 CLUSTER MIGRATESLOTS SLOTSRANGE 0 8191 NODE "$(cli 4 CLUSTER MYID)"
+    await shows success 3 CLUSTER GETSLOTMIGRATIONS
+    write_at_front 4 echo "CONFIG SET spread-keys 'session:* cache:*'"
+    await shows cache 4 CONFIG GET spread-keys
+    fence_link
+    write_at_front 4 front_writes 2
+    stop 3 TERM
+    start_with_front 3
+    fence_link
+    write_at_front 4 front_writes 3
+    anchor_reads | tee anchor-reads | front 4 --csv >anchor-expected
+    stop 3 KILL
+    stop 4 KILL
+}
+
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
+    ! is_since 1.5.0 || sixth_level_reads
     ! is_since 1.4.0 || fifth_level_reads
     ! is_since 1.3.0 || fourth_level_reads
     ! is_since 1.2.0 || third_level_reads
@@ -399,7 +490,8 @@ if is_since 1.2.0; then
 fi
 ! is_since 1.3.0 || record_swap
 ! is_since 1.4.0 || record_step
+! is_since 1.5.0 || record_anchor
 find . -name lock.mdb -delete
 # Their random bytes only hold disk space, and do not compress.
-find . -name move.reserve -exec shred --iterations=0 --zero --exact {} +
+find . -name '*.reserve' -exec shred --iterations=0 --zero --exact {} +
 tar --sort=name --owner=0 --group=0 --numeric-owner --sparse -c . | gzip -9n >"$here/$version.tar.gz"

@@ -26,7 +26,29 @@ exports.withBrowser = async (visit) => {
   await browser.close();
 };
 
+exports.asUser = (name) => ({ extraHTTPHeaders: { Authorization: `Basic ${btoa(`${name}:secret`)}` } });
+
+exports.openView = async (page, view) => {
+  if (!await page.locator(`#${view}-view`).isVisible()) {
+    await page.locator(`#${view}-tab`).click();
+    await page.locator(`#${view}-view`).waitFor();
+  }
+};
+
+exports.type = async (page, line) => {
+  await exports.openView(page, 'console');
+  await page.getByLabel('Command', { exact: true }).fill(line);
+  await page.getByLabel('Command', { exact: true }).press('Enter');
+};
+
+// Types a line into the console, and returns the text of the reply.
+exports.replyTo = async (page, line) => {
+  await exports.type(page, line);
+  return page.locator('#transcript > div').last().locator('pre').textContent();
+};
+
 exports.search = async (page, pattern) => {
+  await exports.openView(page, 'keys');
   await page.getByLabel('Prefix or pattern').fill(pattern);
   await page.getByRole('button', { name: 'Show' }).click();
 };

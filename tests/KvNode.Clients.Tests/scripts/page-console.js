@@ -4,19 +4,9 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page-console.js
 
 const assert = require('node:assert');
-const { send, withBrowser } = require('./browser');
+const { asUser, replyTo, send, type, withBrowser } = require('./browser');
 
 const lastEntry = (page) => page.locator('#transcript > div').last();
-
-async function type(page, line) {
-  await page.getByLabel('Command', { exact: true }).fill(line);
-  await page.getByLabel('Command', { exact: true }).press('Enter');
-}
-
-async function replyTo(page, line) {
-  await type(page, line);
-  return lastEntry(page).locator('pre').textContent();
-}
 
 async function expect(page, ...cases) {
   for (const [line, expected] of cases) {
@@ -89,7 +79,7 @@ async function waits(page) {
 }
 
 async function databases(page) {
-  await expect(page, ['SELECT 99', /refuses SELECT 99/], ['SELECT 2', 'OK'], ['SET there 1', 'OK'], ['MOVE there 99', /DB index is out of range/]);
+  await expect(page, ['SELECT 99', /ERR DB index is out of range/], ['SELECT 2', 'OK'], ['SET there 1', 'OK'], ['MOVE there 99', /DB index is out of range/]);
   assert.deepEqual([await page.locator('#prompt').textContent(), await page.getByLabel('Database').inputValue(), await send('EXISTS', 'there')], ['[2]>', '2', 0]);
   await page.getByLabel('Database').selectOption('');
   await expect(page, ['GET there', '(nil)']);
@@ -107,8 +97,8 @@ async function history(page) {
 
 async function rights(_, open) {
   await send('ACL', 'SETUSER', 'app', 'on', '>secret', '~mine:*', '+get', '+set');
-  const page = await open({ extraHTTPHeaders: { Authorization: `Basic ${btoa('app:secret')}` } });
-  await expect(page, ['SET mine:1 x', 'OK'], ['SET other x', /NOPERM/], ['FLUSHALL', /NOPERM/], ['SELECT 2', /refuses SELECT 2/]);
+  const page = await open(asUser('app'));
+  await expect(page, ['SET mine:1 x', 'OK'], ['SET other x', /NOPERM/], ['FLUSHALL', /NOPERM/], ['SELECT 2', /NOPERM .*'select'/]);
 }
 
 withBrowser(async (open) => {

@@ -4,7 +4,7 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page-data.js
 
 const assert = require('node:assert');
-const { send, showValue, withBrowser } = require('./browser');
+const { openView, send, showValue, withBrowser } = require('./browser');
 
 const MARKUP = '<i>x</i>';
 const MIB = 1024 * 1024;
@@ -98,6 +98,7 @@ async function otherDatabase(page) {
 }
 
 async function feeds(page) {
+  await openView(page, 'cluster');
   await send('FEED', 'CREATE', `é, =%41${MARKUP}`, MARKUP, 'VALUES', 'MAXLEN', 500);
   await send('SET', MARKUP, 1);
   const feed = page.locator('#feeds tr', { hasText: `é, =%41${MARKUP}` });
@@ -141,10 +142,11 @@ async function seriesAndFilters(page) {
   assert.equal(heights.length, 300);
   assert.ok(heights[140] < heights[0] && heights[160] > heights[140] && heights[290] < heights[160]);
 
-  // A link opens at the plot, and not in the middle of the samples.
+  // A link opens at the plot, and the page is no higher than the window.
   await page.reload();
   await page.locator('#value polyline').waitFor();
-  await page.waitForFunction(() => scrollY > 0 && Math.abs(document.querySelector('#value').getBoundingClientRect().top) < 100);
+  await page.locator('#value td').first().waitFor();
+  assert.ok(await page.evaluate(() => document.documentElement.scrollHeight <= innerHeight && document.querySelector('#value svg').getBoundingClientRect().bottom < innerHeight));
   await send('BF.MADD', 'seen', 'a', 'b');
   await showValue(page, 'seen', 'Capacity');
   assert.match(await page.locator('#value').textContent(), /2\sitems/);
@@ -158,6 +160,9 @@ withBrowser(async (open) => {
   }
   for (const width of [320, 760, 1280]) {
     await page.setViewportSize({ width, height: 720 });
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `too wide for ${width}`);
+    for (const view of ['cluster', 'keys']) {
+      await openView(page, view);
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${view} is too wide for ${width}`);
+    }
   }
 });

@@ -1,12 +1,12 @@
 'use strict';
 
-// A person at a follower's page sees what has happened at the other members: a backup, a repair, a compaction, joins and elections.
-//   HTTP_URL=http://127.0.0.1:PORT node page-events.js LEADER REPAIRED-MEMBER THIS-FOLLOWER
+// A person at a follower's page sees what has happened at the other members: a backup, a repair, a compaction, joins, elections and a loss.
+//   HTTP_URL=http://127.0.0.1:PORT node page-events.js LEADER REPAIRED-MEMBER THIS-FOLLOWER PID-OF-THE-REPAIRED
 
 const assert = require('node:assert');
 const { send, withBrowser } = require('./browser');
 
-const [first, repaired, own] = process.argv.slice(2);
+const [first, repaired, own, pid] = process.argv.slice(2);
 
 withBrowser(async (open) => {
   const page = await open();
@@ -22,6 +22,8 @@ withBrowser(async (open) => {
 
   await send('RAFT', 'TRANSFER', own);
   await event(`${own} became the leader of term`);
+  process.kill(Number(pid), 'SIGKILL');
+  await event(`${repaired} stopped answering.`);
   await send('RAFT', 'SERVER', 'REMOVE', repaired);
   await page.locator('#events tr:first-child', { hasText: `${repaired} was removed.` }).waitFor();
   assert.equal(await page.locator('#events tr:visible').count(), 6);

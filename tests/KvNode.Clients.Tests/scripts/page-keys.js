@@ -4,7 +4,7 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page-keys.js
 
 const assert = require('node:assert');
-const { confirm, search, send, showValue, withBrowser } = require('./browser');
+const { asUser, confirm, openView, search, send, showValue, withBrowser } = require('./browser');
 
 const MARKUP = '<i>x</i>';
 
@@ -21,6 +21,8 @@ async function find(page, text) {
 async function patterns(page) {
   await send('EVAL', "for i = 1000, 3999 do redis.call('MSET', 'user:' .. i, i, 'a:' .. i, i) end", 0);
   await send('MSET', 'user:last', 1, 'cart[1]:x', 1, 'App\\Model', 1);
+  await openView(page, 'keys');
+  await page.getByRole('button', { name: 'More keys' }).waitFor();
   const scans = [];
   page.on('request', (request) => hasCommand(request, 'SCAN') && scans.push(request));
 
@@ -52,7 +54,7 @@ async function patterns(page) {
 async function links(page, open) {
   await send('EVAL', "redis.call('SELECT', 3) redis.call('SET', 'b\\255\\0 #&%41+/\"', 'binary') redis.call('SET', '', 'nameless')", 0);
   await showValue(page, 'user:2345', '2345');
-  assert.equal(new URL(page.url()).hash, '#key=user:2345');
+  assert.equal(new URL(page.url()).hash, '#keys?find=user:2345&key=user:2345');
   await page.getByLabel('Database', { exact: true }).selectOption('3');
   await showValue(page, '', 'nameless');
   await showValue(page, 'b', 'binary');
@@ -69,11 +71,32 @@ async function links(page, open) {
 
   // A database that is no number would be a command in the request's path.
   await other.goto(`${process.env.HTTP_URL}/#db=DEL&key=user:1000`);
-  await other.locator('#value').getByText('binary').waitFor({ state: 'detached' });
+  await other.locator('#cluster-view').waitFor();
   await other.goto(`${process.env.HTTP_URL}/#key=${MARKUP}`);
   await value(other, 'There is no such key.');
   assert.deepEqual([await other.locator('h3').textContent(), await other.locator('i').count(), await send('EXISTS', 'user:1000')], [MARKUP, 0, 1]);
   await other.close();
+}
+
+// Each view has an address. A visit to another view keeps the search, its pages and the key.
+async function views(_, open) {
+  const hash = (at) => new URL(at.url()).hash;
+  const bookmarked = await open({ at: `${process.env.HTTP_URL}/#keys?find=user:1*%2b&key=user:1001` });
+  await value(bookmarked, /4\sbytes/);
+  assert.deepEqual([await bookmarked.getByLabel('Prefix or pattern').inputValue(), await bookmarked.title()], ['user:1*+', 'user:1001 · Keys · KvNode']);
+  await search(bookmarked, 'user:1*');
+  await bookmarked.getByRole('button', { name: 'More keys' }).click();
+  await bookmarked.getByRole('link', { name: 'user:1039' }).waitFor();
+  for (const view of ['cluster', 'console']) {
+    await openView(bookmarked, view);
+    assert.deepEqual([hash(bookmarked), await bookmarked.locator('main:visible').count()], [`#${view}`, 1]);
+  }
+  await openView(bookmarked, 'keys');
+  assert.deepEqual([hash(bookmarked), (await names(bookmarked)).length], ['#keys?find=user:1*&key=user:1001', 40]);
+  await bookmarked.goBack();
+  await bookmarked.reload();
+  await bookmarked.locator('#command:focus').waitFor();
+  await bookmarked.close();
 }
 
 async function deletion(page, open) {
@@ -94,9 +117,11 @@ async function deletion(page, open) {
   await page.keyboard.press('Enter');
   await showValue(page, '<', 'marked');
 
-  await send('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read');
-  const reader = await open({ at: page.url(), extraHTTPHeaders: { Authorization: `Basic ${btoa('reader:secret')}` } });
+  // This user loses the permission while the question is open.
+  await send('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+del');
+  const reader = await open({ at: page.url(), ...asUser('reader') });
   await button(reader).click();
+  await send('ACL', 'SETUSER', 'reader', '-del');
   await confirm(reader);
   await value(reader, /You may not delete this key.*'del'/);
   assert.equal(await send('EXISTS', MARKUP), 1);
@@ -109,7 +134,7 @@ async function deletion(page, open) {
 
 withBrowser(async (open) => {
   const page = await open();
-  for (const part of [patterns, links, deletion]) {
+  for (const part of [patterns, links, views, deletion]) {
     await part(page, open);
   }
 });

@@ -11,7 +11,7 @@ const os = require('node:os');
 const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 const Redis = require('ioredis');
-const { search, send, withBrowser } = require('./browser');
+const { send, withBrowser } = require('./browser');
 
 const LOAD_MS = 70_000;
 const CLIENTS = 8;
@@ -54,11 +54,6 @@ async function load(address) {
 
 async function takePicture(open) {
   const page = await open({ viewport: { width: 1100, height: 800 } });
-  await search(page, 'user:*');
-  await page.getByRole('link', { name: 'user:1' }).click();
-  await page.getByLabel('Command', { exact: true }).fill('HGET user:2 name');
-  await page.getByRole('button', { name: 'Run' }).click();
-  await page.locator('#transcript pre').waitFor();
   await page.locator('#writes-stages', { hasText: 'log-sync' }).waitFor();
   await page.screenshot({ path: picture, fullPage: true });
 }
@@ -67,9 +62,7 @@ async function main() {
   const http = `127.0.0.1:${await freePort()}`;
   process.env.HTTP_URL = `http://${http}`;
   const first = await startMember('--http', http);
-  for (const [i, [name, city]] of [['Ada', 'London'], ['Alan', 'Manchester'], ['Grace', 'New York']].entries()) {
-    await send('HSET', `user:${i + 1}`, 'name', name, 'city', city);
-  }
+  await send('SET', 'greeting', 'hello');
   await startMember('--join', first);
   await startMember('--join', first);
   await send('CONFIG', 'SET', 'slowlog-log-slower-than', 200_000);

@@ -4,7 +4,7 @@
 //   HTTP_URL=http://127.0.0.1:PORT node page.js ADDRESS-OF-AN-EMPTY-NODE ITS-PID
 
 const assert = require('node:assert');
-const { showValue, withBrowser } = require('./browser');
+const { asUser, openView, showValue, withBrowser } = require('./browser');
 
 const [joining, pid] = process.argv.slice(2);
 
@@ -20,6 +20,7 @@ async function visit(open) {
   assert.match(await page.locator('#charts').innerText(), /p50[^]*p99[^]*ms[^]*now/);
 
   // Keys by prefix, page by page, with the keyboard only.
+  await page.getByRole('link', { name: 'Keys' }).press('Enter');
   await page.getByLabel('Prefix or pattern').fill('user:');
   await page.keyboard.press('Enter');
   await page.getByRole('link', { name: 'user:10 string' }).waitFor();
@@ -48,6 +49,8 @@ async function visit(open) {
   // The first part of a long text ends within a character.
   await show('long', 'x\u00e9\u00e9');
 
+  await openView(page, 'cluster');
+
   // With this threshold every command is slow, and only the page has sent any since.
   const send = async (path) => assert.ok(await page.evaluate(async (path) => (await fetch(path)).ok, path), path);
   await send('CONFIG/SET/slowlog-log-slower-than/0');
@@ -67,6 +70,13 @@ async function visit(open) {
   await other.getByText(/uses.*free/).waitFor();
   await other.getByText('<b>west</b>').waitFor();
   await page.locator('#members tr', { hasText: /east.*this\snode/ }).waitFor();
+
+  // A user who may only look gets no buttons.
+  await send('ACL/SETUSER/monitor/on/>secret/%2Binfo');
+  const monitor = await open(asUser('monitor'));
+  await monitor.locator('#members tr', { hasText: joining }).waitFor();
+  assert.equal(await monitor.locator('#members-section button:visible').count(), 0);
+  await monitor.close();
 
   // No address breaks, however narrow the window is.
   for (const width of [280, 760, 1000, 1280]) {

@@ -56,7 +56,7 @@ public sealed partial class KubernetesTests
     }
 
     [Fact]
-    public void ShardsAreInstalledAndAddedAndOneWithSlotsIsNotRemoved()
+    public void ShardsAreInstalledAndAddedAndOneWithSlotsIsRemovedOnlyByDraining()
     {
         using var release = new Release();
         release.Install("shards=2,members=1,tls.enabled=true,stopDelaySeconds=0");
@@ -70,6 +70,8 @@ public sealed partial class KubernetesTests
         Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "shards=2").ExitCode);
         Assert.Contains("would stop shard 2, which has slots", release.Kubelet.History.Last().Log, StringComparison.Ordinal);
         Assert.Equal(3, release.Api.List($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets").Length);
+        release.Upgrade("shards=2,drain=true");
+        Assert.Equal(KeysOfShards, ExpectShards(release, 8192, 8192));
         Assert.Same(first, release.Pod(0));
     }
 
@@ -199,7 +201,7 @@ public sealed partial class KubernetesTests
         Assert.Equal($"{writes + 1}", release.Cli(2, "DBSIZE"));
     }
 
-    /// <summary>The steps of docs/reference/upgrade.md, on the example and the program of that release.</summary>
+    /// <summary>The steps of CHANGELOG.md, on the example and the program of that release.</summary>
     [Fact(Explicit = true)]
     public void TheChartTakesOverTheExampleOfRelease110UnderLoad()
     {

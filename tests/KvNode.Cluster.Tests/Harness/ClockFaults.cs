@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace KvNode.Cluster.Tests.Harness;
 
 /// <summary>The wall clocks of a cluster under the fault injector. Their errors outlast restarts and <see cref="Cluster.Heal"/>.</summary>
@@ -38,16 +36,49 @@ internal sealed class ClockFaults(Cluster cluster, Random random)
         }
     }
 
+    /// <summary>All clocks are right again, and clients see their time. An error of 10 s takes 100 s to correct, so the wait has several steps.</summary>
+    public void Correct()
+    {
+        _commonSeconds = 0;
+        foreach (var node in cluster.Nodes)
+        {
+            Set(node, 0);
+        }
+
+        for (var error = FollowedSecondsMax; error >= 0; error -= 3)
+        {
+            WaitUntilWithin(error + 0.3);
+        }
+    }
+
     /// <summary>Waits until clients see the time of the last <see cref="StepAll"/>.</summary>
-    public void WaitUntilFollowed() => cluster.WaitUntil(
-        () => Cluster.Ask(cluster.WaitForLeader(), "TIME") is { IsError: false } time
-            && Math.Abs(long.Parse(time[0].Text, CultureInfo.InvariantCulture) - DateTimeOffset.UtcNow.ToUnixTimeSeconds() - _commonSeconds) <= FollowedSecondsMax,
-        $"TIME does not follow the clocks, which are {_commonSeconds} s off");
+    public void WaitUntilFollowed() => WaitUntilWithin(FollowedSecondsMax);
 
     private static void Set(ClusterNode node, int seconds)
     {
         node.Faults.Lasting = $"clock={seconds:+0;-0}";
         node.Faults.Set("");
+    }
+
+    private void WaitUntilWithin(double seconds)
+    {
+        cluster.WaitUntil(IsWithin, $"TIME does not follow the clocks, which are {_commonSeconds} s off");
+
+        bool IsWithin()
+        {
+            var leader = cluster.WaitForLeader();
+            var before = Now();
+            var reply = Cluster.Ask(leader, "TIME");
+            if (reply.IsError)
+            {
+                return false;
+            }
+
+            var time = reply[0].Integer + (reply[1].Integer / 1e6);
+            return before - seconds <= time && time <= Now() + seconds;
+        }
+
+        double Now() => (DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() / 1e3) + _commonSeconds;
     }
 
     private int DrawError()

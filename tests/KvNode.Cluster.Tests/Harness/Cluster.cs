@@ -41,6 +41,9 @@ internal sealed record ClusterOptions
 
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>(StringComparer.Ordinal);
 
+    /// <summary>The nodes advertise host names of this DNS; null: their IP address.</summary>
+    public Names? Names { get; init; }
+
     /// <summary>Each node in a network namespace of its own; null: on loopback, behind proxies.</summary>
     public NetworkNamespaces? Network { get; init; }
 
@@ -95,6 +98,8 @@ internal sealed class Cluster : IDisposable
 
     public ClusterCertificates? Certificates => _options.Certificates;
 
+    public Names? Names => _options.Names;
+
     /// <summary>The clients of a failed test must stop then: other tests' nodes get these ports.</summary>
     public bool IsDisposed => _isDisposed;
 
@@ -130,9 +135,10 @@ internal sealed class Cluster : IDisposable
     }
 
     /// <summary>Places for so many nodes, none of which is started.</summary>
-    public static Cluster Plan(int nodes, ClusterOptions? options = null)
+    /// <inheritdoc cref="Start" path="/param"/>
+    public static Cluster Plan(int nodes, ClusterOptions? options = null, Cluster? beside = null)
     {
-        var cluster = new Cluster(options ?? new ClusterOptions(), beside: null);
+        var cluster = new Cluster(options ?? new ClusterOptions(), beside);
         while (cluster._nodes.Length < nodes)
         {
             _ = cluster.Add();

@@ -8,6 +8,9 @@ namespace KvNode.Cluster.Tests.Harness;
 /// <summary>The TLS files that all nodes of a cluster read.</summary>
 internal sealed class ClusterCertificates : IDisposable
 {
+    /// <summary>The wildcard is for the hosts of <see cref="Names"/>.</summary>
+    private const string Hosts = IssuedCertificate.Loopback + ",DNS:*.listed.invalid";
+
     private readonly TempDirectory _folder = new("certificates");
     private readonly IssuedCertificate _authority = Backdate(IssuedCertificate.Authority("cluster"), issuer: null);
     private readonly X509ChainPolicy _policy = new() { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
@@ -15,7 +18,7 @@ internal sealed class ClusterCertificates : IDisposable
     public ClusterCertificates()
     {
         _policy.CustomTrustStore.ImportFromPem(_authority.Pem);
-        Backdate(IssuedCertificate.Leaf(_authority), _authority).WriteTo(_folder, _authority.Pem);
+        Backdate(IssuedCertificate.Leaf(_authority, names: Hosts), _authority).WriteTo(_folder, _authority.Pem);
     }
 
     public string[] Flags => ["--tls-cert", _folder.Sub("tls.crt"), "--tls-key", _folder.Sub("tls.key"), "--tls-ca", _folder.Sub("ca.crt")];
@@ -25,7 +28,7 @@ internal sealed class ClusterCertificates : IDisposable
     /// <summary>Waits until each node shows a new certificate. Then it breaks the connections that the old one has opened.</summary>
     public void Renew(Cluster cluster)
     {
-        var issued = Backdate(IssuedCertificate.Leaf(_authority, usages: "serverAuth"), _authority);
+        var issued = Backdate(IssuedCertificate.Leaf(_authority, usages: "serverAuth", names: Hosts), _authority);
         issued.WriteTo(_folder, _authority.Pem);
         using var renewed = X509Certificate2.CreateFromPem(issued.Pem);
         foreach (var node in cluster.Nodes)

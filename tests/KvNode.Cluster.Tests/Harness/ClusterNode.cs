@@ -59,6 +59,7 @@ internal sealed class ClusterNode : IDisposable
 {
     private readonly TempDirectory _directory;
     private readonly ClusterOptions _options;
+    private readonly string _host = "127.0.0.1";
     private NodeProcess? _process;
     private int _lives;
 
@@ -73,6 +74,12 @@ internal sealed class ClusterNode : IDisposable
         if (options.DiskSize is { } size)
         {
             Tmpfs.Mount(Data, size);
+        }
+
+        if (options.Names is { } names)
+        {
+            _host = names.NewHost('n');
+            names.Publish(_host, IPAddress.Loopback);
         }
 
         Proxy = new FaultProxy(index, links, callerOf);
@@ -97,7 +104,7 @@ internal sealed class ClusterNode : IDisposable
     /// <summary>What others and clients are told.</summary>
     public string Advertised => _options.Network is { } network
         ? $"{network.AddressOf(Index)}:{NetworkNamespaces.Port}"
-        : $"127.0.0.1:{Proxy.Port}";
+        : $"{_host}:{Proxy.Port}";
 
     /// <summary>Where its clients connect, past the proxy.</summary>
     public int Port => Process.Port;
@@ -252,6 +259,12 @@ internal sealed class ClusterNode : IDisposable
         foreach (var (name, value) in _options.WithFaults ? Faults.Environment : environment)
         {
             environment[name] = value;
+        }
+
+        foreach (var (name, value) in _options.Names?.Variables ?? [])
+        {
+            // The loader takes a list of libraries.
+            environment[name] = name == "LD_PRELOAD" ? $"{environment.GetValueOrDefault(name)} {value}" : value;
         }
 
         return environment;

@@ -71,7 +71,7 @@ internal sealed class FaultProxy : IDisposable
     public void Refuse()
     {
         _refuses = true;
-        Break(static _ => true);
+        BreakAll();
     }
 
     public void Heal()
@@ -82,6 +82,8 @@ internal sealed class FaultProxy : IDisposable
 
     /// <summary>Breaks every connection with that node; both ends see a reset.</summary>
     public void Break(int caller) => Break(pipe => pipe.Caller == caller);
+
+    public void BreakAll() => Break(static _ => true);
 
     private void Break(Func<Pipe, bool> isMeant)
     {

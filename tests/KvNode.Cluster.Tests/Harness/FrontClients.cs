@@ -54,7 +54,11 @@ internal sealed class ChainWriter(FrontLoad load, KeyChain chain) : IFrontClient
 
         return () =>
         {
-            Assert.True(!isTransaction || $"{connection.Read()} {connection.Read()}" == "+OK +QUEUED");
+            if (isTransaction)
+            {
+                load.RequireQueued(connection, commands: 1);
+            }
+
             var reply = connection.Read();
             step.Returned = Stopwatch.GetTimestamp();
             step.HasRun = load.HasRun(reply);
@@ -156,8 +160,9 @@ internal sealed class ChainReader(FrontLoad load, KeyChain chain) : IFrontClient
         {
             connection.Send("MULTI");
             Array.ForEach(keys, key => connection.Send("GET", chain.NameOf(key)));
-            Assert.Equal("+OK", connection.Text("EXEC"));
-            Array.ForEach(keys, _ => Assert.Equal("+QUEUED", connection.Read().ToString()));
+            connection.Send("EXEC");
+            connection.Flush();
+            load.RequireQueued(connection, keys.Length);
             reply = connection.Read();
         }
         else

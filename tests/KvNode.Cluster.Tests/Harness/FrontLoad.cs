@@ -16,9 +16,14 @@ internal interface IFrontClient
 }
 
 /// <summary>Plain clients at the balancer ports of all shards. They change their node now and then.</summary>
-internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
+/// <param name="address">Connects to a balancer in front of these ports. The clients then cannot avoid a faulty node, so any connection may break,
+/// and they may get each of the <see cref="Replies"/>.</param>
+internal sealed partial class FrontLoad(ShardedCluster sharded, Func<TimeSpan, RespClient>? address = null) : IDisposable
 {
     private const int RoundsOfConnection = 6;
+
+    /// <summary>Between two rounds at a balancer, where other loads need the machine too.</summary>
+    private const int PauseMillisecondsMax = 100;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
 
@@ -43,7 +48,8 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
         foreach (var client in clients)
         {
             var (runner, own) = (new Runner(client), new Random(random.Next()));
-            runner.Thread = new Thread(() => Run(runner, own)) { IsBackground = true };
+            Action<Runner, Random> run = address is null ? Run : RunAtAddress;
+            runner.Thread = new Thread(() => run(runner, own)) { IsBackground = true };
             _runners.Add(runner);
             runner.Thread.Start();
         }
@@ -59,12 +65,22 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
         }
 
         Count(reply.Text);
-        return reply.Text.Replace("EXECABORT Transaction discarded because of: ", "", StringComparison.Ordinal).Split(' ')[0] switch
+        var error = reply.Text.Replace("EXECABORT Transaction discarded because of: ", "", StringComparison.Ordinal);
+        return error.Split(' ')[0] switch
         {
             "UNKNOWN" when isWrite => null,
             "TRYAGAIN" or "CLUSTERDOWN" => false,
+            not "MOVED" and not "TRY" when address is not null && Replies.FateOf(error) == Fate.NotExecuted => false,
             _ => throw new ClusterFailureException($"a client gets {reply}"),
         };
+    }
+
+    /// <summary>Reads the replies to MULTI and to the commands after it. A balancer may choose a node that still loads its data, which must refuse them all.</summary>
+    public void RequireQueued(RespClient connection, int commands)
+    {
+        string[] replies = [.. Enumerable.Range(0, commands + 1).Select(_ => connection.Read().ToString())];
+        var isLoading = address is not null && Array.TrueForAll(replies, static reply => reply.StartsWith("-LOADING ", StringComparison.Ordinal));
+        Assert.True(isLoading || replies.SequenceEqual(["+OK", .. Enumerable.Repeat("+QUEUED", commands)]), $"a transaction gets {string.Join(", ", replies)}");
     }
 
     /// <summary>Waits until no client is at this node, and keeps them away. Null: they may use each node again.</summary>
@@ -107,7 +123,7 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
         _runners.ForEach(static runner => Console.WriteLine($"{runner.Client}, {runner.Rounds} rounds"));
         Console.WriteLine(string.Join('\n', _errors.Select(static pair => $"{pair.Value} x {pair.Key}")));
         sharded.Require(_failure is null, $"{_failure}");
-        using var connection = Connect(sharded.Nodes.First());
+        using var connection = address?.Invoke(Patience) ?? Connect(sharded.Nodes.First());
         _runners.ForEach(runner => runner.Client.Check(connection));
     }
 
@@ -140,6 +156,32 @@ internal sealed partial class FrontLoad(ShardedCluster sharded) : IDisposable
             catch (Exception e)
             {
                 _failure ??= new ClusterFailureException($"{runner.Client} at {node}: {e}");
+            }
+        }
+    }
+
+    private void RunAtAddress(Runner runner, Random random)
+    {
+        while (!_isStopping && _failure is null)
+        {
+            try
+            {
+                using var connection = address!(Patience);
+                for (var left = random.Next(1, 10 * RoundsOfConnection); left > 0 && !_isStopping; left--)
+                {
+                    runner.Client.RunRound(connection, random);
+                    runner.Rounds++;
+                    Thread.Sleep(random.Next(PauseMillisecondsMax));
+                }
+            }
+            catch (Exception e) when (e is IOException or SocketException)
+            {
+                Count("the connection has broken");
+                Thread.Sleep(PauseMillisecondsMax);
+            }
+            catch (Exception e)
+            {
+                _failure ??= new ClusterFailureException($"{runner.Client}: {e}");
             }
         }
     }

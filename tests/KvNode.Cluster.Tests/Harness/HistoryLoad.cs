@@ -25,6 +25,10 @@ internal sealed record LoadOptions
 
     /// <summary>How long a client waits for a reply before it gives the connection up.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(8);
+
+    /// <summary>Connects to a balancer, with this timeout; null: the clients use the data ports.
+    /// Every second group of keys then has a hash tag, by which shards can spread it.</summary>
+    public Func<TimeSpan, RespClient>? Address { get; init; }
 }
 
 /// <summary>
@@ -130,7 +134,7 @@ internal sealed class HistoryLoad
     private List<Operation> ReadEverything()
     {
         var reads = new List<Operation>();
-        using var client = Cluster.Connect(_cluster.WaitForLeader(), TimeSpan.FromSeconds(30));
+        using var client = Connect(_cluster.WaitForLeader(), TimeSpan.FromSeconds(30));
         for (var epoch = 0L; epoch <= Interlocked.Read(ref _operations) / _options.OperationsPerEpoch; epoch++)
         {
             for (var group = 0; group < _options.Groups; group++)
@@ -144,7 +148,9 @@ internal sealed class HistoryLoad
 
         void Read(Operation read)
         {
-            var reply = client.Call(read.Command());
+            // Another shard may still be electing its leader.
+            RespValue reply = null!;
+            _cluster.WaitUntil(() => !(reply = client.Call(read.Command())).IsError || _options.Address is null || Replies.FateOf(reply) != Fate.NotExecuted, $"{read} fails");
             _cluster.Require(read.TryDone(Now, reply), $"{read} answers {reply}");
             reads.Add(read);
         }
@@ -172,16 +178,19 @@ internal sealed class HistoryLoad
             var node = nodes[home % nodes.Count];
             try
             {
-                using var connection = Cluster.Connect(node, _options.Timeout);
+                using var connection = Connect(node, _options.Timeout);
+                var where = _options.Address is null ? $"node {node.Index}" : "the balancer";
                 for (var turn = 0; !_stop && (!roams || turn < 50); turn++)
                 {
                     if (random.Next(12) == 0)
                     {
-                        Transact(client, node, connection, history, random);
+                        Transact(client, where, connection, history, random);
                     }
-                    else
+                    else if (!Turn(client, where, connection, history, depth, random) && _options.Address is not null)
                     {
-                        Turn(client, node, connection, history, depth, random);
+                        // The balancer has no health check, and may have given all clients to the faulty node.
+                        Thread.Sleep(random.Next(20, 60));
+                        break;
                     }
 
                     Thread.Sleep(random.Next(_options.PauseMillisecondsMax + 1));
@@ -197,24 +206,25 @@ internal sealed class HistoryLoad
     }
 
     /// <summary>Sends some operations at once and takes their replies.</summary>
-    private void Turn(int client, ClusterNode node, RespClient connection, List<Operation> history, int depth, Random random)
+    /// <returns>False: one has got an error.</returns>
+    private bool Turn(int client, string where, RespClient connection, List<Operation> history, int depth, Random random)
     {
         var operations = new Operation[random.Next(1, depth + 1)];
         for (var i = 0; i < operations.Length; i++)
         {
-            operations[i] = Next(client, $"node {node.Index}", random);
+            operations[i] = Next(client, where, random);
         }
 
         Ask(connection, history, operations);
+        return Array.TrueForAll(operations, static operation => operation.IsKnown);
     }
 
     /// <summary>Replaces the values of some keys unless they change meanwhile. Some are absent, and some of these come and go.</summary>
-    private void Transact(int client, ClusterNode node, RespClient connection, List<Operation> history, Random random)
+    private void Transact(int client, string where, RespClient connection, List<Operation> history, Random random)
     {
         var number = Interlocked.Increment(ref _operations);
         var prefix = Prefix(number / _options.OperationsPerEpoch, random.Next(_options.Groups));
         string[] keys = [.. Enumerable.Range(0, random.Next(1, 3)).Select(key => $"{prefix}{key}")];
-        var where = $"node {node.Index}";
         var isAbsent = random.Next(2) == 0;
         if (isAbsent)
         {
@@ -234,7 +244,7 @@ internal sealed class HistoryLoad
         {
             // Through any node, so the client's own may not have applied it when EXEC comes.
             var nodes = _cluster.Nodes;
-            using var other = Cluster.Connect(nodes[random.Next(nodes.Count)], _options.Timeout);
+            using var other = Connect(nodes[random.Next(nodes.Count)], _options.Timeout);
             Ask(other, history, Operation.Set(client, Now, keys[0], $"{client}.{number}"), Operation.Delete(client, Now, keys[0]));
         }
 
@@ -384,5 +394,11 @@ internal sealed class HistoryLoad
     /// <summary>Outside the prefix: it is only incremented and read.</summary>
     private string Counter(long epoch, int group) => "n" + Prefix(epoch, group);
 
-    private string Prefix(long epoch, int group) => $"h{_name}:{epoch}:{group:d2}:";
+    private string Prefix(long epoch, int group)
+    {
+        var name = $"h{_name}:{epoch}:{group:d2}";
+        return _options.Address is not null && group % 2 == 0 ? $"{{{name}}}:" : $"{name}:";
+    }
+
+    private RespClient Connect(ClusterNode node, TimeSpan timeout) => _options.Address?.Invoke(timeout) ?? Cluster.Connect(node, timeout);
 }

@@ -15,7 +15,7 @@ internal sealed class MemberCopies(Cluster cluster, Random random)
     {
         var copy = cluster.AddOutsider(original);
         original.Pause();
-        _ = Tool.RunOk("cp", ["-a", $"{original.Data}/.", copy.Data]);
+        Volumes.Copy(original.Data, copy.Data);
         original.Resume();
         copy.Faults.Lasting = random.Next(2) == 0 ? original.Faults.Lasting : "";
         copy.Faults.Set("");

@@ -10,6 +10,7 @@ internal sealed class Nemesis
     private readonly Random _random;
     private readonly ClockFaults _clocks;
     private readonly MemberCopies _copies;
+    private readonly MemberFaults _members;
     private readonly (string Name, Action<HistoryLoad> Do)[] _deeds;
     private readonly (string Name, Action<HistoryLoad> Do)[] _namedDeeds;
     private readonly SortedDictionary<string, int> _done = new(StringComparer.Ordinal);
@@ -22,6 +23,7 @@ internal sealed class Nemesis
         _random = random;
         _clocks = new ClockFaults(cluster, random);
         _copies = new MemberCopies(cluster, random);
+        _members = new MemberFaults(cluster, _copies);
         _deeds =
         [
             ("kill leader", KillLeader),
@@ -66,11 +68,26 @@ internal sealed class Nemesis
             ("renew certificates", load => Harm(load, () => _cluster.Certificates!.Renew(_cluster))),
             ("transfer", load => Harm(load, () => Order("RAFT", "TRANSFER", Any().Advertised))),
             ("demote and promote", DemoteAndPromote),
+            ("snapshot volume", _ => _members.TakeSnapshot(Any())),
+            ("restore volume", load => _members.RestoreVolume(Any(), load)),
+            ("flip in log", load => _members.FlipInLog(Any(), restarts: false, load)),
+            ("flip in log and restart", load => _members.FlipInLog(Any(), restarts: true, load)),
+            ("slow names", _ => _members.RestartWithSlowNames(Any())),
+            ("disk at reserve", _ => EntriesOnFullDisks.Add(new ReserveFault(cluster, random).Cause())),
         ];
         _clocks.JumpMinority();
     }
 
+    /// <summary>The faults that <c>KVNODE_FAULTS</c> names, with commas between them. Empty: a test draws all its faults.</summary>
+    public static string[] OnlyFaults { get; } = Environment.GetEnvironmentVariable("KVNODE_FAULTS")?.Split(',') ?? [];
+
+    /// <inheritdoc cref="ReserveFault.Cause" path="/returns"/>
+    public List<EntryRange> EntriesOnFullDisks { get; } = [];
+
     private LinkRules Links => _cluster.Links;
+
+    /// <inheritdoc cref="ClockFaults.Correct"/>
+    public void CorrectClocks() => _clocks.Correct();
 
     /// <param name="among">Empty: all faults.</param>
     public void DoSomething(HistoryLoad load, string[] among) =>
@@ -79,7 +96,7 @@ internal sealed class Nemesis
     public void Do(string name, HistoryLoad load)
     {
         var deed = _namedDeeds.Single(known => known.Name == name).Do;
-        _done[name] = _done.GetValueOrDefault(name) + 1;
+        Count(name);
         try
         {
             var copy = _copies.MaybeSpawnOld();
@@ -87,7 +104,7 @@ internal sealed class Nemesis
             Heal();
             if (copy is not null)
             {
-                _done["copy during a fault"] = _done.GetValueOrDefault("copy during a fault") + 1;
+                Count("copy during a fault");
                 _copies.RequireRefused(copy);
             }
 
@@ -123,6 +140,8 @@ internal sealed class Nemesis
 
         _cluster.Heal();
     }
+
+    private void Count(string name) => _done[name] = _done.GetValueOrDefault(name) + 1;
 
     private int[] Others(ClusterNode node) => _cluster.Others(node.Index);
 
@@ -218,7 +237,7 @@ internal sealed class Nemesis
         StoreFaults.WaitForCleanPass(_cluster, node);
         if (node.AllLog()[logged..].Contains("The store is repaired", StringComparison.Ordinal))
         {
-            _done["repair"] = _done.GetValueOrDefault("repair") + 1;
+            Count("repair");
         }
     }
 

@@ -5,12 +5,22 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests.Harness;
 
 /// <summary>Asks one node after the other until one serves the command. A write of unknown outcome may run twice.</summary>
-internal sealed class RetryingClient(Func<IEnumerable<ClusterNode>> nodes) : IDisposable
+internal sealed class RetryingClient : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
 
+    private readonly Func<TimeSpan, RespClient> _connect;
     private RespClient? _connection;
     private int _retries;
+
+    /// <param name="address">Connects to a balancer, with this timeout.</param>
+    public RetryingClient(Func<TimeSpan, RespClient> address) => _connect = address;
+
+    public RetryingClient(Func<IEnumerable<ClusterNode>> nodes) => _connect = timeout =>
+    {
+        ClusterNode[] all = [.. nodes()];
+        return Cluster.Connect(all[_retries % all.Length], timeout);
+    };
 
     public RetryingClient(Cluster cluster)
         : this(() => cluster.Nodes)
@@ -35,8 +45,7 @@ internal sealed class RetryingClient(Func<IEnumerable<ClusterNode>> nodes) : IDi
             string trouble;
             try
             {
-                ClusterNode[] all = [.. nodes()];
-                var connection = _connection ??= Cluster.Connect(all[_retries % all.Length], Patience);
+                var connection = _connection ??= _connect(Patience);
                 Array.ForEach(commands, words => connection.Send(words));
                 connection.Flush();
                 var replies = Array.ConvertAll(commands, _ => connection.Read());

@@ -46,12 +46,14 @@ internal sealed class SessionLoad : IDisposable
     // Null: the series does not exist yet.
     private int? _firstSample;
 
-    public SessionLoad(Cluster cluster, Random random)
+    /// <param name="cluster">The feed's reader uses its data ports.</param>
+    /// <param name="address">Connects the other clients to a balancer.</param>
+    public SessionLoad(Cluster cluster, Func<TimeSpan, RespClient> address, Random random)
     {
         _cluster = cluster;
         _random = new Random(random.Next());
-        _writer = new RetryingClient(cluster);
-        _reader = new RetryingClient(() => cluster.Nodes.Reverse());
+        _writer = new RetryingClient(address);
+        _reader = new RetryingClient(address);
         _feed = new FeedCopy(() => cluster.Nodes, "app:feed", "app:session:") { AllowsClockSteps = true };
         _ = _writer.Require("FT.CREATE", "sessions", "PREFIX", 1, "app:session:", "SCHEMA", "user", "TAG");
         _feed.CatchUp();
@@ -125,7 +127,7 @@ internal sealed class SessionLoad : IDisposable
             var user = $"user{_random.Next(Users)}";
             Write(key, _random.Next(5) == 0 ? "" : user);
 
-            // Another node answers, and must know the step.
+            // Mostly another node answers, and must know the step.
             var ofUser = _reader.Require("FT.SEARCH", "sessions", $"@user:{{{user}}}", "LIMIT", 0, 0)[0].Integer;
             Assert.Equal(_sessions.Values.Count(session => session.User == user), ofUser);
             var step = _reader.Require("HGET", key, "step");

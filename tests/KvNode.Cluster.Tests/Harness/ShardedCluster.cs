@@ -61,6 +61,28 @@ internal sealed class ShardedCluster(ClusterOptions? options = null) : IDisposab
     public static string SlotsAt(ClusterNode node, Cluster shard) => string.Join(' ', LayoutAt(node)
         .Where(words => shard.Nodes.Any(member => words[1] == $"{member.Advertised}@0")).SelectMany(static words => words.Skip(8)));
 
+    /// <summary>A hash tag whose keys this shard or standalone cluster serves.</summary>
+    public static string PrefixAt(Cluster shard)
+    {
+        var (number, prefix) = (0, "");
+        shard.WaitUntil(() => !Cluster.Ask(shard.WaitForLeader(), "EXISTS", prefix = $"{{{number++}}}").IsError, "the shard serves no key");
+        return prefix;
+    }
+
+    /// <summary>Places for the nodes of a further cluster, none of which is started.</summary>
+    public Cluster Plan(int nodes, ClusterOptions own)
+    {
+        _shards.Add(Cluster.Plan(nodes, own, _shards.FirstOrDefault()));
+        return _shards[^1];
+    }
+
+    /// <summary>Ends the processes of a removed shard, and forgets it.</summary>
+    public void Drop(Cluster shard)
+    {
+        _ = _shards.Remove(shard);
+        shard.Dispose();
+    }
+
     /// <summary>Starts a cluster that has met nobody.</summary>
     public Cluster Add(int nodes, ClusterOptions? own = null)
     {

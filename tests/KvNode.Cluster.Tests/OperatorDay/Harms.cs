@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests.OperatorDay;
@@ -29,7 +30,7 @@ internal sealed class Harms(Day day)
         foreach (var snapshot in taken)
         {
             day.Say($"snapshot {snapshot.Number} of the {(snapshot.Machine.IsStarted ? "running" : "stopped")} {snapshot.Machine}");
-            Copy(snapshot.Machine.Data, snapshot.Path);
+            Volumes.Copy(snapshot.Machine.Data, snapshot.Path);
         }
 
         Array.ForEach(machines, static machine => machine.Process?.Process.Signal(Posix.SignalContinue));
@@ -42,7 +43,7 @@ internal sealed class Harms(Day day)
         var machine = snapshot.Machine;
         day.Say($"restore snapshot {snapshot.Number} of {machine}: {place}");
         Empty(machine, isInPlace: place == Place.InPlace);
-        Copy(snapshot.Path, machine.Data);
+        Volumes.Copy(snapshot.Path, machine.Data);
         machine.Volume = snapshot.Volume;
         if (place == Place.NewName)
         {
@@ -112,8 +113,6 @@ internal sealed class Harms(Day day)
         };
     }
 
-    private static void Copy(string source, string target) => Tool.RunOk("cp", ["-a", $"{source}/.", target]);
-
     /// <summary>.NET would take a lock on the file, and a running node has its own.</summary>
     private static byte[] Read(string path) => Tool.RunOk("cat", [path]).Output;
 
@@ -125,7 +124,7 @@ internal sealed class Harms(Day day)
 
     private void Empty(Machine machine, bool isInPlace)
     {
-        _ = Tool.RunOk("find", [machine.Data, "-mindepth", "1", "-delete"]);
+        Volumes.Empty(machine.Data);
         if (!isInPlace)
         {
             machine.Data = day.NewPath($"{machine}");

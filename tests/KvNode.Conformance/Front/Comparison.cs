@@ -20,11 +20,11 @@ internal sealed partial class Comparison(RespClient front, RespClient standalone
 
     /// <summary>The errors that a front may give where one cluster gives none. The manual lists each.</summary>
     [GeneratedRegex("""
-        -ERR\ '[^']+'\ (would\ cover\ one\ shard\ only|is\ not\ allowed\ in\ a\ transaction\ over\ shards)
+        -ERR\ '[^']+'\ (works\ only\ at\ a\ data\ port|is\ not\ allowed\ in\ a\ transaction\ over\ shards)
         | -EXECABORT\ .*is\ not\ allowed\ in\ a\ transaction\ over\ shards
         | -ERR\ [^\r]+\ is\ not\ allowed\ in\ (cluster\ mode|a\ shard) | -ERR\ Copying\ to\ another\ database
         | -ERR\ Script\ attempted\ to\ (run|access\ a\ key,) | -CROSSSLOT\ \w+\ is\ not\ atomic
-        | -ERR\ (BY|GET)\ option\ of\ SORT\ denied
+        | -ERR\ (BY|GET)\ option\ of\ SORT\ denied | -ERR\ an\ index\ cannot\ have\ keys\ of\ spread-keys | -ERR\ This\ instance\ has\ cluster\ support\ disabled
         """, RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture)]
     public static partial Regex Refusal();
 

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using KvNode.Conformance.Http;
+using KvNode.Testing;
 
 namespace KvNode.Conformance.Front;
 
@@ -23,6 +24,8 @@ public sealed class FrontConnectionTests
         Assert.Equal("standalone", front.Call("HELLO").Field("mode")!.Text);
         front.ExpectMatch("INFO", "redis_mode:standalone.*role:master.*cluster_enabled:0");
         front.ExpectMatch("ROLE; CLUSTER SLOTS; CONFIG GET cluster-enabled", @"^\['master'.* -ERR This instance has cluster support disabled \['cluster-enabled', 'no'\]$");
+        front.ExpectMatch("BGSAVE", "^-ERR 'bgsave' works only at a data port; with several shards");
+        Assert.Contains("Name no balancer port", Tool.Run(Repository.NodeBinary, ["shards", $"127.0.0.1:{_shards.FrontPort(0)}"]).Errors, StringComparison.Ordinal);
         front.ExpectMatch("FRONT.STATE users", "^-ERR unknown command");
         _shards.Data(1).ExpectMatch("GET a; FRONT.STATE users", "^-MOVED .* -ERR unknown command");
     }

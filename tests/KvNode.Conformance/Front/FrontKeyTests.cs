@@ -58,6 +58,47 @@ public sealed class FrontKeyTests
         Assert.InRange(pages, 3, 400);
     }
 
+    [Theory]
+    [InlineData("SCAN {0}", 10)]
+    [InlineData("SCAN {0} COUNT 1", 1)]
+    [InlineData("SCAN {0} count 3 MATCH * COUNT 50", 50)]
+    [InlineData("SCAN {0} COUNT 1199", 1199)]
+    public void EachPageOfAScanHasCountKeysAsAtOneNode(string command, int count)
+    {
+        // The scan is long enough to ask for the size of the database, and one shard has far more keys than the others.
+        var front = _shards.Front();
+        Fill(400, valueBytes: 1, front);
+        front.Expect($"MSET {string.Join(' ', Enumerable.Range(0, 800).Select(static number => $"{{a}}{number} 1"))}", "+OK");
+        List<string[]> pages = [];
+        var cursor = "0";
+        do
+        {
+            _ = front.Post(command.Replace("{0}", cursor, StringComparison.Ordinal));
+            var page = front.Read();
+            cursor = page[0].Text;
+            pages.Add([.. page[1].Texts()]);
+        }
+        while (cursor != "0" && pages.Count <= 1200);
+
+        Assert.Equal(front.Call("KEYS", "*").Texts().Chunk(count), pages);
+    }
+
+    [Fact]
+    public void AScanEndsThoughKeysArriveAheadOfItsCursor()
+    {
+        var front = _shards.Front();
+        var (cursor, written, pages) = ("0", 0, 0);
+        do
+        {
+            Assert.InRange(++pages, 1, 300);
+            var keys = Enumerable.Range(written, 30).Select(static number => $"SET rising:{number:d6} 1");
+            front.Expect(string.Join("; ", keys), string.Join(' ', Enumerable.Repeat("+OK", 30)));
+            written += 30;
+            cursor = front.Call("SCAN", cursor, "COUNT", "20")[0].Text;
+        }
+        while (cursor != "0");
+    }
+
     [Fact]
     public void ReadsOfNamedKeysCoverAllShards()
     {
@@ -106,7 +147,7 @@ public sealed class FrontKeyTests
         front.Expect("CONFIG SET loose-keys cache:*; SET a 1; SET cache:1 1", "+OK +OK +OK");
         foreach (var write in (string[])["MSET a 2 b 2", "MSET cache:1 2 b 2", "DEL a cache:1", "UNLINK a b", "PDEL *", "PDEL cach*", "FLUSHALL", "FLUSHDB", "MULTI; SET a 2; SET cache:1 2; EXEC"])
         {
-            front.ExpectMatch(write, "-CROSSSLOT .*loose-keys");
+            front.ExpectMatch(write, "-CROSSSLOT .*only if .*loose-keys");
         }
 
         foreach (var write in (string[])["MSETNX cache:2 1 cache:3 1", "RENAME cache:1 cache:2", "EVAL return(1) 2 cache:1 cache:2", "WATCH cache:1; MULTI; SET cache:1 2; SET cache:2 2; EXEC"])

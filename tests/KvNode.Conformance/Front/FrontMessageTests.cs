@@ -104,6 +104,10 @@ public sealed class FrontMessageTests
     public void ACachingClientLearnsOfWritesAtAllShards(string mode, string reads)
     {
         var (caching, front) = (_shards.Front(protocol: 3), _shards.Front(0));
+
+        // A node's first caching client is told to drop all keys if it comes while an entry is being applied, and shards log their records at any time.
+        _shards.Front(protocol: 3).Expect("CLIENT TRACKING ON BCAST PREFIX unused", "+OK");
+        front.Expect("DEL a; DEL b; DEL c", ":0 :0 :0");
         caching.Expect($"CLIENT TRACKING ON{mode}", "+OK");
         Assert.DoesNotContain("-", caching.Ask(reads), StringComparison.Ordinal);
 
@@ -153,9 +157,17 @@ public sealed class FrontMessageTests
             sent++;
         }
 
-        front.Expect(@"CONFIG SET client-output-buffer-limit pubsub\x2032mb\x208mb\x2060", "+OK");
         Assert.InRange(sent, 1, 399);
         Assert.InRange(subscriber.ReadToEnd().Length, 0, sent * (message.Length + 64L));
+    }
+
+    /// <summary>The other shard's position waits at the front until the confirmation, but the client never gets it.</summary>
+    [Fact]
+    public void APositionDoesNotCountTowardTheLimitOfASubscriber()
+    {
+        var subscriber = _shards.Front(2);
+        subscriber.Expect(@"CONFIG SET client-output-buffer-limit pubsub\x201\x200\x200", "+OK");
+        subscriber.Expect("SUBSCRIBE news", "['subscribe', 'news', :1]");
     }
 
     [Fact]

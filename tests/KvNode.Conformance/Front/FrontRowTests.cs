@@ -19,7 +19,7 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
 
     // Only these may be refused although all their keys have one tag.
     private static readonly string[] RefusedWithOneTag =
-        ["ACL", "BGREWRITEAOF", "BGSAVE", "COPY", "EVAL", "FEED", "FT.CREATE", "MIGRATE", "MOVE", "RAFT", "SAVE", "SLOT", "SWAPDB", "TS.M", "TS.QUERY"];
+        ["ACL", "ASKING", "BGREWRITEAOF", "BGSAVE", "CLUSTER", "COPY", "EVAL", "FEED", "FT.CREATE", "MIGRATE", "MOVE", "RAFT", "SAVE", "SLOT", "SWAPDB", "TS.M", "TS.QUERY"];
 
     private readonly ShardSet _shards = fixture.Shards;
 
@@ -28,10 +28,17 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
     [InlineData("", 3)]
     public void EachRowAnswersAsAtOneNode(string tag, int protocol)
     {
+        var refused = CompareEachRow(fixture, tag, protocol, mayCrossSlots: tag.Length == 0);
+        Assert.DoesNotContain(refused, name => tag.Length > 0 && !Array.Exists(RefusedWithOneTag, prefix => name.StartsWith(prefix, StringComparison.Ordinal)));
+    }
+
+    /// <returns>The names of the refused commands.</returns>
+    internal static List<string> CompareEachRow(FrontFixture fixture, string tag, int protocol, bool mayCrossSlots)
+    {
         fixture.Reset(isLoose: true);
         using var other = new Codis.FakeTarget(Codis.FakeTarget.TakeAll).Start();
         var standalone = fixture.ConnectStandalone(protocol);
-        var comparison = new Comparison(_shards.Front(protocol: protocol), standalone, mayCrossSlots: tag.Length == 0);
+        var comparison = new Comparison(fixture.Shards.Front(protocol: protocol), standalone, mayCrossSlots);
         standalone.Expect("FUNCTION FLUSH", "+OK");
         var words = new RowWords(standalone);
         var keys = WriteRowCases.Keys.Replace("\n", "; ", StringComparison.Ordinal);
@@ -56,7 +63,7 @@ public sealed partial class FrontRowTests(FrontFixture fixture) : IClassFixture<
         }
 
         Assert.True(comparison.Differences.Count == 0, string.Join('\n', comparison.Differences));
-        Assert.DoesNotContain(comparison.Refused, name => tag.Length > 0 && !Array.Exists(RefusedWithOneTag, prefix => name.StartsWith(prefix, StringComparison.Ordinal)));
+        return comparison.Refused;
     }
 
     [Theory]

@@ -56,8 +56,51 @@ public sealed class FrontSetupTests
         var front = shards.Front(0);
         front.Until("SET b 1", "+OK");
         Assert.All(["SET a 1", "MGET a b", "KEYS *"], command => front.UntilMatch(command, "^-CLUSTERDOWN .*level 5.* needs 6"));
+        Assert.All(["PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"], command => shards.Front(0, protocol: 3).ExpectMatch(command, "^-CLUSTERDOWN .*level 5"));
+        _ = front.Call("INFO", "keyspace");
+        Assert.Equal(1, front.Count("balancer_uncounted_shards"));
         shards.Front(1).ExpectMatch("PING; GET a", @"^\+PONG -CLUSTERDOWN .*level 6");
         shards.Data(1).Expect("GET a", "nil");
+    }
+
+    /// <summary>The writes keep each read waiting for a commit, so the shard often comes in between.</summary>
+    [Fact]
+    public async Task AReadOfSeveralSlotsGetsNoErrorWhenTheFirstShardComes()
+    {
+        using var first = new ShardSet(1);
+        using var second = new ShardSet(1);
+        first.Front(0).Until("SET x 1", "+OK");
+        var isOver = false;
+        Task[] readers = [.. Enumerable.Range(0, 4).Select(_ => first.Front(0)).Select(front => Task.Factory.StartNew(
+            () =>
+            {
+                while (!Volatile.Read(ref isOver))
+                {
+                    front.Expect("SET x 1; MGET a b; SET x 1; MGET a b", "+OK [nil, nil] +OK [nil, nil]");
+                }
+            },
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default))];
+        second.Data(0).Until($"CLUSTER MEET 127.0.0.1 {first.Nodes[0].Port}", "+OK");
+        Volatile.Write(ref isOver, true);
+        await Task.WhenAll(readers);
+    }
+
+    /// <summary>The long election timeout keeps the link open while its node is frozen.</summary>
+    [Fact]
+    public void AWriteInFlightIsUnknownIfNoMemberOfItsShardAnswers()
+    {
+        using var shards = new ShardSet(2, static _ => ["--leader-wait", "500", "--election-timeout", "60000"]);
+        var (front, admin) = (shards.Front(0), shards.Data(0));
+        front.Until("SET a 1", "+OK");
+        var before = Forwarded();
+        shards.Nodes[1].Freeze();
+        front.Send("INCR", "a");
+        front.Flush();
+        RedisServers.Until(() => Forwarded() != before);
+        shards.Nodes[1].Kill9();
+        Assert.StartsWith("UNKNOWN the link to another shard broke", front.Read().Text, StringComparison.Ordinal);
+
+        string Forwarded() => admin.Call("INFO", "cluster").Text.Split("\r\n").Single(static line => line.StartsWith("balancer_forwarded_requests", StringComparison.Ordinal));
     }
 
     [Fact]

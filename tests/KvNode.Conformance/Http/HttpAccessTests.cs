@@ -36,6 +36,20 @@ public sealed class HttpAccessTests(HttpAccessTests.Fixture fixture) : IClassFix
     }
 
     [Fact]
+    public void AUserLearnsItsPermissionsWithoutRunningAnything()
+    {
+        using var wire = _node.Connect();
+        const string Commands = """[["SET","ann:asked","v"],["SET","other","v"],["SET"],["MULTI"],["NOSUCH"],["INFO"]]""";
+        Assert.Equal("""{"user":"ann","is_shard":false,"allowed":[true,false,false,false,false,false]}""", wire.Ask("POST", "/permissions", Ann, Commands).Body);
+        Assert.Equal("""{"user":"default","is_shard":false,"allowed":[true,true,false,false,false,true]}""", wire.Ask("POST", "/permissions", body: Commands).Body);
+        Assert.Equal(400, wire.Ask("POST", "/permissions", body: "[[").Status);
+        Assert.Equal(400, wire.Ask("POST", "/permissions", body: "[").Status);
+
+        // A single command runs at any path, and a cluster without shards ignores the header.
+        Assert.Equal("""{"result":0}""", wire.Ask("POST", "/permissions", "KvNode-Shards: all\r\n", """["EXISTS","ann:asked"]""").Body);
+    }
+
+    [Fact]
     public void AUserHasItsRightsForItsOwnRequestsOnly()
     {
         using var wire = _node.Connect();

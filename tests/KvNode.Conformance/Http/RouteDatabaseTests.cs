@@ -76,6 +76,10 @@ public sealed class RouteDatabaseTests(RouteDatabaseTests.Fixture fixture) : ICl
     }
 
     [Fact]
+    public void AHeaderHasTheCauseOfARefusedSelect() =>
+        Assert.StartsWith("NOPERM%20", _wire.Ask("POST", "/3", "Authorization: Bearer fixed:pw\r\n", "GET/k").Headers["KvNode-Select-Error"], StringComparison.Ordinal);
+
+    [Fact]
     public void AUserWithoutSelectMayNameTheDefaultDatabase()
     {
         Assert.Equal(200, _wire.Ask("POST", "/1/pipeline", "Authorization: Bearer fixed:pw\r\n", $"[{Set}]").Status);

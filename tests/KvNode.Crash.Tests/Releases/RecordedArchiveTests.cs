@@ -11,6 +11,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void ArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -23,6 +24,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void UpgradedNodeGoesOnInItsHistoryAndEarlierMomentsStay(string version)
     {
         using var release = new RecordedRelease(version);
@@ -50,6 +52,7 @@ public sealed class RecordedArchiveTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void EncryptedArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -63,6 +66,7 @@ public sealed class RecordedArchiveTests
     [Theory]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void ArchiveEndsWithACleanShutdown(string version)
     {
         using var release = new RecordedRelease(version);

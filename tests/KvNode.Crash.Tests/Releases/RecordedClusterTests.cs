@@ -15,6 +15,7 @@ public sealed class RecordedClusterTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);
@@ -34,6 +35,23 @@ public sealed class RecordedClusterTests
         release.AssertHasAll(third);
         using var first = release.StartMember(1);
         release.AssertHasAll(first);
+        release.AssertHasAll(second);
+        AssertOneState(first, second, third);
+    }
+
+    [Fact]
+    public void AMemberHealsALogThatHasLostTheJoinOfAnother()
+    {
+        using var release = new RecordedRelease(Seventh);
+        release.DamageLogOfSecondMember();
+        using var first = release.StartMember(1);
+        using var third = release.StartMember(3);
+        using var second = release.StartMember(2);
+        _ = second.LogWith("has set the damaged files aside");
+        UpgradeSteps.Lead(second);
+
+        // The first member was in the quorum, so its last write is committed now.
+        Waiting.Until(() => !UpgradeSteps.Ask(second, "DEL", "uncommitted").IsError, "the healed member takes no write");
         release.AssertHasAll(second);
         AssertOneState(first, second, third);
     }

@@ -31,6 +31,10 @@ public sealed class RecordedNodeTests
     [InlineData(Sixth, "killed")]
     [InlineData(Sixth, "unflushed")]
     [InlineData(Sixth, "apart")]
+    [InlineData(Seventh, "stopped")]
+    [InlineData(Seventh, "killed")]
+    [InlineData(Seventh, "unflushed")]
+    [InlineData(Seventh, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -58,6 +62,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -76,6 +81,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -93,6 +99,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -112,6 +119,7 @@ public sealed class RecordedNodeTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);
@@ -127,6 +135,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void NodeKnowsTheRedisFileThatItHasLoaded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -143,6 +152,7 @@ public sealed class RecordedNodeTests
 
     [Theory]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void NodeKeepsTheOffsetOfItsClock(string version)
     {
         using var release = new RecordedRelease(version);

@@ -12,8 +12,9 @@ internal sealed class RecordedRelease : IDisposable
     public const string Fourth = "1.2.0";
     public const string Fifth = "1.3.0";
     public const string Sixth = "1.4.0";
+    public const string Seventh = "1.5.0";
 
-    // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
+    // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3. The shards have 1 to 4.
     private const int MemberPort = 14927;
 
     private readonly TempDirectory _directory = new("release");
@@ -58,6 +59,15 @@ internal sealed class RecordedRelease : IDisposable
     /// <inheritdoc cref="StartMember"/>
     public NodeProcess StartShard(int number, string? program = null, params string[] flags) =>
         StartAtAddress(number, Options($"shard{number}", ["--cluster-mode", .. flags]), program);
+
+    /// <summary>Flips a bit in an entry that this member has not flushed. The third member has joined after that entry.</summary>
+    public void DamageLogOfSecondMember()
+    {
+        var segment = Path.Combine(this["node2"], "wal", "0000000000000002.wal");
+        var bytes = File.ReadAllBytes(segment);
+        bytes[bytes.Length / 2] ^= 1;
+        File.WriteAllBytes(segment, bytes);
+    }
 
     public ToolResult Check(string name) => Tool.Run(Repository.NodeBinary, ["check", this[name], .. LogFlags(name)]);
 

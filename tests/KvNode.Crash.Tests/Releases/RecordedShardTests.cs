@@ -3,7 +3,7 @@ using static KvNode.Crash.Tests.RecordedRelease;
 
 namespace KvNode.Crash.Tests;
 
-/// <summary>Today's program on two shards of a release, which were killed within a move of slots.</summary>
+/// <summary>Today's program on the shards of a release. The first two were killed within a move of slots.</summary>
 public sealed class RecordedShardTests
 {
     [Theory]
@@ -11,6 +11,7 @@ public sealed class RecordedShardTests
     [InlineData(Fourth)]
     [InlineData(Fifth)]
     [InlineData(Sixth)]
+    [InlineData(Seventh)]
     public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
     {
         using var release = new RecordedRelease(version);
@@ -27,6 +28,29 @@ public sealed class RecordedShardTests
         Assert.Contains(" connected 0-12287\n", client.Call("CLUSTER", "NODES").Text, StringComparison.Ordinal);
         release.AssertShardsHaveAll(target);
         AssertScriptsKeepTheirRule(target, client, isLoose: version == Third);
+    }
+
+    [Theory]
+    [InlineData(Seventh)]
+    public void TheAnchorShardKeepsItsKeysAndEachWriteOfABalancerPort(string version)
+    {
+        using var release = new RecordedRelease(version);
+        release.AssertSound("shard3");
+        release.AssertSound("shard4");
+        int[] ports = [Ports.Free(), Ports.Free()];
+        using var anchor = release.StartShard(3, program: null, "--balancer-addr", $"127.0.0.1:{ports[0]}");
+        using var other = release.StartShard(4, program: null, "--balancer-addr", $"127.0.0.1:{ports[1]}");
+        NodeProcess[] shards = [anchor, other];
+        Waiting.Until(
+            () => shards.All(static shard => UpgradeSteps.Ask(shard, "CLUSTER", "INFO").Text.Contains("cluster_state:ok", StringComparison.Ordinal)),
+            "the shards do not find each other");
+        Assert.All(ports, port => Assert.Equal(
+            File.ReadAllText(release["anchor-expected"]), Tool.RunOk("redis-cli", ["-p", $"{port}", "--csv"], File.ReadAllBytes(release["anchor-reads"])).Text));
+        Assert.StartsWith("-ANCHORED", UpgradeSteps.Ask(other, "GET", "counter").ToString(), StringComparison.Ordinal);
+
+        // The recorded fences do not stop a new link.
+        using var client = new RespClient(ports[1], TimeSpan.FromSeconds(60));
+        Assert.Equal(":5", client.Text("INCR", "counter"));
     }
 
     /// <summary>Lifts the rate that holds up the second move, and waits for its success.</summary>

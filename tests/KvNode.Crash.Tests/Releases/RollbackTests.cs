@@ -198,6 +198,74 @@ public sealed class RollbackTests : IDisposable
         }
     }
 
+    /// <summary>Today's program asks for the sources of stores and for votes, which the earlier one cannot answer. It also stores the source of a snapshot.</summary>
+    [Fact]
+    public void MembersOfBothProgramsScrubTogetherAfterASnapshot()
+    {
+        using var second = _release.StartMember(2, program: null, Hold);
+        using var third = new NodeSlot(_release.StartMember(3, program: null, Hold));
+        _release.AssertHasAll(second);
+        using var first = _release.StartMember(1, _earlier);
+
+        // This member's log lacks its beginning, so the earlier program sends a snapshot.
+        Lead(first);
+        Stop(third.Current, isKilled: true);
+        Directory.Delete(_release["node3"], recursive: true);
+        third.Replace(_release.StartMember(3, program: null, [.. Hold, "--join", $"{first.Options.Address}:{first.Port}"]));
+        _ = third.Current.LogWith("took over a snapshot");
+        _ = third.Current.LogWith("is a voter");
+        Scrub(first);
+        Scrub(second);
+
+        Stop(third.Current, isKilled: false);
+        _ = Tool.RunOk(_earlier, ["check", _release["node3"]]);
+        third.Replace(_release.StartMember(3, _earlier));
+        _release.AssertHasAll(third.Current);
+        Scrub(third.Current);
+        RecordedClusterTests.AssertOneState(first, second, third.Current);
+
+        void Scrub(NodeProcess leader)
+        {
+            Lead(leader);
+            NodeProcess[] nodes = [first, second, third.Current];
+            var passes = Array.ConvertAll(nodes, static node => Info(node, "scrub_passes"));
+            Waiting.Until(
+                () =>
+                {
+                    // A pass that a change of the leader has cut short does not count.
+                    if (Info(leader, "scrub_in_progress") == 0)
+                    {
+                        _ = Ask(leader, "RAFT", "SCRUB", 100);
+                    }
+
+                    return nodes.Index().All(node => Info(node.Item, "scrub_passes") > passes[node.Index] && Info(node.Item, "scrub_last_pass_members") == nodes.Length);
+                },
+                "no pass of the scrub has all members",
+                pauseMs: 200);
+            Assert.All(nodes, static node => Assert.Equal(("ok", "ok"), (InfoText(node, "scrub_last_pass_status"), InfoText(node, "store_health"))));
+        }
+    }
+
+    /// <summary>Only today's program cuts a damaged log. Until the member has a new vote floor, its seats have a field that the earlier program lacks.</summary>
+    [Fact]
+    public void AMemberGoesBackAfterItHasHealedItsLog()
+    {
+        _release.DamageLogOfSecondMember();
+        using var first = _release.StartMember(1, _earlier);
+        using var third = _release.StartMember(3, program: null, Hold);
+        using var second = new NodeSlot(_release.StartMember(2, program: null, Hold));
+        _ = second.Current.LogWith("has set the damaged files aside");
+        Lead(second.Current);
+        WriteRound(second.Current);
+        Stop(second.Current, isKilled: true);
+
+        _ = Tool.RunOk(_earlier, ["check", _release["node2"]]);
+        second.Replace(_release.StartMember(2, _earlier));
+        Lead(second.Current);
+        AssertHasAllRounds(second.Current);
+        RecordedClusterTests.AssertOneState(first, second.Current, third);
+    }
+
     [Fact]
     public void HeldClusterGoesBackUnderLoadAndLosesNoWrite() => GoBackUnderLoad(_release, _earlier, Level);
 

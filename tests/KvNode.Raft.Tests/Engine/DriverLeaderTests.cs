@@ -83,15 +83,26 @@ public sealed class DriverLeaderTests : IDisposable
 
     /// <summary>Else a clock that is behind could move the time back while nobody writes, and keys written then would expire as soon as
     /// it is right again.</summary>
-    [Fact]
-    public void ANewLeaderGoesOnWithTheTimeOfTheOneBefore()
+    /// <remarks>On a busy machine, the turn with the deciding vote often has a tick too.</remarks>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public void ANewLeaderGoesOnWithTheTimeOfTheOneBefore(int lateMs)
     {
         Says(new Message { Type = MessageType.Heartbeat, From = 2, Term = 2, ClockMs = ClockMs + 3_600_000 });
         Turn(20);
         var offset = _driver.View.ClockOffsetMs;
-        Win();
+        Win(lateMs);
         Assert.Equal(offset, _driver.View.ClockOffsetMs);
         Assert.InRange(offset, ClockMs + 3_500_000, ClockMs + 3_600_000);
+    }
+
+    /// <summary>The follower may be the next leader. It would take the distance from a wrong time to the clocks for a step of those.</summary>
+    [Fact]
+    public void TheFirstAppendOfATermTellsTheTime()
+    {
+        Win();
+        Assert.Equal(ClockMs, _sent.First(static message => message.Type == MessageType.Append).ClockMs);
     }
 
     /// <summary>A peer that hears of a commit applies it and answers its clients: from then on this node's own lease must
@@ -618,8 +629,8 @@ public sealed class DriverLeaderTests : IDisposable
         }
     }
 
-    /// <summary>Becomes the leader in a turn without a tick.</summary>
-    private void Win()
+    /// <param name="lateMs">The turn with the deciding vote comes so late. By default it has no tick.</param>
+    private void Win(int lateMs = 0)
     {
         while (_core.Role == CoreRole.Follower)
         {
@@ -629,7 +640,7 @@ public sealed class DriverLeaderTests : IDisposable
         Says(new Message { Type = MessageType.PreVoteResponse, From = 2, Term = _core.Term + 1 });
         Turn(20);
         Says(new Message { Type = MessageType.VoteResponse, From = 2 });
-        Turn(0);
+        Turn(lateMs);
         Assert.Equal(CoreRole.Leader, _core.Role);
     }
 

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Native;
+using KvNode.Raft.Transport;
 using KvNode.Testing;
 using Xunit;
 
@@ -29,9 +30,29 @@ public sealed class SocketOwnerTests
         Assert.True(SocketOwner.IsOwn((IPEndPoint)called.LocalEndPoint!, (IPEndPoint)called.RemoteEndPoint!));
         Assert.True(SocketOwner.IsOwn((IPEndPoint)caller.LocalEndPoint!, (IPEndPoint)caller.RemoteEndPoint!));
 
+        Assert.False(SocketOwner.HasClosed((IPEndPoint)called.LocalEndPoint!, (IPEndPoint)called.RemoteEndPoint!));
+
         // Now it could have been anybody's.
         caller.Dispose();
         Assert.False(SocketOwner.IsOwn((IPEndPoint)called.LocalEndPoint!, (IPEndPoint)called.RemoteEndPoint!));
+    }
+
+    [Fact]
+    public async Task ACallerThatHasLeftIsNeitherLetInNorRefused()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        using (var caller = new TcpClient())
+        {
+            await caller.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
+            using var hello = new MemoryStream();
+            _ = await Assert.ThrowsAsync<EndOfStreamException>(() => PeerHandshake.AskClusterAsync(hello, CancellationToken.None));
+            await caller.GetStream().WriteAsync(hello.ToArray());
+        }
+
+        using var called = await listener.AcceptSocketAsync();
+        _ = await Assert.ThrowsAsync<IOException>(() => PeerHandshake.AnswerAsync(
+            new CalledEnd(called), new PeerIdentity(1, 1, 1, ""), TransportSecurity.None, static _ => { }, static _ => PeerRefusal.None, CancellationToken.None));
     }
 
     [Fact]
@@ -47,10 +68,28 @@ public sealed class SocketOwnerTests
         {
             using var called = await listener.AcceptSocketAsync().WaitAsync(TimeSpan.FromMinutes(1));
             Assert.False(SocketOwner.IsOwn((IPEndPoint)called.LocalEndPoint!, (IPEndPoint)called.RemoteEndPoint!));
+            Assert.False(SocketOwner.HasClosed((IPEndPoint)called.LocalEndPoint!, (IPEndPoint)called.RemoteEndPoint!));
         }
         finally
         {
             other.Kill(entireProcessTree: true);
         }
+    }
+
+    private sealed class CalledEnd(Socket socket) : PeerChannel
+    {
+        public override EndPoint? Remote { get; } = socket.RemoteEndPoint;
+
+        public override EndPoint? Local { get; } = socket.LocalEndPoint;
+
+        public override bool IsCertified => false;
+
+        public override int TrySend(ReadOnlySpan<byte> bytes) => bytes.Length;
+
+        public override ValueTask SendAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation) => ValueTask.CompletedTask;
+
+        public override ValueTask<int> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellation) => socket.ReceiveAsync(buffer, cancellation);
+
+        public override void Close() => socket.Close();
     }
 }

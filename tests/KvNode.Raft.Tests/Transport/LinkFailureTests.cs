@@ -42,6 +42,22 @@ public sealed class LinkFailureTests
     }
 
     [Fact]
+    public async Task ASendOnAClosedSocketIsReportedInPlainWords()
+    {
+        ClosingChannel? accepted = null;
+        using var one = new TestNode(1, wrap: channel => accepted ??= new ClosingChannel(channel));
+        using var two = new TestNode(2);
+        two.Transport.SetPeers(new Dictionary<ulong, string> { [1] = one.Address });
+        await one.WhenCalledByAsync(two);
+        one.StopListening();
+        accepted!.IsDisposed = true;
+        Assert.True(SpinWait.SpinUntil(() => one.Notices.Any(IsLoss), TestNode.Patience));
+        Assert.Equal("the connection was closed", one.Notices.First(IsLoss).Detail);
+
+        static bool IsLoss(PeerNotice notice) => notice.Kind == PeerNoticeKind.Disconnected;
+    }
+
+    [Fact]
     public async Task AConnectionThatAFirewallDropsMakesWayForTheOtherOne()
     {
         var firewall = new Firewall();
@@ -97,5 +113,13 @@ public sealed class LinkFailureTests
             while (count > 0 && firewall.Drops);
             return count;
         }
+    }
+
+    private sealed class ClosingChannel(PeerChannel inner) : WrappedChannel(inner)
+    {
+        public volatile bool IsDisposed;
+
+        public override int TrySend(ReadOnlySpan<byte> bytes) =>
+            IsDisposed ? throw new IOException("the connection was closed", new ObjectDisposedException("socket")) : base.TrySend(bytes);
     }
 }

@@ -114,6 +114,17 @@ public sealed class PeerHandshakeTests
     }
 
     [Fact]
+    public async Task OnlyAStrangerThatLeavesAfterItsHelloIsReported()
+    {
+        using var called = new TestNode(1, security: Secret);
+        _ = await TalkAsync(called, Hello(cluster: 7, id: 2));
+        Assert.Empty(called.Notices);
+
+        _ = await TalkAsync(called, Hello(cluster: 0, id: 2, PeerPurpose.Control));
+        Assert.Contains("ended within the handshake", Assert.Single(called.Notices).Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task WithoutAnyProofOnlyThisMachineIsDealtWith()
     {
         using var called = new TestNode(

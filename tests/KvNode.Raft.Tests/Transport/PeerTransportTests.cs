@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using KvNode.Raft.Core;
 using KvNode.Raft.Transport;
 using KvNode.Testing;
@@ -435,6 +437,36 @@ public sealed class PeerTransportTests
         Assert.Contains(member.Notices, static notice => notice.Kind == PeerNoticeKind.Connected);
     }
 
+    [Theory]
+    [InlineData(false, PeerNoticeKind.CallRefused, "release 0.1.0")]
+    [InlineData(true, PeerNoticeKind.Unreachable, "the node is starting")]
+    public async Task PeerThatHangsUpOrLoadsIsReportedOnlyWhenThatLasts(bool isLoading, PeerNoticeKind kind, string reason)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var clock = new StoppedClock();
+        using var member = new TestNode(1, configure: options => options with { Time = clock });
+        member.Transport.SetPeers(new Dictionary<ulong, string> { [2] = listener.LocalEndpoint.ToString()! });
+        await AnswerThreeCallsAsync();
+        Assert.DoesNotContain(member.Notices, static notice => notice.Peer == 2);
+
+        clock.Advance(member.Options.UnreachableAfter);
+        await AnswerThreeCallsAsync();
+        var said = Assert.Single(member.Notices, static notice => notice.Peer == 2);
+        Assert.Equal(kind, said.Kind);
+        Assert.Contains(reason, said.Detail, StringComparison.Ordinal);
+
+        async Task AnswerThreeCallsAsync()
+        {
+            for (var call = 0; call < 3; call++)
+            {
+                using var socket = await listener.AcceptSocketAsync(TestContext.Current.CancellationToken);
+                _ = await socket.ReceiveAsync(new byte[1024], TestContext.Current.CancellationToken);
+                _ = await socket.SendAsync(isLoading ? PeerMagic.LoadingReply() : [], TestContext.Current.CancellationToken);
+            }
+        }
+    }
+
     [Fact]
     public async Task JoiningNodeThatLearnsItsClusterConnects()
     {
@@ -551,5 +583,17 @@ public sealed class PeerTransportTests
     private sealed class HastyClock : TimeProvider
     {
         public override long GetTimestamp() => base.GetTimestamp() * 100;
+    }
+
+    /// <summary>Its timers run, but its timestamps move only by <see cref="Advance"/>.</summary>
+    private sealed class StoppedClock : TimeProvider
+    {
+        private long _ticks = 1;
+
+        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+        public override long GetTimestamp() => Interlocked.Read(ref _ticks);
+
+        public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
     }
 }

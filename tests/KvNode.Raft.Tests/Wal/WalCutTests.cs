@@ -1,3 +1,4 @@
+using KvNode.Raft.Engine;
 using KvNode.Raft.Wal;
 using Xunit;
 
@@ -65,6 +66,46 @@ public sealed class WalCutTests
     }
 
     [Fact]
+    public void AListLacksOnlyTheEntryOfTheDamagedFrame()
+    {
+        var sound = NewLog();
+        for (var index = 1UL; index <= Entries; index++)
+        {
+            var disk = sound.Clone();
+            FlipBitIn(disk, PayloadOf(index));
+            Assert.Equal(Enumerable.Range(1, (int)Entries).Select(static one => IdOf((ulong)one)).Where(one => one.Index != index), List(disk));
+        }
+    }
+
+    /// <summary>A new leader replaces the entries from 3 on. The frame of that cut is damaged, or one before it.</summary>
+    [Theory]
+    [InlineData(13, "1@1 2@1 4@2")]
+    [InlineData(2, "1@1 3@2 4@2")]
+    [InlineData(4, "1@1 2@1 3@2 4@2")]
+    public void AListHasNoEntryThatWasCutOff(ulong damaged, string listed)
+    {
+        var disk = new SimDisk();
+        using (var log = WriteAheadLog.Open(disk, WalRig.SmallSegments, Node))
+        {
+            WalRecord[][] frames =
+            [
+                [WalRecord.Of(new HardState(2, Node)), Entry(1, 1)], [Entry(1, 2), WalRecord.Commit(2)], [Entry(1, 3)], [Entry(1, 4)],
+                [WalRecord.Truncate(3), Entry(2, 3)], [Entry(2, 4)],
+            ];
+            foreach (var frame in frames)
+            {
+                log.Append(frame);
+                log.Sync();
+            }
+        }
+
+        FlipBitIn(disk, PayloadOf(damaged));
+        Assert.Equal(listed, string.Join(' ', List(disk).Select(static id => $"{id.Index}@{id.Term}")));
+
+        static WalRecord Entry(ulong term, ulong index) => WalRecord.Entry(new EntryId(term, index), EntryKind.Normal, PayloadOf((10 * (term - 1)) + index));
+    }
+
+    [Fact]
     public void TheLogOfAnotherNodeOrStoreIsNotCut()
     {
         var disk = NewLog();
@@ -73,6 +114,19 @@ public sealed class WalCutTests
         disk.Raw(disk.Names()[2])[600] ^= 1;
         Assert.NotNull(WalCut.Plan(disk, Node, IdOf(5), installed: default));
         Assert.Null(WalCut.Plan(disk, Node + 1, IdOf(5), installed: default));
+    }
+
+    private static void FlipBitIn(SimDisk disk, byte[] payload)
+    {
+        var bytes = disk.Names().Select(disk.Raw).Single(one => one.AsSpan().IndexOf(payload.AsSpan(0, 100)) >= 0);
+        bytes[bytes.AsSpan().IndexOf(payload.AsSpan(0, 100))] ^= 1;
+    }
+
+    private static List<EntryId> List(SimDisk disk)
+    {
+        List<EntryId> listed = [];
+        _ = LogBrowser.ReadAroundDamage(disk, entry => listed.Add(entry.Id), static _ => { }, scavenges: true);
+        return listed;
     }
 
     private static EntryId IdOf(ulong index) => new(1 + (index / 15), index);

@@ -44,6 +44,6 @@ public sealed class KeySplitTests
     {
         var args = CommandReader.Parse(Encode(command));
         Assert.True(CommandTable.Default.TryFindForClients(args, out var spec));
-        return (spec, KeySplit.Cut(spec, args));
+        return (spec, KeySplit.Cut(spec, args, new KeyScope(SpreadRule.Everything, database: 0)));
     }
 }

@@ -157,7 +157,7 @@ public sealed class LinkTests : IDisposable
         _ = front.At(_caller.TryOpen(front, "client:1", "node:2")!);
         await _caller.RunAsync(Cancellation).WaitAsync(Patience, Cancellation);
 
-        Assert.InRange(clock.ElapsedMilliseconds, FrontLimits.SilentBeatsMax * FrontLimits.BeatMilliseconds, long.MaxValue);
+        Assert.InRange(clock.ElapsedMilliseconds, FrontLimits.SilentBeatsMin * FrontLimits.BeatMilliseconds, long.MaxValue);
         Assert.True(_caller.HasGoneSilent);
         await front.Closed.Task.WaitAsync(Patience, Cancellation);
         Assert.Equal(long.MaxValue, front.End.SeenByOther);

@@ -34,6 +34,17 @@ public sealed class CompactionPolicyTests
     }
 
     [Theory]
+    [InlineData(0, Watch)]
+    [InlineData(80 * MiB, Quiet)]
+    public void DataThatCameAndWentBetweenTwoLooksCountsAsLost(long peak, int seconds)
+    {
+        _space = _space with { PeakDataBytes = peak };
+        Write(file: 80 * MiB, data: 8 * MiB);
+        _space = _space with { PeakDataBytes = 0 };
+        Assert.Equal(seconds, SecondsUntilDue());
+    }
+
+    [Theory]
     [InlineData(800 * MiB, Watch)]
     [InlineData((800 * MiB) + 1, Quiet)]
     public void APauseOfTheWritesCostsOnlySpaceThatNoWritesNeed(long file, int seconds)

@@ -105,6 +105,8 @@ public sealed partial class HelpTests
     [InlineData("cli --wiat 1 PING", "--wait")]
     [InlineData("ping", "kvnode cli ping")]
     [InlineData("shards --usr u", "--user")]
+    [InlineData("shards rebalanse a:1", "rebalance")]
+    [InlineData("shards drain a:1 --dryrun", "--dry-run")]
     public void ATypoGetsASuggestion(string line, string meant) => Assert.EndsWith($". Did you mean '{meant}'?", Refusal(line), StringComparison.Ordinal);
 
     [Theory]
@@ -126,6 +128,15 @@ public sealed partial class HelpTests
     [InlineData("--data d cli PING", "Write 'kvnode cli' first")]
     [InlineData("shards -p", "-p needs a value")]
     [InlineData("shards --user", "--user needs a value")]
+    [InlineData("shards add a:1", "write kvnode shards add [flags] ADDRESS NODE")]
+    [InlineData("shards drain 4920", "an address is HOST:PORT")]
+    [InlineData("shards rebalance a:1 b:1", "write kvnode shards rebalance")]
+    [InlineData("shards create a:1 --members", "--members needs a value")]
+    [InlineData("shards create a:1 --members 0", "--members: ")]
+    [InlineData("shards rebalance a:1 --keep", "rebalance has no flag '--keep'")]
+    [InlineData("shards drain a:1 --dry-run=false", "--dry-run takes no value")]
+    [InlineData("shards --user u create a:1", "no password of the user 'u'")]
+    [InlineData("shards --dry-run a:1", "write kvnode shards [--config")]
     public void AMisplacedOrMissingWordIsNamed(string line, string text) => Assert.Contains(text, Refusal(line), StringComparison.Ordinal);
 
     [Fact]
@@ -158,6 +169,8 @@ public sealed partial class HelpTests
     [InlineData("--compression no restore a --to", "--to-time --to-end")]
     [InlineData("help --to-t", "--to-time")]
     [InlineData("sync --fl", "--flush")]
+    [InlineData("shards ", "check create add rebalance drain")]
+    [InlineData("shards add --d", "--dry-run")]
     [InlineData("--data ", "")]
     [InlineData("check ", "")]
     public void CompletionFollowsTheLine(string line, string candidates) =>

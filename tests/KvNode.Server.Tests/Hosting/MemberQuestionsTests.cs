@@ -11,6 +11,7 @@ using KvNode.Shards.Records;
 using KvNode.Shards.Startup;
 using KvNode.Testing;
 using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.Sync;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -50,6 +51,10 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(HashedRanges.KeysQuestion, "scrub keys", "1.4.0", 16, 16),
         new(Scrubber.Question, "scrub pass", "1.4.0", 16, 16),
         new(StepAnswer.Question, "scrub step", "1.4.0", 8, 8),
+        new(SyncControl.Question, "sync job", "1.5.0", 16, 16),
+        new(UsersNote.Question, "copy of users", "1.5.0", 8, 8),
+        new(StoreSource.Question, "store source", "1.5.0", 8, 8),
+        new(StepAnswer.VoteQuestion, "scrub vote", "1.5.0", 8, 8),
     ];
 
     private readonly TempDirectory _directory = new("questions");

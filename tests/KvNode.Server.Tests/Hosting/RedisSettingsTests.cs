@@ -173,8 +173,12 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("loadmodule /usr/lib/redis/modules/redisbloom.so", "do not exist")]
     [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "built in")]
     [InlineData("tls-cert-file c", "needs tls-port")]
-    public void ALineThatDoesLessThanExpectedGetsAWarning(string line, string warning) =>
-        Assert.Contains(warning, Assert.Single(_folder.Options(line).Warnings), StringComparison.Ordinal);
+    public void ALineThatDoesLessThanExpectedGetsOneWarning(string line, string warning)
+    {
+        var options = _folder.Options(line);
+        Assert.Contains(warning, Assert.Single(options.Warnings), StringComparison.Ordinal);
+        Assert.Empty(options.IgnoredSettings);
+    }
 
     [Theory]
     [InlineData("databases 32", "32", 0)]

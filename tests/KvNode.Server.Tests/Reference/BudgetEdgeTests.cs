@@ -40,6 +40,7 @@ public sealed class BudgetEdgeTests : IDisposable
     [InlineData(ClusterLevel.Third)]
     [InlineData(ClusterLevel.Fourth)]
     [InlineData(ClusterLevel.Fifth)]
+    [InlineData(ClusterLevel.Sixth)]
     public void AReleasedLevelAcceptsAndRefusesTheSame(int level)
     {
         _node.Level = level;
@@ -108,6 +109,11 @@ public sealed class BudgetEdgeTests : IDisposable
         {
             Require($"BF.INSERT filter CAPACITY 140 ITEMS {Numbers}", "TS.CREATE sums", "TS.CREATE series DUPLICATE_POLICY LAST LABELS room a");
             Require("TS.CREATERULE series sums AGGREGATION sum 50", $"TS.MADD {string.Join(' ', Enumerable.Range(1, 140).Select(static time => $"series {time} 0.5"))}");
+        }
+
+        if (level >= ClusterLevel.Sixth)
+        {
+            Require("CONFIG SET ts-compaction-policy avg:1m:1h;max:1h:1d bf-initial-size 5000");
         }
     }
 

@@ -126,6 +126,18 @@ public sealed class ReferenceTests : IDisposable
         Assert.Equal(recorded, recorded.Select(static line => BudgetLineOf(line.Split(' ', 3)[2], WithOtherEstimates)), StringComparer.Ordinal);
     }
 
+    /// <summary>From level 6 on, the use decides whether each node undoes a script that has an allowance.</summary>
+    [Fact]
+    public void EachWriteKeepsItsUseOfSpace()
+    {
+        var recorded = File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "spaces.txt"));
+        Assert.Equal(recorded, recorded.Select(static line => SpaceLineOf(line.Split(' ', 2)[1])), StringComparer.Ordinal);
+
+        var rows = recorded.Select(static line => RowOf(Replay.WordsOf(line.Split(' ', 2)[1]), out _)).ToHashSet();
+        string[] missing = [.. Writes.Where(row => !rows.Contains(row)).Select(static row => SpaceLineOf(SamplesOf(row).First()))];
+        Assert.True(missing.Length == 0, $"spaces.txt lacks these lines:\n{string.Join('\n', missing)}");
+    }
+
     /// <summary>A script of level 1 pays by these facts. A row that needs other ones first copies the old ones to its <c>Level1</c>.</summary>
     [Fact]
     public void EachRowOfTheFirstLevelKeepsTheFactsOfItsPrice()
@@ -193,6 +205,8 @@ public sealed class ReferenceTests : IDisposable
         typeof(CommandSpec).GetField($"<{nameof(CommandSpec.Flags)}>k__BackingField", Private)!.SetValue(copy, row.Flags ^ CommandFlags.Fast);
         return copy;
     }
+
+    private static string SpaceLineOf(string command) => $"{RowOf(Replay.WordsOf(command), out var args)?.SpaceOf(args)} {command}";
 
     private static string BudgetLineOf(string command) => BudgetLineOf(command, static row => row);
 

@@ -129,6 +129,12 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
             return $"replicas {Show(TakeStream())}";
         }
 
+        if (words[0] == "fences")
+        {
+            ApplyEntry(Fences(ulong.Parse(words[3], CultureInfo.InvariantCulture), int.Parse(words[4], CultureInfo.InvariantCulture)), batch: null);
+            return $"replicas {Show(TakeStream())}";
+        }
+
         var commands = CommandsOf(string.Join(' ', words[3..]));
         if (words[0] == "foreign")
         {
@@ -161,6 +167,21 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         var count = new byte[4];
         TransactionHeader.WriteCount(count, commands.Length);
         return [.. Wire.Encode(Wire.Bytes("EXEC"), count).Raw, .. commands.SelectMany(static command => Wire.Encode(command).Raw)];
+    }
+
+    private static byte[] Fences(ulong firstLink, int count)
+    {
+        var users = new BatchUsers();
+        for (var i = 0; i < count; i++)
+        {
+            users.Note(i, WriteOrigin.FenceOf(firstLink + (ulong)i));
+        }
+
+        var header = new byte[EntryHeader.Bytes];
+        new EntryHeader(count, IsLong: false) { HasUsers = true }.Write(header);
+        var trailer = new byte[users.TrailerBytesMax];
+        var trailerBytes = users.WriteTrailer(trailer, hasLogins: false);
+        return [.. header, .. Enumerable.Range(0, count).SelectMany(static _ => Transaction([])), .. trailer[..trailerBytes]];
     }
 
     private static byte[] Unescape(string word) => word == "''" ? [] : System.Web.HttpUtility.UrlDecodeToBytes(word.Replace("+", "%2B", StringComparison.Ordinal));

@@ -120,7 +120,7 @@ internal sealed class CopyNode(string directory) : IDisposable
         var lines = new List<string>();
         while (keys.MoveNext())
         {
-            if (slots.ContainsKey(keys.Key))
+            if (slots.ContainsKey(SpreadRule.Everything, database: 0, keys.Key))
             {
                 var (info, name) = (keys.Info, Wire.Text(keys.Key[..Math.Min(20, keys.Key.Length)]));
                 var tag = view.Layouts[info.Kind].PlainTag;

@@ -46,7 +46,7 @@ public sealed class ShardBackupTests : IDisposable
     [Theory]
     [InlineData("--parse-snapshot f --slots 0-9,20", true)]
     [InlineData("--parse-snapshot f --slots 9-0", false)]
-    [InlineData("--parse-snapshot f --slots 16384", false)]
+    [InlineData("--parse-snapshot f --slots 16385", false)]
     [InlineData("--slots 0-9", false)]
     public void TheFlagTakesRanges(string line, bool isRight)
     {

@@ -20,7 +20,7 @@ public sealed class SlotTableTests
         Assert.Equal((printed, count), (SlotSet.Parse(text).ToString(), SlotSet.Parse(text).Count));
 
     [Theory]
-    [InlineData("16384")]
+    [InlineData("16385")]
     [InlineData("5-4")]
     [InlineData("-1")]
     [InlineData("1-")]

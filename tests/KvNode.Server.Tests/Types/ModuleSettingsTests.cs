@@ -156,7 +156,7 @@ public sealed class ModuleSettingsTests : IDisposable
     {
         _ = Ask($"{Policy};max:10m:0 ; TS.CREATE old ; ACL SETUSER u on nopass +@all ~n ~n_AVG_10 %R~n_MAX_10 ~old %W~w* ; AUTH u x");
         Assert.Equal($"{NoKey} {NoKey} OK QUEUED [{NoKey}] 0", Ask($"TS.ADD n 1 1 ; {Call} TS.INCRBY n 1 ; MULTI ; TS.ADD n 1 1 ; EXEC ; EXISTS n n_AVG_10"));
-        Assert.Contains("reason key context toplevel", Ask("ACL LOG"), StringComparison.Ordinal);
+        Assert.Matches("context multi object n_MAX_10 .*context lua object n_MAX_10 .*reason key context toplevel object n_MAX_10 ", Ask("ACL LOG"));
         Assert.Equal("1 1 [old w w_AVG_10 w_MAX_10]", Ask("TS.ADD old 1 1 ; TS.ADD w 1 1 ; KEYS *"));
     }
 

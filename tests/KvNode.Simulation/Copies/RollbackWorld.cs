@@ -82,6 +82,7 @@ internal sealed class RollbackWorld
             if (world._network.Now == world._stormEnd + (CalmTicksMax / 2))
             {
                 world.AdviseLateFifth();
+                world.AdviseWaitingFork();
             }
 
             world.Tick();
@@ -217,6 +218,19 @@ internal sealed class RollbackWorld
         late.Stop();
         late.IsRefused = advice.Contains("'kvnode set-aside", StringComparison.Ordinal);
         late.Replace(late.Files with { Seats = late.Seats with { IsVouchedFor = advice.Contains("'kvnode claim", StringComparison.Ordinal) } });
+    }
+
+    /// <summary>A restored member can learn of its loss from one of the lost history, while a restored majority begins another one.
+    /// It then has no seat, so it does not end as a seated member of that history would. Its advice must say to set it aside.</summary>
+    private void AdviseWaitingFork()
+    {
+        var waiting = _nodes.Find(static node => node is { IsSeated: false, IsRefused: false, Seats.Loss: Loss.Rollback, Obstacle: { } advice }
+            && advice.Contains("has a leader of another history", StringComparison.Ordinal) && advice.Contains("'kvnode set-aside", StringComparison.Ordinal));
+        if (waiting is not null && HasLostMajority && Ended + 1 + Majority <= _nodes.Count)
+        {
+            waiting.Stop();
+            waiting.IsRefused = true;
+        }
     }
 
     private void Tick()

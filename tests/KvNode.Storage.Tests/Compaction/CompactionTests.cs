@@ -74,6 +74,18 @@ public sealed class CompactionTests : IDisposable
         AssertTheEstimateHolds(store);
     }
 
+    [Fact]
+    public void ThePeakOfTheDataOutlastsTheNextFlush()
+    {
+        using var store = Open(bufferBytes: 64 << 20);
+        store.Fill(0, Keys, valueBytes: 900);
+        store.Checkpoint();
+        store.Fill(0, Keys, valueBytes: 60);
+        store.Checkpoint();
+        Assert.InRange(store.Compactor.TakePeakDataBytes(), 5 * store.CompactedBytes, long.MaxValue);
+        Assert.InRange(store.Compactor.TakePeakDataBytes(), 0, 2 * store.CompactedBytes);
+    }
+
     [Theory]
     [InlineData(10)]
     [InlineData(1400)]

@@ -55,6 +55,14 @@ public sealed class StoreInstallTests : IDisposable
     }
 
     [Fact]
+    public void TheDataOfASnapshotCountsAsAPeak()
+    {
+        using var store = Open(Data);
+        Install(store, 17);
+        Assert.InRange(store.Compactor.TakePeakDataBytes(), Math.Max(1, store.CompactedBytes), long.MaxValue);
+    }
+
+    [Fact]
     public void EveryByteAtATimeIsAsGoodAsAllAtOnce()
     {
         using var store = Open(Data);

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The README's Compose line on Debian 12's Docker, and the recovery of docs/reference/containers.md.
+# The README's Compose line on Debian 12's Docker, and the recovery of docs/recovery.md.
 set -euo pipefail
 
 # shellcheck source=tests/vm/checks.sh
@@ -23,5 +23,5 @@ expect "the node that will survive" 4 "$(redis-cli -p 4922 GET visits)"
 
 compose down --volumes node1 node2
 expect "the volumes that are left" kvnode_node3 "$(docker volume ls --quiet --filter name=kvnode_)"
-eval "$(lines_of docs/reference/containers.md 'stop node3$' 'up --wait')"
+eval "$(lines_of docs/recovery.md 'stop node3$' 'up --wait')"
 expect "a write after the recovery" 5 "$(redis-cli -p 4921 INCR visits)"

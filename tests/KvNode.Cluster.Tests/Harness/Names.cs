@@ -1,16 +1,17 @@
 using System.Net;
 using KvNode.Testing;
 
-namespace KvNode.Cluster.Tests.OperatorDay;
+namespace KvNode.Cluster.Tests.Harness;
 
-/// <summary>The DNS of one day, for <c>tests/faults/resolver.c</c>. All its addresses are on loopback.</summary>
+/// <summary>The DNS of one test, for <c>tests/faults/resolver.c</c>. All its addresses are on loopback.</summary>
 internal sealed class Names(string folder)
 {
     private readonly Dictionary<string, (string Record, long DueMs)> _pending = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, IPAddress> _published = new(StringComparer.Ordinal);
     private int _hosts;
     private int _addresses;
 
-    public int LookupSeconds { get; init; }
+    public int LookupSeconds { get; set; }
 
     public bool IsStale => _pending.Count > 0;
 
@@ -23,12 +24,24 @@ internal sealed class Names(string folder)
     /// <summary>The name keeps its former address, or stays unknown, for this time.</summary>
     public void Publish(string host, IPAddress address, int staleMs = 0)
     {
+        _published[host] = address;
         _pending[host] = ($"{LookupSeconds} {address}", Environment.TickCount64 + staleMs);
         Poll();
     }
 
+    /// <summary>From now on each lookup takes so long.</summary>
+    public void Delay(int seconds)
+    {
+        LookupSeconds = seconds;
+        foreach (var (host, address) in _published.ToArray())
+        {
+            Publish(host, address);
+        }
+    }
+
     public void Withdraw(string host)
     {
+        _ = _published.Remove(host);
         _ = _pending.Remove(host);
         File.Delete(Path.Combine(folder, host));
     }

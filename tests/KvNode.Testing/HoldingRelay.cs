@@ -2,10 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 
-namespace KvNode.Conformance;
+namespace KvNode.Testing;
 
 /// <summary>Stands before a server, and holds the first request back that has a word.</summary>
-internal sealed class HoldingRelay : IDisposable
+public sealed class HoldingRelay : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly TaskCompletionSource _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -29,7 +29,7 @@ internal sealed class HoldingRelay : IDisposable
 
     public void WhileHeld(Action action)
     {
-        RedisServers.Until(() => _held.Task.IsCompleted);
+        _held.Task.WaitAsync(TimeSpan.FromMinutes(3)).GetAwaiter().GetResult();
         action();
         _released.SetResult();
     }
