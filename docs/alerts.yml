@@ -83,6 +83,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had to repair its store in the last day. Test its disk and its memory."
 
+      - alert: KvNodeLogWasCut
+        expr: kvnode_log_last_cut_timestamp_seconds > 0 and time() - kvnode_log_last_cut_timestamp_seconds < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has cut its damaged Raft log in the last day. Test its disk."
+
       - alert: KvNodeScrubIsLate
         expr: kvnode_uptime_seconds > 172800 and time() - kvnode_scrub_last_pass_timestamp_seconds > 172800
         labels: { severity: warning }
