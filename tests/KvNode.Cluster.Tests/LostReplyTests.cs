@@ -8,29 +8,25 @@ namespace KvNode.Cluster.Tests;
 /// <summary>A client of a balancer port has writes in flight at another shard when that shard's leader fails. It gets their replies, and each runs once.</summary>
 public sealed class LostReplyTests : IDisposable
 {
-    private readonly ShardedCluster _sharded = ShardedCluster.Start(
-        [3, 1],
-        ShardedCluster.Options with { Arguments = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, "100000"] });
+    private readonly FarShard _far = new(FarShard.LongWait);
 
-    private Harness.Cluster Owner => _sharded[0];
+    private Harness.Cluster Owner => _far.Owner;
 
-    private ClusterNode Front => _sharded[1].Nodes[0];
-
-    public void Dispose() => _sharded.Dispose();
+    public void Dispose() => _far.Dispose();
 
     [Theory]
     [InlineData(2)]
     [InlineData(3)]
     public void TheRepliesToExecutedWritesOutliveTheLeader(int protocol)
     {
-        using var client = Connect();
+        using var client = _far.Connect();
         using var direct = FrontLoad.Connect(Owner.Nodes[0]);
         Array.ForEach([client, direct], each => Assert.False(each.Call("HELLO", protocol).IsError));
         var expected = Receive(direct, Send(direct, "{direct}"));
-        var leader = HoldReplies();
+        var leader = _far.HoldReplies();
 
         var count = Send(client, "{lost}");
-        _sharded.WaitUntil(() => Ask(leader, "EXISTS", "{lost}last").Text != "0", "the writes do not run");
+        _far.WaitUntil(() => Ask(leader, "EXISTS", "{lost}last").Text != "0", "the writes do not run");
         leader.Kill9();
         Assert.Equal(expected, Receive(client, count));
         Assert.Equal("2", client.Call("GET", "{lost}count").Text);
@@ -39,46 +35,44 @@ public sealed class LostReplyTests : IDisposable
     [Fact]
     public void AJobOutlivesTheLeaderAndAnIdleWorkerWaitsOn()
     {
-        using var busy = Connect();
-        using var idle = Connect();
+        using var busy = _far.Connect();
+        using var idle = _far.Connect();
         foreach (var (worker, queue) in (ReadOnlySpan<(RespClient, string)>)[(busy, "jobs"), (idle, "later")])
         {
             worker.Send("BRPOP", queue, 0);
             worker.Flush();
         }
 
-        _sharded.WaitUntil(() => Owner.Nodes.Sum(BlockedAt) == 2, "the workers do not wait");
-        var leader = HoldReplies();
+        _far.WaitUntilBlocked(2);
+        var leader = _far.HoldReplies();
         Assert.False(Ask(leader, "LPUSH", "jobs", "first", "second").IsError);
-        _sharded.WaitUntil(() => Ask(leader, "LLEN", "jobs").Text != "2", "the worker takes no job");
+        _far.WaitUntil(() => Ask(leader, "LLEN", "jobs").Text != "2", "the worker takes no job");
         leader.Kill9();
         Assert.Equal(["jobs", "first"], busy.Read().Texts());
         Assert.Equal(["second"], busy.Call("LRANGE", "jobs", 0, -1).Texts());
         Assert.False(busy.Call("LPUSH", "later", "third").IsError);
         Assert.Equal(["later", "third"], idle.Read().Texts());
-
-        static int BlockedAt(ClusterNode node) => int.Parse(RaftInfo.Parse(Ask(node, "INFO", "clients").Text).Fields["blocked_clients"]);
     }
 
     /// <summary>The leader has the write in its own log only. When it returns, it gives the write to its successor, who has run the front's second copy.</summary>
     [Fact]
     public void AFrozenLeaderCannotRunAWriteThatTheFrontHasRepeated()
     {
-        using var client = Connect();
+        using var client = _far.Connect();
         var leader = Owner.WaitForLeader();
         var followers = Owner.Indices.Where(index => index != leader.Index).ToArray();
-        var links = Array.ConvertAll(followers, follower => _sharded.Links[leader.Index, follower]);
+        var links = Array.ConvertAll(followers, follower => Owner.Links[leader.Index, follower]);
         Array.ForEach(links, static link => link.HeldAt = Encoding.ASCII.GetBytes("counted"));
         client.Send("INCR", "counted");
         client.Flush();
-        _sharded.WaitUntil(() => Array.Exists(links, static link => link.IsHeld), "the leader proposes nothing");
+        _far.WaitUntil(() => Array.Exists(links, static link => link.IsHeld), "the leader proposes nothing");
         leader.Pause();
 
         Assert.Equal(":1", client.Read().ToString());
         Owner.Heal();
 
         // A node's writes keep their order, so the old one has had its turn before this one.
-        _sharded.WaitUntil(() => !Ask(leader, "SET", "after", "1").IsError, "the old leader takes no write");
+        _far.WaitUntil(() => !Ask(leader, "SET", "after", "1").IsError, "the old leader takes no write");
         Assert.Equal("1", client.Call("GET", "counted").Text);
     }
 
@@ -88,8 +82,8 @@ public sealed class LostReplyTests : IDisposable
     [InlineData(3)]
     public void ASubscriberMissesNoMessageAndGetsNoOldOne(int protocol)
     {
-        using var publisher = Connect();
-        using var subscriber = Connect();
+        using var publisher = _far.Connect();
+        using var subscriber = _far.Connect();
         Assert.False(subscriber.Call("HELLO", protocol).IsError);
         _ = publisher.Call("PUBLISH", "news", "too early");
         _ = subscriber.Call("SUBSCRIBE", "news");
@@ -99,7 +93,7 @@ public sealed class LostReplyTests : IDisposable
         Publish(publisher);
         Hear();
 
-        var leader = HoldReplies();
+        var leader = _far.HoldReplies();
         using (var direct = FrontLoad.Connect(leader))
         {
             Publish(direct);
@@ -159,19 +153,4 @@ public sealed class LostReplyTests : IDisposable
     }
 
     private static string[] Receive(RespClient client, int count) => [.. Enumerable.Range(0, count).Select(_ => client.Read().ToString())];
-
-    /// <summary>Its link to the other shard's leader is open.</summary>
-    private RespClient Connect()
-    {
-        var client = FrontLoad.Connect(Front);
-        _sharded.WaitUntil(() => !client.Call("SET", "warm", "1").IsError, "the front does not reach the shard");
-        return client;
-    }
-
-    private ClusterNode HoldReplies()
-    {
-        var leader = Owner.WaitForLeader();
-        _sharded.Links[leader.Index, Front.Index].IsHeld = true;
-        return leader;
-    }
 }

@@ -9,30 +9,30 @@ public sealed class LostSessionTests : IDisposable
 {
     private const string InvalidationOfAll = ">['invalidate', _]";
 
-    private ShardedCluster _sharded = null!;
+    private FarShard _far = null!;
 
-    private Harness.Cluster Owner => _sharded[0];
+    private Harness.Cluster Owner => _far.Owner;
 
-    private ClusterNode Front => _sharded[1].Nodes[0];
+    private ClusterNode Front => _far.Front;
 
-    public void Dispose() => _sharded?.Dispose();
+    public void Dispose() => _far?.Dispose();
 
     /// <summary>The link is held, so the reader's reply never comes, and its repeat is later than the new entry.</summary>
     [Fact]
     public void ABlockedReadGetsTheEntryThatCameDuringTheFailure()
     {
         Start();
-        using var reader = Connect();
+        using var reader = _far.Connect();
         Assert.False(reader.Call("XADD", "events", "1-1", "old", "entry").IsError);
         var leader = Owner.WaitForLeader();
-        var link = _sharded.Links[leader.Index, Front.Index];
+        var link = _far.LinkToFront(leader);
         link.HeldAt = [.. "fixed"u8];
         Post(reader, "XREAD", "BLOCK", 0, "STREAMS", "events", "$");
-        _sharded.WaitUntil(() => link.IsHeld, "the session does not tell what $ means");
-        link.Heal();
+        _far.WaitUntil(() => link.IsHeld, "the session does not tell what $ means");
+        PassMark(link);
         link.HeldAt = [.. "2-1"u8];
         Assert.False(Ask(leader, "XADD", "events", "2-1", "new", "entry").IsError);
-        _sharded.WaitUntil(() => Owner.Nodes.All(static node => Ask(node, "XLEN", "events").Text == "2"), "no entry");
+        _far.WaitUntil(() => Owner.Nodes.All(static node => Ask(node, "XLEN", "events").Text == "2"), "no entry");
         leader.Kill9();
         Assert.Equal("[['events', [['2-1', ['new', 'entry']]]]]", Next(reader));
     }
@@ -44,16 +44,16 @@ public sealed class LostSessionTests : IDisposable
     public void WorkersWaitOnThroughARollingRestart(bool isLeaderKilled)
     {
         Start();
-        using var reader = Connect();
-        using var worker = Connect();
+        using var reader = _far.Connect();
+        using var worker = _far.Connect();
         Post(reader, "XREAD", "BLOCK", 0, "STREAMS", "events", "$");
         Post(worker, "BRPOP", "jobs", 0);
-        WaitUntilBlocked(2);
+        _far.WaitUntilBlocked(2);
         var leader = Owner.WaitForLeader();
         Assert.False(Ask(leader, "SET", "later", "1").IsError);
         foreach (var follower in Owner.Nodes.Where(node => node != leader))
         {
-            _sharded.WaitUntil(() => Ask(follower, "EXISTS", "later").Text == "1", "the follower lacks the write");
+            _far.WaitUntil(() => Ask(follower, "EXISTS", "later").Text == "1", "the follower lacks the write");
             Assert.Equal(ExitCodes.Success, follower.Terminate());
             Owner.Heal();
             Owner.WaitUntilReachable(follower);
@@ -69,8 +69,8 @@ public sealed class LostSessionTests : IDisposable
             Assert.Equal(ExitCodes.Success, leader.Terminate());
         }
 
-        WaitUntilBlocked(2);
-        using var producer = Connect();
+        _far.WaitUntilBlocked(2);
+        using var producer = _far.Connect();
         Assert.False(producer.Call("XADD", "events", "1-1", "new", "entry").IsError);
         Assert.False(producer.Call("LPUSH", "jobs", "first").IsError);
         Assert.Equal("[['events', [['1-1', ['new', 'entry']]]]]", Next(reader));
@@ -83,18 +83,18 @@ public sealed class LostSessionTests : IDisposable
     {
         var leaderWait = TimeSpan.FromSeconds(5);
         Start(leaderWait);
-        using var reader = Connect();
+        using var reader = _far.Connect();
         Post(reader, "XREAD", "BLOCK", 0, "STREAMS", "events", 0);
         foreach (var pause in (TimeSpan[])[TimeSpan.Zero, leaderWait])
         {
-            WaitUntilBlocked(1);
+            _far.WaitUntilBlocked(1);
             Thread.Sleep(pause);
             var calls = Calls();
             Array.ForEach([.. Owner.Nodes], node => node.Proxy.Break(Front.Index));
-            _sharded.WaitUntil(() => Calls() > calls || reader.Socket.Available > 0, "the read is not repeated");
+            _far.WaitUntil(() => Calls() > calls || reader.Socket.Available > 0, "the read is not repeated");
         }
 
-        _sharded.WaitUntil(() => !Ask(Owner.WaitForLeader(), "XADD", "events", "1-1", "new", "entry").IsError, "no entry");
+        _far.WaitUntil(() => !Ask(Owner.WaitForLeader(), "XADD", "events", "1-1", "new", "entry").IsError, "no entry");
         Assert.Equal("[['events', [['1-1', ['new', 'entry']]]]]", Next(reader));
 
         long Calls() => long.Parse(RaftInfo.Parse(Ask(Front, "INFO", "everything").Text).Fields["balancer_forwarded_requests"]);
@@ -113,9 +113,9 @@ public sealed class LostSessionTests : IDisposable
         Assert.Equal("_", reading.Call("GET", "cached").ToString());
 
         // The transaction reads at a session that dies before it can tell of a change.
-        var leader = HoldReplies();
+        var leader = _far.HoldReplies();
         Post(writing, "EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('GET', KEYS[2]) or 'none'", 2, "{t}done", "{t}read");
-        _sharded.WaitUntil(() => Ask(leader, "EXISTS", "{t}done").Text == "1", "the script does not run");
+        _far.WaitUntil(() => Ask(leader, "EXISTS", "{t}done").Text == "1", "the script does not run");
         leader.Kill9();
         Assert.Equal([InvalidationOfAll, "'none'", InvalidationOfAll], Read(writing, 3));
         Assert.Equal([InvalidationOfAll], Read(reading, 1));
@@ -123,7 +123,7 @@ public sealed class LostSessionTests : IDisposable
         // The second one says that the next member tracks.
         Assert.Equal([InvalidationOfAll, InvalidationOfAll], Read(broadcast, 2));
         Assert.Equal("_", NextBut(InvalidationOfAll, Post(reading, "GET", "cached")));
-        using var writer = Connect();
+        using var writer = _far.Connect();
         Assert.Equal("+OK", writer.Text("SET", "cached", "new"));
         Assert.All([reading, broadcast], static client => Assert.Equal(">['invalidate', ['cached']]", NextBut(InvalidationOfAll, client)));
     }
@@ -132,25 +132,25 @@ public sealed class LostSessionTests : IDisposable
     public void CommandsOfSubscriptionsInFlightAreAnsweredOnce()
     {
         Start();
-        using var first = Connect();
-        using var further = Connect();
-        using var leaving = Connect();
+        using var first = _far.Connect();
+        using var further = _far.Connect();
+        using var leaving = _far.Connect();
         _ = further.Call("SUBSCRIBE", "old");
         _ = leaving.Call("SUBSCRIBE", "old", "gone");
         _ = leaving.Read();
-        var leader = HoldReplies();
+        var leader = _far.HoldReplies();
         Assert.False(Ask(leader, "PUBLISH", "new", "too early").IsError);
         Post(first, "SUBSCRIBE", "new");
         Post(further, "SUBSCRIBE", "new");
         Post(leaving, "UNSUBSCRIBE", "gone");
-        _sharded.WaitUntil(() => Ask(leader, "PUBSUB", "NUMSUB", "new", "gone").Texts() is [_, "2", _, "0"], "the commands do not arrive");
+        _far.WaitUntil(() => Ask(leader, "PUBSUB", "NUMSUB", "new", "gone").Texts() is [_, "2", _, "0"], "the commands do not arrive");
         Assert.False(Ask(leader, "PUBLISH", "old", "during").IsError);
         leader.Kill9();
 
         Assert.Equal(["['subscribe', 'new', :1]"], Read(first, 1));
         Assert.Equal(["['message', 'old', 'during']", "['subscribe', 'new', :2]"], Read(further, 2));
         Assert.Equal(["['message', 'old', 'during']", "['unsubscribe', 'gone', :1]"], Read(leaving, 2));
-        using var publisher = Connect();
+        using var publisher = _far.Connect();
         Array.ForEach(["gone", "new", "old"], channel => Assert.False(publisher.Call("PUBLISH", channel, "after").IsError));
         Assert.Equal(["['message', 'new', 'after']"], Read(first, 1));
         Assert.Equal(["['message', 'new', 'after']", "['message', 'old', 'after']"], Read(further, 2));
@@ -162,7 +162,7 @@ public sealed class LostSessionTests : IDisposable
     public void ASubscriberOfKeyspaceEventsIsDisconnected()
     {
         Start();
-        using var subscriber = Connect();
+        using var subscriber = _far.Connect();
         _ = subscriber.Call("SUBSCRIBE", "__keyevent@0__:set");
         Owner.WaitForLeader().Kill9();
         Assert.Empty(subscriber.ReadToEnd());
@@ -189,48 +189,34 @@ public sealed class LostSessionTests : IDisposable
         return next;
     }
 
-    private void Start(TimeSpan? leaderWait = null)
-    {
-        string[] flags = ["--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{leaderWait?.TotalMilliseconds ?? 100_000}"];
-        _sharded = ShardedCluster.Start([3, 1], ShardedCluster.Options with { Arguments = [.. ShardedCluster.Options.Arguments, .. flags] });
-    }
+    private void Start(TimeSpan? leaderWait = null) => _far = new FarShard(leaderWait ?? FarShard.LongWait);
 
-    /// <summary>Its link to the other shard's leader is open.</summary>
-    /// <param name="tracking">Null: the client speaks RESP2, and caches nothing.</param>
-    private RespClient Connect(string? tracking = null)
+    /// <summary>A client that speaks RESP3, and caches.</summary>
+    private RespClient Connect(string tracking)
     {
-        var client = FrontLoad.Connect(Front);
-        _sharded.WaitUntil(() => !client.Call("SET", "warm", "1").IsError, "the front does not reach the shard");
-        if (tracking is not null)
-        {
-            Assert.False(client.Call("HELLO", 3).IsError);
-            Assert.Equal("+OK", NextBut(InvalidationOfAll, Post(client, [.. tracking.Split(' ').Select(static word => (RespArgument)word)])));
-        }
-
+        var client = _far.Connect();
+        Assert.False(client.Call("HELLO", 3).IsError);
+        Assert.Equal("+OK", NextBut(InvalidationOfAll, Post(client, [.. tracking.Split(' ').Select(static word => (RespArgument)word)])));
         return client;
     }
 
-    private void WaitUntilBlocked(int clients) => _sharded.WaitUntil(
-        () => Owner.Nodes.Where(static node => node.IsRunning).Sum(BlockedAt) == clients, "the clients do not wait");
-
-    private static int BlockedAt(ClusterNode node) => int.Parse(RaftInfo.Parse(Ask(node, "INFO", "clients").Text).Fields["blocked_clients"]);
-
-    /// <summary>The first mark may be older than this call. The second is not, and the third has followed it on the link.</summary>
+    /// <summary>The first mark may be older than this call. The second is not.</summary>
     private void AwaitIdleMarks(ClusterNode leader)
     {
-        var link = _sharded.Links[leader.Index, Front.Index];
-        for (var mark = 0; mark < 3; mark++)
+        var link = _far.LinkToFront(leader);
+        for (var mark = 0; mark < 2; mark++)
         {
             link.HeldAt = [.. "idle"u8];
-            _sharded.WaitUntil(() => !Ask(leader, "INCR", "entries").IsError && link.IsHeld, "the session sends no mark");
-            link.Heal();
+            _far.WaitUntil(() => !Ask(leader, "INCR", "entries").IsError && link.IsHeld, "the session sends no mark");
+            PassMark(link);
         }
     }
 
-    private ClusterNode HoldReplies()
+    /// <summary>Heals a link that is held at a mark, and waits until the mark has left it.</summary>
+    private void PassMark(Link link)
     {
-        var leader = Owner.WaitForLeader();
-        _sharded.Links[leader.Index, Front.Index].IsHeld = true;
-        return leader;
+        var passed = link.PassedMarks;
+        link.Heal();
+        _far.WaitUntil(() => link.PassedMarks > passed, "the mark does not pass");
     }
 }

@@ -173,7 +173,7 @@ internal sealed class FaultProxy : IDisposable
     private async Task PumpAsync(Pipe pipe, Socket source, Socket target, Link link)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_end.Token, pipe.Broken);
-        var chunks = Channel.CreateBounded<(byte[] Bytes, long Due)>(ChunksMax);
+        var chunks = Channel.CreateBounded<(byte[] Bytes, long Due, bool IsMarked)>(ChunksMax);
         var writing = WriteAsync(chunks.Reader, target, link, stop);
         var isReset = false;
         try
@@ -182,14 +182,15 @@ internal sealed class FaultProxy : IDisposable
             int count;
             while ((count = await source.ReceiveAsync(buffer.AsMemory(), stop.Token)) > 0)
             {
-                if (link.HeldAt is { } mark && buffer.AsSpan(0, count).IndexOf(mark) >= 0)
+                var isMarked = link.HeldAt is { } mark && buffer.AsSpan(0, count).IndexOf(mark) >= 0;
+                if (isMarked)
                 {
                     link.IsHeld = true;
                 }
 
                 var delay = link.DelayMilliseconds + link.Route.DrawMilliseconds(count);
                 var due = Stopwatch.GetTimestamp() + (delay * Stopwatch.Frequency / 1000);
-                await chunks.Writer.WriteAsync((buffer[..count], due), stop.Token);
+                await chunks.Writer.WriteAsync((buffer[..count], due, isMarked), stop.Token);
             }
         }
         catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
@@ -211,11 +212,11 @@ internal sealed class FaultProxy : IDisposable
 
     /// <param name="stop">Cancelled when nothing more can be written.</param>
     private async Task WriteAsync(
-        ChannelReader<(byte[] Bytes, long Due)> chunks, Socket target, Link link, CancellationTokenSource stop)
+        ChannelReader<(byte[] Bytes, long Due, bool IsMarked)> chunks, Socket target, Link link, CancellationTokenSource stop)
     {
         try
         {
-            await foreach (var (bytes, due) in chunks.ReadAllAsync(stop.Token))
+            await foreach (var (bytes, due, isMarked) in chunks.ReadAllAsync(stop.Token))
             {
                 while (link.IsCut || link.IsHeld || Door.IsCut || Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), due) > Poll)
                 {
@@ -226,6 +227,11 @@ internal sealed class FaultProxy : IDisposable
                 for (var sent = 0; sent < bytes.Length;)
                 {
                     sent += await target.SendAsync(bytes.AsMemory(sent), stop.Token);
+                }
+
+                if (isMarked)
+                {
+                    link.NoteMarkPassed();
                 }
 
                 if (link.BytesPerSecond > 0)

@@ -26,6 +26,7 @@ internal sealed class Link
     private volatile bool _isHeld;
     private volatile int _delayMilliseconds;
     private volatile int _bytesPerSecond;
+    private int _passedMarks;
 
     /// <summary>It is no fault, so it is never healed.</summary>
     public Route Route { get; init; }
@@ -51,6 +52,9 @@ internal sealed class Link
         set => Volatile.Write(ref field, value);
     }
 
+    /// <summary>The reads that <see cref="HeldAt"/> has held, and that have been sent on. A held read leaves only some time after <see cref="Heal"/>.</summary>
+    public int PassedMarks => Volatile.Read(ref _passedMarks);
+
     /// <summary>Every byte arrives so much later.</summary>
     public int DelayMilliseconds
     {
@@ -64,6 +68,8 @@ internal sealed class Link
         get => _bytesPerSecond;
         set => _bytesPerSecond = value;
     }
+
+    public void NoteMarkPassed() => Interlocked.Increment(ref _passedMarks);
 
     public void Heal()
     {
