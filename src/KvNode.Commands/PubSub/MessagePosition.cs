@@ -22,7 +22,7 @@ internal static class MessagePosition
     private const int NumberBits = 20;
     private const ulong EndNumber = (1UL << NumberBits) - 1;
 
-    private static ReadOnlySpan<byte> Head => ">2\r\n$2\r\nat\r\n:"u8;
+    public static NumberPush Push { get; } = new("at");
 
     public static ulong FirstIn(ulong index) => index << NumberBits;
 
@@ -30,17 +30,4 @@ internal static class MessagePosition
     public static ulong EndOf(ulong index) => FirstIn(index) | EndNumber;
 
     public static bool IsEnd(ulong position) => (position & EndNumber) == EndNumber;
-
-    public static void Write(RespWriter writer, ulong position)
-    {
-        writer.Raw(Head[..^1]);
-        writer.Integer((long)position);
-    }
-
-    /// <returns>False: the push is a message.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> push, out ulong position)
-    {
-        position = 0;
-        return push.StartsWith(Head) && ulong.TryParse(push[Head.Length..^2], out position);
-    }
 }

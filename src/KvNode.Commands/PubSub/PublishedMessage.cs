@@ -81,7 +81,7 @@ internal readonly record struct Delivery(Subscription Subscription, PublishedMes
 
         if (withPosition && PublishedMessage.Position != 0)
         {
-            MessagePosition.Write(writer, PublishedMessage.Position);
+            MessagePosition.Push.Write(writer, PublishedMessage.Position);
         }
 
         Write(writer, Subscription.Topic.Kind, Subscription.Topic.Name, PublishedMessage.Body);

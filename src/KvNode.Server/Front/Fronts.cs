@@ -148,7 +148,7 @@ internal sealed class Fronts : IFronts, IDisposable
         {
             _secondsSinceMark = 0;
             _markedIndex = index;
-            var mark = IdleMark.Encode(index);
+            var mark = IdleMark.Push.Encode(index);
             Clients.ForEachOnLink(session => session.Blocked.TellIfIdle(mark));
         }
     }

@@ -47,7 +47,7 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
     /// <exception cref="FrontClosedException">Too many have waited.</exception>
     public void Pass(ShardChannel from, ReadOnlySpan<byte> message)
     {
-        if (from.Purpose == Purpose.Commands && IdleMark.TryRead(message, out var index))
+        if (from.Purpose == Purpose.Commands && IdleMark.Push.TryRead(message, out var index))
         {
             from.IdleIndex = index;
         }
@@ -56,7 +56,7 @@ internal sealed class MessageOutlet(Session session, FrontOutput output)
             (_held ??= []).Add((from, message.ToArray()));
 
             // The client never gets a position, so its limit does not count one.
-            _heldBytes += MessagePosition.TryRead(message, out _) ? 0 : message.Length;
+            _heldBytes += MessagePosition.Push.TryRead(message, out _) ? 0 : message.Length;
             if (_heldBytes > session.Connection.Output.SubscriberBytesMax)
             {
                 throw new FrontClosedException("output buffer limit reached");

@@ -8,20 +8,5 @@ namespace KvNode.Server.Sessions;
 /// <remarks>ON THE WIRE: a push of <c>idle</c> and the index. It may follow the command's reply, and then holds for the channel's next write.</remarks>
 internal static class IdleMark
 {
-    private static ReadOnlySpan<byte> Head => ">2\r\n$4\r\nidle\r\n:"u8;
-
-    public static byte[] Encode(ulong index)
-    {
-        using var push = new RespWriter();
-        push.Raw(Head[..^1]);
-        push.Integer((long)index);
-        return push.Written.ToArray();
-    }
-
-    /// <returns>False: it is another push.</returns>
-    public static bool TryRead(ReadOnlySpan<byte> push, out ulong index)
-    {
-        index = 0;
-        return push.StartsWith(Head) && ulong.TryParse(push[Head.Length..^2], out index);
-    }
+    public static NumberPush Push { get; } = new("idle");
 }

@@ -78,7 +78,7 @@ public sealed class MessageProgressTests
     private void Mark(ulong position)
     {
         using var push = new RespWriter(protocol: 3);
-        MessagePosition.Write(push, position);
+        MessagePosition.Push.Write(push, position);
         Assert.False(_progress.Admits(push.Written));
     }
 

@@ -27,7 +27,7 @@ internal sealed class MessageProgress
     /// <returns>True: the client gets it.</returns>
     public bool Admits(ReadOnlySpan<byte> push)
     {
-        if (MessagePosition.TryRead(push, out var position))
+        if (MessagePosition.Push.TryRead(push, out var position))
         {
             _next = MessagePosition.IsEnd(position) ? 0 : position;
             MoveTo(position);

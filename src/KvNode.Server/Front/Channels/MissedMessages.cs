@@ -85,11 +85,10 @@ internal sealed class MissedMessages(SessionServices services)
         var position = Kept.Released;
         services.Executor.Channels.AfterMessages(() =>
         {
-            using var push = new RespWriter(protocol: 3);
-            MessagePosition.Write(push, position);
+            var push = MessagePosition.Push.Encode(position);
             foreach (var client in clients)
             {
-                client.Push(push.Written);
+                client.Push(push);
             }
         });
         return position;
