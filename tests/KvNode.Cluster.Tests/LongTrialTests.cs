@@ -94,7 +94,7 @@ public sealed class LongTrialTests : IDisposable
             RunChapter("calm faults", load => Repeat(() => _faults.CauseCalm(load), () => HasPassed(share)));
             foreach (var (node, samples) in usage)
             {
-                samples.Add(NodeUsage.Of(node));
+                samples.Add(NodeUsage.Of(_deployment.First, node));
                 Console.WriteLine($"node {node.Index}: {samples[^1]}");
             }
         }

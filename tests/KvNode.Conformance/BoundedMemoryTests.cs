@@ -41,6 +41,21 @@ public sealed class BoundedMemoryTests
         Assert.Contains("The memory limit is 384 MiB (flag). With a write buffer of 32 MiB the node takes up to 320 MiB", node.LogWith("memory limit"), StringComparison.Ordinal);
     }
 
+    /// <summary>Far below its limit, a node has no other reason to give its garbage back.</summary>
+    [Fact]
+    public void APurgeGivesGarbageBack()
+    {
+        using var directory = new TempDirectory("purge");
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = directory.Sub("data"), Arguments = ["--memory", "16gb"] });
+        using var client = node.Connect();
+        Assert.Equal(":1", client.Text("EVAL_RO", "local kept = {} for i = 1, 20 do kept[i] = string.rep('x', 1000000) .. i end return 1", 0));
+        var before = node.Process.PrivateMemoryBytes;
+        Assert.Equal("+OK", client.Text("MEMORY", "PURGE"));
+        Assert.True(SpinWait.SpinUntil(() => client.Text("MEMORY", "MALLOC-STATS").Contains("purges: 1", StringComparison.Ordinal), TimeSpan.FromMinutes(2)));
+        Console.WriteLine($"{before / MiB} MiB before the purge, {node.Process.PrivateMemoryBytes / MiB} after it");
+        Assert.InRange(node.Process.PrivateMemoryBytes, 1, before - (10 * MiB));
+    }
+
     private static void Write(NodeProcess node, int clients, int values, int bytes)
     {
         var value = new byte[bytes];

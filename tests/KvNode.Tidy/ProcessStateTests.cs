@@ -80,7 +80,7 @@ public sealed class ProcessStateTests
     [InlineData(@"QueueUserWorkItem|async void", "NodeWork LoopExit")]
     [InlineData(@"(new Timer|\.CreateTimer|\bTimer \w+ = new)\((?!\s*NodeWork\.Guard)", "RunningTime ServiceNotifier StatusWriter")]
     [InlineData(@"\bDirectory\.CreateDirectory\([^,]*?;|\bFile\.(Create\(|WriteAll|AppendAll|OpenWrite)|(\bFile\.Open\w*|new FileStream)\([^{;]*FileMode\.(\w*Create|Append)", "PrivateFiles")]
-    [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch MemoryCommands KvNodeHost")]
+    [InlineData(@"GC\.Collect\(|GCSettings|\bMalloc\.", "LargeArrays MemoryWatch KvNodeHost")]
     [InlineData(@"SetEnvironmentVariable|ThreadPool\.Set|PosixSignalRegistration|Libc\.CloseFilesToOthers|Environment\.(Exit|FailFast)\(", "PortableCalls Program KvNodeHost HomeDirectory Keypad SocketEngine")]
     [InlineData(@"\bConsole\.|new FatalExit", "Daemon FatalExit LogFile LogSink RedisStandIn OpenFiles TransferFeatures FilePart StatusWriter")]
     public void ANodeLeavesItsProcessAlone(string pattern, string exceptions) => SourceTree.ExpectNone(

@@ -163,6 +163,8 @@ internal sealed class ServerStats
     /// <summary>The most that <see cref="MeasureHeap"/> has found.</summary>
     public long HeapPeakBytes { get; private set; }
 
+    public MemoryPurges Purges { get; } = new();
+
     /// <summary>Remembers the size of the data.</summary>
     /// <returns>The greatest so far.</returns>
     public long NoteDataset(long bytes) => _dataPeakBytes = Math.Max(_dataPeakBytes, bytes);

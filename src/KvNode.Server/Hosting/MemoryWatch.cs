@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using KvNode.Commands.Stats;
 using KvNode.Native;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
@@ -6,7 +8,7 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Gives garbage back to the system before the process outgrows its bound.</summary>
+/// <summary>Gives garbage back to the system before the process outgrows its bound, and after MEMORY PURGE.</summary>
 /// <remarks>
 /// Queues and buffers have limits, but the garbage collector and malloc keep freed memory, with long values several times as much as is in
 /// use. The collector does not count the write buffers either, which are outside of its heap.
@@ -30,10 +32,14 @@ internal sealed class MemoryWatch : IDisposable
     private const int RetryMillisecondsMin = 100;
     private const int RetryMillisecondsMax = 60_000;
 
+    /// <summary>Any client may ask for a purge, which stops all threads. So the next one waits so many times as long as the last one took.</summary>
+    private const int PurgePauseFactor = 50;
+
     private readonly long _limitBytes;
     private readonly Func<long> _boundBytes;
     private readonly long _stepBytes;
     private readonly ClientList _clients;
+    private readonly MemoryPurges _purges;
     private readonly Func<EntryNeed?> _presentNeed;
     private readonly ILogger _log;
     private readonly ManualResetEventSlim _stop = new(initialState: false, spinCount: 0);
@@ -43,12 +49,13 @@ internal sealed class MemoryWatch : IDisposable
     private long _inUseBytes;
     private long _heapBytes;
     private long _retryAtMs;
+    private long _purgeAtMs;
     private int _fruitlessShrinks;
     private long _warnedAtMs = long.MinValue / 2;
 
-    public MemoryWatch(MemoryPlan plan, Func<long> boundBytes, ClientList clients, Func<EntryNeed?> presentNeed, ILogger log)
+    public MemoryWatch(MemoryPlan plan, Func<long> boundBytes, ClientList clients, MemoryPurges purges, Func<EntryNeed?> presentNeed, ILogger log)
     {
-        (_presentNeed, _log) = (presentNeed, log);
+        (_purges, _presentNeed, _log) = (purges, presentNeed, log);
         (_limitBytes, _boundBytes, _stepBytes, _clients) = (plan.Limit.Bytes, boundBytes, 2 * plan.QueueBytes, clients);
         _thread = NodeWork.NewThread("kv-memory", NodeScope.Current.IsGuest ? WatchClients : Run);
         _thread.Start();
@@ -76,6 +83,7 @@ internal sealed class MemoryWatch : IDisposable
         var (last, busyLooks) = (0L, 0);
         while (!_stop.Wait(busyLooks > 0 ? BusyMilliseconds : IdleMillisecondsAt(last)))
         {
+            PurgeIfRequested();
             var bytes = gauge.Read();
             busyLooks = Math.Abs(bytes - last) > BusyBytes ? BusyLooks : Math.Max(0, busyLooks - 1);
             last = bytes;
@@ -102,6 +110,17 @@ internal sealed class MemoryWatch : IDisposable
         }
     }
 
+    private void PurgeIfRequested()
+    {
+        if (Environment.TickCount64 >= _purgeAtMs && _purges.TryBegin())
+        {
+            var began = Stopwatch.GetTimestamp();
+            ReleaseFreePages();
+            _purgeAtMs = Environment.TickCount64 + (long)(PurgePauseFactor * Stopwatch.GetElapsedTime(began).TotalMilliseconds);
+            _purges.End();
+        }
+    }
+
     private int IdleMillisecondsAt(long bytes) => (int)Math.Clamp((Math.Min(_boundBytes(), _limitBytes) - bytes) >> 20, IdleMilliseconds, RoomyMilliseconds);
 
     /// <summary>The garbage that is worth a pause. It leaves half of the room below the limit.</summary>
@@ -124,7 +143,6 @@ internal sealed class MemoryWatch : IDisposable
         }
     }
 
-    /// <summary>Compacts the heap, and gives all free pages back to the system.</summary>
     private void Shrink(long bytes)
     {
         // The sweep of the clients comes once a second. Many long commands at once can take all memory before that.
@@ -133,6 +151,12 @@ internal sealed class MemoryWatch : IDisposable
             _clients.EvictLargest();
         }
 
+        ReleaseFreePages();
+    }
+
+    /// <summary>Compacts the heap, and gives all free pages back to the system.</summary>
+    private void ReleaseFreePages()
+    {
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         Malloc.Trim();
         _heapBytes = GC.GetTotalMemory(forceFullCollection: false);

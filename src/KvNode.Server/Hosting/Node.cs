@@ -56,7 +56,7 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
     /// <returns>Null: the node listens. Otherwise its state must make way for another one.</returns>
     public async Task<NodeEnd?> StartAsync()
     {
-        _memory = new MemoryWatch(Parts.Options.Memory, () => Parts.MemoryBoundBytes, Parts.Clients, () => Parts.Machine.PresentNeed, Parts.Logger);
+        _memory = new MemoryWatch(Parts.Options.Memory, () => Parts.MemoryBoundBytes, Parts.Clients, Parts.Stats.Purges, () => Parts.Machine.PresentNeed, Parts.Logger);
         _failing = _scope.Failing.Register(() => Parts.Engine.Fail(_scope.Cause!));
         try
         {

@@ -3,8 +3,13 @@ namespace KvNode.Cluster.Tests.Harness;
 /// <summary>The resources that a node holds at one moment.</summary>
 internal sealed record NodeUsage(long MemoryMiB, long Descriptors, long Threads, long Files, long DiskMiB)
 {
-    public static NodeUsage Of(ClusterNode node)
+    public static NodeUsage Of(Cluster cluster, ClusterNode node)
     {
+        // With much room below its limit a node keeps its garbage, which would hide a leak or pass for one.
+        var purges = PurgesOf(node);
+        _ = Cluster.Ask(node, "MEMORY", "PURGE");
+        cluster.WaitUntil(() => PurgesOf(node) != purges, $"{node} does not purge its memory");
+
         // A file may go while it is listed, and then has no length.
         var paths = Directory.GetFiles(node.Data, "*", SearchOption.AllDirectories);
         var lengths = Array.ConvertAll(paths, static path => new FileInfo(path) is { Exists: true } file ? file.Length : 0);
@@ -32,4 +37,6 @@ internal sealed record NodeUsage(long MemoryMiB, long Descriptors, long Threads,
             Assert.True(isLevel, $"{name} of {node} does not level off: {string.Join(' ', samples.Select(of))}");
         }
     }
+
+    private static string PurgesOf(ClusterNode node) => Cluster.Ask(node, "MEMORY", "MALLOC-STATS").Text.Split("purges: ")[1];
 }

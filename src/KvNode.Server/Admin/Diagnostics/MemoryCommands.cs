@@ -101,20 +101,15 @@ internal static class MemoryCommands
             fragmented: {collector.FragmentedBytes}
             collections by generation: {GC.CollectionCount(0)} {GC.CollectionCount(1)} {GC.CollectionCount(2)}
             pauses: {GC.GetTotalPauseDuration().TotalMilliseconds:F1} ms
+            purges: {cx.Node.Stats.Purges.Count}
 
             """);
         cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>Asks for a collection in the background. It takes long where the heap is large, so a client cannot ask for the next
-    /// one before it has ended.</summary>
     private static void Purge(ref LocalContext cx)
     {
-        if (!NodeScope.Current.IsGuest)
-        {
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Optimized, blocking: false, compacting: false);
-        }
-
+        cx.Node.Stats.Purges.Request();
         cx.Reply.Ok();
     }
 }
