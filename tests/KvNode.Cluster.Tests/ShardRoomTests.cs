@@ -173,6 +173,30 @@ public sealed class ShardRoomTests
         }
     }
 
+    /// <summary>The default segments are a large part of this disk. Half of its reserve is 10 MiB, and its margin 25.</summary>
+    [Fact]
+    public void AShardOnASmallDiskKeepsAMarginForItsLogAndShrinksTheLogThere()
+    {
+        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "400m" });
+        var node = sharded[0].Nodes[0];
+        Fill(node, "key", 1_000, valueBytes: 20_000);
+        sharded.WaitUntil(() => File.Exists(Path.Join(node.Data, "store.reserve")) && Number(node, "raft_log_bytes") > 16 << 20, "the node keeps no reserve");
+
+        // The node sees its reserve at its next look, and keeps a margin from then on.
+        var other = Path.Join(node.Data, "other");
+        sharded.WaitUntil(IsReleasedAtTheMargin, "the node keeps no margin for its log");
+        sharded.WaitUntil(() => Number(node, "raft_log_bytes") < 8 << 20, "the log keeps its segments");
+        Assert.DoesNotContain("No space", node.AllLog(), StringComparison.OrdinalIgnoreCase);
+
+        bool IsReleasedAtTheMargin()
+        {
+            File.Delete(other);
+            Thread.Sleep(200);
+            File.OpenHandle(other, FileMode.Create, FileAccess.Write, preallocationSize: new DriveInfo(node.Data).AvailableFreeSpace - (18 << 20)).Dispose();
+            return SpinWait.SpinUntil(() => node.AllLog().Contains("reserved bytes are released", StringComparison.Ordinal), TimeSpan.FromSeconds(2));
+        }
+    }
+
     [Fact]
     public void AFullTargetDropsSealedSlotsAndNothingElseUnsealsThem()
     {

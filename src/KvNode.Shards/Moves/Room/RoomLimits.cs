@@ -32,7 +32,12 @@ internal static class RoomLimits
     /// <summary>A member holds its <see cref="StoreReserve"/> when less is free.</summary>
     public const long ShortDiskBytes = 2L << 30;
 
-    /// <summary>That reserve leaves so much of the disk free.</summary>
+    /// <summary>Clients leave the log one in so many bytes of the disk, up to <see cref="LogMarginBytes"/>, if that is more than half of the reserve.</summary>
+    public const int MarginShare = 16;
+
+    public const long LogMarginBytes = 64L << 20;
+
+    /// <summary>The <see cref="StoreReserve"/> leaves so much of the disk free.</summary>
     public const long StoreReserveSlackBytes = 2 << 20;
 
     /// <summary>The reserves are checked this often: on a disk with much room, and on a short one or during a move.</summary>

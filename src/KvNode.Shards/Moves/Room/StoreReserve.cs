@@ -52,7 +52,7 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
                 Release(bytes, isAtMargin: false);
             }
         }
-        else if (_keepsMargin && RoomOf(disk) < MarginOf(disk))
+        else if (_keepsMargin && IsAtMargin(disk))
         {
             Release(bytes, isAtMargin: true);
         }
@@ -68,7 +68,8 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         host.Store.LimitFlushes(IsActive && (!hasFlushFailed || isRetrying) ? PlanFlushes(disk, bytes) : null);
     }
 
-    private static long MarginOf(DiskSpace disk) => disk.ReserveBytes / 2;
+    /// <summary>The margin is all that the log has when the store's file has taken the rest, so half the reserve of a small disk would be too little.</summary>
+    private static long MarginOf(DiskSpace disk) => Math.Max(disk.ReserveBytes / 2, Math.Min(disk.TotalBytes / RoomLimits.MarginShare, RoomLimits.LogMarginBytes));
 
     /// <summary>A buffer must not outgrow the space that its flush can get.</summary>
     private FlushBudget PlanFlushes(DiskSpace disk, long heldBytes)
@@ -81,11 +82,16 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
         }
 
         // Two buffers and the log share the room, and LMDB cannot reuse the pages that the last flush has freed.
+        // Free pages are of no use to the log, which only a flush releases.
         _seenIndex = store.AppliedIndex;
-        return new FlushBudget(Math.Max((disk.FreeBytes + store.FreeBytes) / 4, RoomLimits.StoreReserveSlackBytes), store.LiveBytes);
+        var shareBytes = Math.Min((disk.FreeBytes + store.FreeBytes) / 4, disk.FreeBytes / 2);
+        return new FlushBudget(Math.Max(shareBytes, RoomLimits.StoreReserveSlackBytes), store.LiveBytes);
     }
 
     private long RoomOf(DiskSpace disk) => disk.FreeBytes + host.Store.Status.FreeBytes;
+
+    /// <summary>The last free pages are scattered or too new for a flush, so the file grows although it has them. They count only for half of the margin.</summary>
+    private bool IsAtMargin(DiskSpace disk) => RoomOf(disk) < MarginOf(disk) || (RoomOf(disk) < 2 * MarginOf(disk) && disk.FreeBytes < MarginOf(disk) / 2);
 
     private bool HasRoomAgain(DiskSpace disk) => _isReleasedAtMargin
         ? RoomOf(disk) >= _releasedBytes + (2 * MarginOf(disk))
@@ -104,7 +110,10 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 
     private void Resize(DiskSpace disk, long bytes)
     {
-        var wanted = Math.Min(disk.ReserveBytes / 4 * 3, bytes + disk.FreeBytes - RoomLimits.StoreReserveSlackBytes);
+        // Free pages serve a trim as well as the file does. So the file leaves as much to the log, which cannot use them.
+        var availableBytes = bytes + disk.FreeBytes;
+        var shareBytes = Math.Max(availableBytes - Math.Min(host.Store.Status.FreeBytes, MarginOf(disk)), RoomLimits.LogReservePartBytes);
+        var wanted = Math.Min(Math.Min(disk.ReserveBytes / 4 * 3, shareBytes), availableBytes - RoomLimits.StoreReserveSlackBytes);
         if (bytes > 0 && disk.FreeBytes > 2 * RoomLimits.ShortDiskBytes)
         {
             File.Delete(FilePath);
