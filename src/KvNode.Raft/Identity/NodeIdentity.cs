@@ -126,6 +126,10 @@ internal sealed class NodeIdentity
         }
     }
 
+    /// <summary>The next start gets a higher incarnation than this one.</summary>
+    /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
+    public void NoteUsed(ulong incarnation) => Save(_record with { Incarnation = Math.Max(Incarnation, incarnation) });
+
     /// <summary>As a member of a cluster that begins with this node alone: for a forced recovery.</summary>
     /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
     public void BeginAnew(ulong cluster)

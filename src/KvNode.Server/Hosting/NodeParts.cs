@@ -274,6 +274,7 @@ internal sealed class NodeParts
         Engine.LeaderChanged += EventWatch.OnLeaderChanged;
         Store.Compactor.Changed += EventWatch.OnCompactionChanged;
         Stats.HasReadsToReport = () => ReadReports.SendSoon(Engine, Stats);
+        Engine.NeedsRestart += () => Restart.TrySetResult("to start again, because its directory is restored and its clock is behind that of an earlier start");
         Engine.Stranded += () =>
         {
             if (!Engine.Status.IsRemoved || Options.ForgetsRemoval)

@@ -50,6 +50,7 @@ internal sealed class ApplyStage
     private volatile bool _isClosed;
     private volatile bool _isAbandoned;
     private ulong _appliedIndex;
+    private ulong _lostIncarnation;
     private long _clockMs;
     private volatile ClockSteps _steps;
     private volatile IReadOnlyList<TermName> _names;
@@ -74,10 +75,15 @@ internal sealed class ApplyStage
         _incarnation = start.Incarnation;
         _level = start.Level;
         _applied = applied;
+        NoteIfLost(state.LastPartOf(_node));
         _worker = new Worker(() => _isClosed || _isAbandoned || HasWork);
     }
 
     public ulong AppliedIndex => Volatile.Read(ref _appliedIndex);
+
+    /// <summary>The incarnation of a start that this node's directory has forgotten, and that is not below the present one; 0: none is known.
+    /// Every node takes the present start's writes for copies then, and skips them. Any thread.</summary>
+    public ulong LostIncarnation => Volatile.Read(ref _lostIncarnation);
 
     /// <summary>The state's clock as of what is applied. Any thread.</summary>
     public long ClockMs => Volatile.Read(ref _clockMs);
@@ -170,6 +176,7 @@ internal sealed class ApplyStage
         _names = state.Names;
         Volatile.Write(ref _clockMs, state.ClockMs);
         Volatile.Write(ref _appliedIndex, index);
+        NoteIfLost(state.LastPartOf(_node));
         GiveUpExecuted();
         HandOverAnswers();
         _worker.EndAndWake();
@@ -283,6 +290,14 @@ internal sealed class ApplyStage
 
     /// <summary>After <see cref="Abandon"/>, when nobody applies any more: the proposals that an exception has left without an answer.</summary>
     public List<Proposal> ListUnanswered() => _answers[_answered..].ConvertAll(static answer => answer.Proposal);
+
+    private void NoteIfLost((ulong Incarnation, ulong Sequence) executed)
+    {
+        if (executed.Incarnation > _incarnation || (executed.Incarnation == _incarnation && executed.Sequence > _pending.LastWrite))
+        {
+            Volatile.Write(ref _lostIncarnation, executed.Incarnation);
+        }
+    }
 
     /// <summary>Proposals inside an installed state were executed elsewhere, so they have no results here.</summary>
     private void GiveUpExecuted() =>
@@ -420,7 +435,13 @@ internal sealed class ApplyStage
     /// </summary>
     private Proposal? TakeOwn(in EntryPart part, EntryId id, EntryStamp stamp)
     {
-        if (part.Origin != _node || part.Incarnation != _incarnation)
+        if (part.Origin != _node)
+        {
+            return null;
+        }
+
+        NoteIfLost((part.Incarnation, part.Sequence));
+        if (part.Incarnation != _incarnation)
         {
             return null;
         }

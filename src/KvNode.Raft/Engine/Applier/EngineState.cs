@@ -159,6 +159,9 @@ internal sealed class EngineState
         return at >= 0 && _sessions[at].Incarnation == incarnation ? _sessions[at].Sequence : 0;
     }
 
+    /// <summary>Of a node's last executed part; 0 for none.</summary>
+    public (ulong Incarnation, ulong Sequence) LastPartOf(ulong node) => Find(node) is >= 0 and var at ? (_sessions[at].Incarnation, _sessions[at].Sequence) : default;
+
     /// <summary>Valid until the next call.</summary>
     public ReadOnlySpan<byte> Encode()
     {

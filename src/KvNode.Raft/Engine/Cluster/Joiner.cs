@@ -8,7 +8,8 @@ namespace KvNode.Raft.Engine;
 /// <summary>The parts of the engine that a <see cref="Joiner"/> needs.</summary>
 /// <param name="Note">As <see cref="RaftEngine.Noted"/>.</param>
 /// <param name="AnswerAsync">Answers a request as the leader.</param>
-internal sealed record JoinerHost(Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded, SeatBook Seat);
+internal sealed record JoinerHost(
+    Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded, Action NeedsRestart, SeatBook Seat);
 
 /// <summary>This node's own way into its cluster and out of it.</summary>
 internal sealed class Joiner(
@@ -115,6 +116,7 @@ internal sealed class Joiner(
         try
         {
             NoteMembership();
+            PassLostIncarnation();
             if (IsSettled())
             {
                 return true;
@@ -245,6 +247,21 @@ internal sealed class Joiner(
                     host.Note(false, $"node {identity.NodeId:x16} is a {(isVoter ? "voter" : "learner")} of cluster {identity.ClusterId:x16}");
                 }
             }
+        }
+    }
+
+    /// <summary>A restored directory gets a used incarnation if its clock is behind, as that of a restored virtual machine can be. The node waits until
+    /// it has caught up, because the log may have several such starts.</summary>
+    private void PassLostIncarnation()
+    {
+        if (driver.LostIncarnation is not 0 and var lost && driver.CatchUp.IsDone)
+        {
+            lock (_identityGate)
+            {
+                identity.NoteUsed(lost);
+            }
+
+            host.NeedsRestart();
         }
     }
 

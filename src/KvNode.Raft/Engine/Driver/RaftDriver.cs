@@ -103,6 +103,9 @@ internal sealed class RaftDriver
     /// <inheritdoc cref="IConsensusEngine.WriteMemory"/>
     public WriteMemory WriteMemory => _memories.Least;
 
+    /// <inheritdoc cref="ApplyStage.LostIncarnation"/>
+    public ulong LostIncarnation => _parts.Apply.LostIncarnation;
+
     /// <summary>Large proposals that have no place in the log yet. Any thread.</summary>
     public int AheadCount => _largeWrites.Count;
 

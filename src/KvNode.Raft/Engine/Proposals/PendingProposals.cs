@@ -22,6 +22,9 @@ internal sealed class PendingProposals
 
     public int Writes => _writes.Count;
 
+    /// <summary>The sequence of the newest write, also after its answer.</summary>
+    public ulong LastWrite => Volatile.Read(ref _lastWrite);
+
     /// <summary>Monotonic nanoseconds when the oldest write was taken; <see cref="long.MaxValue"/>: there is none.</summary>
     public long OldestWriteSince
     {
