@@ -261,6 +261,8 @@ internal sealed class Joiner(
                 identity.NoteUsed(lost);
             }
 
+            // The stop would wait for writes that can get no answer.
+            core.Post(_ => driver.Exclude("this node restarts after a restore of its directory"));
             host.NeedsRestart();
         }
     }
