@@ -159,7 +159,7 @@ groups:
           summary: "The last full backup of {{ $labels.instance }} is older than two days."
 
       - alert: KvNodeBackupIsMissing
-        expr: kvnode_archive_failed unless kvnode_backup_age_seconds
+        expr: kvnode_archive_failed unless kvnode_backup_age_seconds unless kvnode_archive_postponed == 1
         for: 6h
         labels: { severity: critical }
         annotations:

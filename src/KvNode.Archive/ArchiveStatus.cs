@@ -46,6 +46,9 @@ internal interface IArchiveReport
 {
     ArchiveStatus Status { get; }
 
+    /// <summary>A spare node begins its history only when it gets slots or a member.</summary>
+    bool IsPostponed { get; }
+
     /// <summary>How often this node has found a part of the archive damaged or gone since it started, and the last such part.</summary>
     (long Count, string Last) Losses { get; }
 }

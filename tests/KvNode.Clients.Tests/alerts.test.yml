@@ -168,12 +168,14 @@ tests:
         exp_samples:
           - { labels: '{alertname="KvNodeArchiveWasSwitchedOff", instance="ill"}', value: 1 }
 
-  # An archive that has never had a full backup has no age.
+  # An archive that has never had a full backup has no age. A spare node has nothing to back up.
   - interval: 1m
     input_series:
       - { series: 'kvnode_archive_failed{instance="well"}', values: 0x400 }
       - { series: 'kvnode_archive_failed{instance="ill"}', values: 0x400 }
       - { series: 'kvnode_backup_age_seconds{instance="well"}', values: _x300 0+60x100 }
+      - { series: 'kvnode_archive_failed{instance="spare"}', values: 0x400 }
+      - { series: 'kvnode_archive_postponed{instance="spare"}', values: 1x400 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 400m

@@ -46,6 +46,8 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <summary>Asks for a member's <see cref="Status"/>. A member without an archive answers nothing.</summary>
     public static MemberQuestion Question { get; } = new("archive", ArgumentShape.None, firstRelease: "1.1.0");
 
+    public bool IsPostponed => _parts is { Uploader.IsPostponed: true };
+
     public ArchiveStatus Status
     {
         get

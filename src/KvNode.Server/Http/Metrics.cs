@@ -121,7 +121,8 @@ internal static class Metrics
         text.Begin("kvnode_raft_member_lag_entries", "gauge", "Entries that the member has not got yet. Only the leader knows.");
         foreach (var member in status.Members)
         {
-            if (member.Match is { } match)
+            // A leader knows nothing of the log of a member that has been down since its election.
+            if (member.Match is { } match && (match > 0 || member.Role is not null))
             {
                 text.Add(LabelsOf(member), RaftInfo.LagOf(status, match));
             }
@@ -189,12 +190,13 @@ internal static class Metrics
             text.Gauge("kvnode_snapshot_age_seconds", "Age of the newest backup on this node's disk, as SAVE writes them.", ageMs / 1000.0);
         }
 
-        if (node.Archive is not { Status: var status, Losses: var losses })
+        if (node.Archive is not { Status: var status, Losses: var losses, IsPostponed: var isPostponed })
         {
             return;
         }
 
         text.Gauge("kvnode_archive_failed", "1 while archive_error of INFO names a problem with --backup-to.", status.Error is null ? 0 : 1);
+        text.Gauge("kvnode_archive_postponed", "1 while a spare node has nothing to archive.", isPostponed ? 1 : 0);
         text.Counter("kvnode_archive_losses_total", "Times that this node has found a part of the archive damaged or gone.", losses.Count);
         if (status.FullBackupAge(node.TimeMs) is { } backup)
         {
