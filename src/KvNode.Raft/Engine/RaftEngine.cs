@@ -384,8 +384,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             },
             Now());
         _transfers.Attach(driver.View, driver.Drain);
-        var joinerHost = new JoinerHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke(), () => NeedsRestart?.Invoke(), _seats.Book);
-        _joiner = new Joiner(_options with { Level = start.Level }, identity, driver, _core, _links, joinerHost, _end);
+        _joiner = new Joiner(
+            _options with { Level = start.Level }, identity, driver, _core, _links, new JoinerHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke(), _seats.Book), _end);
         if (driver.IsAlone)
         {
             core.Campaign();

@@ -51,6 +51,9 @@ public sealed record RaftOptions
     /// <summary>A leader answers a node that asks to join only when this has completed.</summary>
     public Func<Task> WhenOpenToMembers { get; init; } = static () => Task.CompletedTask;
 
+    /// <summary>Asks the host to stop this engine and open another on the same files. It gets the reason for the log. Any thread.</summary>
+    public Action<string> Restart { get; init; } = static _ => { };
+
     /// <summary>Null: the host asks nothing of members.</summary>
     public MemberCondition? Condition { get; init; }
 

@@ -249,6 +249,7 @@ internal sealed class NodeParts
             Condition = _condition,
             WhenOpenToMembers = () => WhenOpenToMembers(),
             FoundingObjection = async () => users.Objection ?? await Features.ObjectToBootstrapAsync(),
+            Restart = reason => Restart.TrySetResult(reason),
             WhenListening = () => Listening.Task,
             IsInOtherZone = member => News.Addresses.IsInOtherZone(member),
             ReleasedIndex = Features.ReleasedIndex,
@@ -274,7 +275,6 @@ internal sealed class NodeParts
         Engine.LeaderChanged += EventWatch.OnLeaderChanged;
         Store.Compactor.Changed += EventWatch.OnCompactionChanged;
         Stats.HasReadsToReport = () => ReadReports.SendSoon(Engine, Stats);
-        Engine.NeedsRestart += () => Restart.TrySetResult("to start again, because its directory is restored and its clock is behind that of an earlier start");
         Engine.Stranded += () =>
         {
             if (!Engine.Status.IsRemoved || Options.ForgetsRemoval)

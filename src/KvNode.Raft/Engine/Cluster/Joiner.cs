@@ -8,8 +8,7 @@ namespace KvNode.Raft.Engine;
 /// <summary>The parts of the engine that a <see cref="Joiner"/> needs.</summary>
 /// <param name="Note">As <see cref="RaftEngine.Noted"/>.</param>
 /// <param name="AnswerAsync">Answers a request as the leader.</param>
-internal sealed record JoinerHost(
-    Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded, Action NeedsRestart, SeatBook Seat);
+internal sealed record JoinerHost(Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded, SeatBook Seat);
 
 /// <summary>This node's own way into its cluster and out of it.</summary>
 internal sealed class Joiner(
@@ -263,7 +262,7 @@ internal sealed class Joiner(
 
             // The stop would wait for writes that can get no answer.
             core.Post(_ => driver.Exclude("this node restarts after a restore of its directory"));
-            host.NeedsRestart();
+            options.Restart("to start again, because its directory is restored and its clock is behind that of an earlier start");
         }
     }
 

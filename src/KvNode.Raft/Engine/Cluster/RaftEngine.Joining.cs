@@ -18,9 +18,6 @@ public sealed partial class RaftEngine
     /// <summary>The node can be of use only as a new, empty one. The host may stop it, and delete its state if it was removed or <see cref="IsUnused"/>. Any thread.</summary>
     public event Action? Stranded;
 
-    /// <summary>The cluster skips this start's writes, because the directory has forgotten a start with a later clock. A restart ends that. Any thread.</summary>
-    public event Action? NeedsRestart;
-
     /// <summary>The node has stored nothing but a cluster's first voters, and has given no vote.</summary>
     public bool IsUnused => !IsRemoved && _log is { Last.Index: <= 1, HardState.Term: <= 1 } && AppliedIndex <= 1;
 
