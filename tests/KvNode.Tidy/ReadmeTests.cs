@@ -126,7 +126,7 @@ public sealed partial class ReadmeTests
     {
         var sections = Markdown.Sections(SourceTree.Read(Performance));
         var headlines = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["kvnode"].Single());
-        Assert.Equal(3, headlines.Count);
+        Assert.Equal(4, headlines.Count);
         Assert.Contains("#compared-with-etcd", headlines[0][0], StringComparison.Ordinal);
         foreach (var headline in headlines)
         {
@@ -143,11 +143,19 @@ public sealed partial class ReadmeTests
                     return RoundRatio(Assert.Single(rows, row => row[0] == $"{command}, 50 connections")[1]);
                 }
 
+                if (headline[1].Contains("replicas", StringComparison.Ordinal))
+                {
+                    // A primary answers a GET without its replicas, so that table has only writes.
+                    return command == "GET" ? "as below" : RoundRatio($"{RateOf("KvNode") / RateOf("Valkey")}");
+                }
+
                 // The row has the rates of one node and of three, the peers' rates, and the two ratios.
                 var row = Assert.Single(rows, row => row[0] == command);
                 var (rate, ratio) = headline[0].StartsWith("[one ", StringComparison.Ordinal) ? (row[1], row[^2]) : (row[2], row[^1]);
                 return $"{RoundRatio(ratio.Trim('*'))} ({RoundRate(rate.Split('k')[0])}k/s)";
             }
+
+            double RateOf(string server) => double.Parse(Assert.Single(rows, row => row[0] == "`SET` of 100 B" && row[1] == server)[2], CultureInfo.InvariantCulture);
         }
     }
 
