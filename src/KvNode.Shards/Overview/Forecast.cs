@@ -22,6 +22,7 @@ internal static class Forecast
         Complexity = "O(N) where N is the number of members, and of series with labels.",
         Tips = ["nondeterministic_output"],
         Level = ClusterLevel.Sixth,
+        Routing = new() { CatchesUp = static _ => true },
     };
 
     private static async ValueTask AnswerAsync(AsyncContext cx)

@@ -99,7 +99,8 @@ internal sealed class StoreReserve(IFeatureHost host, TimeProvider time)
 
     private void Release(long bytes, bool isAtMargin)
     {
-        // The refusal comes first, so that no client takes the space.
+        // The refusal comes first, so that no client takes the space. A client that sees it must be able to delete.
+        host.Store.Reserve.OwnerSparesDeletions |= isAtMargin;
         (_releasedBytes, host.Store.OutsideRefusal) = (bytes, DiskReserves.Refusal);
         _releasedAt = time.GetTimestamp();
         _isReleasedAtMargin = isAtMargin;
