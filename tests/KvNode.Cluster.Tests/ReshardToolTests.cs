@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -33,7 +34,7 @@ public sealed class ReshardToolTests : IDisposable
         Assert.All(nodes, node => Assert.Equal("", Field(node, "shards")));
 
         // The node 2 has met the others when the first run dies, and is no replica yet or is becoming one.
-        KillWhen(create, _ => Field(nodes[2], "shards") is not "");
+        KillWhen(create, _ => HasMetOrRestarts(nodes[2]));
         KillWhen(create, static tool => tool.OutputText.Contains("has joined", StringComparison.Ordinal));
         KillWhen(create, static tool => tool.OutputText.Contains("are queued", StringComparison.Ordinal));
         Assert.EndsWith("Done: 2 shards have 8192, 8192 slots.\n", Succeed(create), StringComparison.Ordinal);
@@ -128,6 +129,19 @@ public sealed class ReshardToolTests : IDisposable
     }
 
     /// <returns>Empty if INFO lacks it.</returns>
+    /// <summary>A node that becomes a replica closes its port for a moment.</summary>
+    private bool HasMetOrRestarts(NodeProcess node)
+    {
+        try
+        {
+            return Field(node, "shards") is not "";
+        }
+        catch (Exception e) when (e is IOException or SocketException)
+        {
+            return true;
+        }
+    }
+
     private string Field(NodeProcess node, string name)
     {
         using var client = Connect(node);

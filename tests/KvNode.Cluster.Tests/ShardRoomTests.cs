@@ -177,7 +177,7 @@ public sealed class ShardRoomTests
     [Fact]
     public void AShardOnASmallDiskKeepsAMarginForItsLogAndShrinksTheLogThere()
     {
-        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "400m" });
+        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode", "--wal-segment-size", "64mb"], DiskSize = "400m" });
         var node = sharded[0].Nodes[0];
         Fill(node, "key", 1_000, valueBytes: 20_000);
         sharded.WaitUntil(() => File.Exists(Path.Join(node.Data, "store.reserve")) && Number(node, "raft_log_bytes") > 16 << 20, "the node keeps no reserve");

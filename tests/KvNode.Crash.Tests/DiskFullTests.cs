@@ -173,9 +173,16 @@ public sealed class DiskFullTests : IDisposable
         File.WriteAllBytes(filler, new byte[20 << 20]);
         using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
         using var client = node.Connect();
-        _ = FillToTheReserve(client);
-        _ = node.LogWith("kept for commands that delete. Delete keys or other files to free ");
-        Assert.InRange(long.Parse(CompactionTests.Info(client, "store_reserve_missing_bytes")), 1, 10 << 20);
+        var missingBytes = 0L;
+        Waiting.Until(
+            () =>
+            {
+                _ = FillToTheReserve(client);
+                missingBytes = long.Parse(CompactionTests.Info(client, "store_reserve_missing_bytes"));
+                return missingBytes > 0 && node.Process.ErrorText.Contains("kept for commands that delete. Delete keys or other files to free ", StringComparison.Ordinal);
+            },
+            "the node does not say how much to free");
+        Assert.InRange(missingBytes, 1, 10 << 20);
 
         File.Delete(filler);
         SetWhenAccepted(client, "resumed", [1]);

@@ -8,9 +8,14 @@ internal sealed class FarShard(TimeSpan leaderWait) : IDisposable
     /// <summary>No request gives up, however slow the machine is.</summary>
     public static readonly TimeSpan LongWait = TimeSpan.FromSeconds(100);
 
+    // A held link carries no beats, and the front closes it after a time that grows with the election timeout.
     private readonly ShardedCluster _sharded = ShardedCluster.Start([3, 1], ShardedCluster.Options with
     {
-        Arguments = [.. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{leaderWait.TotalMilliseconds}"],
+        Arguments =
+        [
+            .. ShardedCluster.Options.Arguments, "--balancer-addr", "127.0.0.1:0", ClusterOptions.LeaderWaitFlag, $"{leaderWait.TotalMilliseconds}",
+            ClusterOptions.ElectionTimeoutFlag, $"{ClusterOptions.MediumElectionMs}",
+        ],
     });
 
     public Cluster Owner => _sharded[0];

@@ -56,7 +56,10 @@ public sealed class FrontSetupTests
         var front = shards.Front(0);
         front.Until("SET b 1", "+OK");
         Assert.All(["SET a 1", "MGET a b", "KEYS *"], command => front.UntilMatch(command, "^-CLUSTERDOWN .*level 5.* needs 6"));
-        Assert.All(["PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"], command => shards.Front(0, protocol: 3).ExpectMatch(command, "^-CLUSTERDOWN .*level 5"));
+
+        // The front knows the reason only if the other shard has answered within the short --leader-wait.
+        Assert.All(["PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"], command => RedisServers.Until(
+            () => Record.Exception(() => shards.Front(0, protocol: 3).ExpectMatch(command, "^-CLUSTERDOWN .*level 5")) is null, () => $"{command} names no level"));
         _ = front.Call("INFO", "keyspace");
         Assert.Equal(1, front.Count("balancer_uncounted_shards"));
         shards.Front(1).ExpectMatch("PING; GET a", @"^\+PONG -CLUSTERDOWN .*level 6");
