@@ -32,6 +32,21 @@ public sealed class ApplyStageTests
         Assert.Equal(expected, reported);
     }
 
+    /// <summary>The entry is of term 1, and of a start that had the same incarnation before the directory was restored.</summary>
+    /// <param name="firstGivenTerm">A follower that catches up has given no write yet. A new leader has, in a later term.</param>
+    [Theory]
+    [InlineData(ulong.MaxValue)]
+    [InlineData(2UL)]
+    public void APartOfALostStartDoesNotAnswerTheWriteWithItsSequence(ulong firstGivenTerm)
+    {
+        var pending = new PendingProposals { FirstGivenTerm = firstGivenTerm };
+        pending.Add(new PendingWrite { Proposal = new TestBatch([2]), Payload = new byte[] { 2 }, Sequence = 1, Since = 0 });
+        var stage = new ApplyStage(new FakeMachine(), pending, EngineState.Decode(default), 0, new NodeStart(NodeId: 2, Incarnation: 1), static _ => { });
+        stage.HandOver([Entry(1, [1])]);
+        Assert.True(stage.RunOnce());
+        Assert.Equal((1, 1UL), (pending.Writes, stage.LostIncarnation));
+    }
+
     private static LogEntry Entry(ulong index, byte[] payload)
     {
         var part = new EntryPart(Origin: 2, Incarnation: 1, Sequence: index, payload);

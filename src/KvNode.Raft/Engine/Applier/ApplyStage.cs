@@ -75,7 +75,7 @@ internal sealed class ApplyStage
         _incarnation = start.Incarnation;
         _level = start.Level;
         _applied = applied;
-        NoteIfLost(state.LastPartOf(_node));
+        NoteIfLost(state);
         _worker = new Worker(() => _isClosed || _isAbandoned || HasWork);
     }
 
@@ -176,7 +176,7 @@ internal sealed class ApplyStage
         _names = state.Names;
         Volatile.Write(ref _clockMs, state.ClockMs);
         Volatile.Write(ref _appliedIndex, index);
-        NoteIfLost(state.LastPartOf(_node));
+        NoteIfLost(state);
         GiveUpExecuted();
         HandOverAnswers();
         _worker.EndAndWake();
@@ -291,13 +291,21 @@ internal sealed class ApplyStage
     /// <summary>After <see cref="Abandon"/>, when nobody applies any more: the proposals that an exception has left without an answer.</summary>
     public List<Proposal> ListUnanswered() => _answers[_answered..].ConvertAll(static answer => answer.Proposal);
 
-    private void NoteIfLost((ulong Incarnation, ulong Sequence) executed)
+    /// <summary>Looks at an executed part of this node. A lost start may have had the same incarnation, and so the same sequences.</summary>
+    /// <param name="precedesOwnWrites">The part was in the log before this start gave a write to a leader.</param>
+    /// <returns>True: the part is of such a start, or of a higher one.</returns>
+    private bool NoteIfLost(ulong incarnation, bool precedesOwnWrites)
     {
-        if (executed.Incarnation > _incarnation || (executed.Incarnation == _incarnation && executed.Sequence > _pending.LastWrite))
+        var isLost = incarnation > _incarnation || (incarnation == _incarnation && precedesOwnWrites);
+        if (isLost)
         {
-            Volatile.Write(ref _lostIncarnation, executed.Incarnation);
+            Volatile.Write(ref _lostIncarnation, incarnation);
         }
+
+        return isLost;
     }
+
+    private void NoteIfLost(EngineState state) => _ = NoteIfLost(state.IncarnationOf(_node), _pending.FirstGivenTerm == ulong.MaxValue);
 
     /// <summary>Proposals inside an installed state were executed elsewhere, so they have no results here.</summary>
     private void GiveUpExecuted() =>
@@ -435,13 +443,7 @@ internal sealed class ApplyStage
     /// </summary>
     private Proposal? TakeOwn(in EntryPart part, EntryId id, EntryStamp stamp)
     {
-        if (part.Origin != _node)
-        {
-            return null;
-        }
-
-        NoteIfLost((part.Incarnation, part.Sequence));
-        if (part.Incarnation != _incarnation)
+        if (part.Origin != _node || NoteIfLost(part.Incarnation, id.Term < _pending.FirstGivenTerm) || part.Incarnation != _incarnation)
         {
             return null;
         }

@@ -160,7 +160,7 @@ internal sealed class EngineState
     }
 
     /// <summary>Of a node's last executed part; 0 for none.</summary>
-    public (ulong Incarnation, ulong Sequence) LastPartOf(ulong node) => Find(node) is >= 0 and var at ? (_sessions[at].Incarnation, _sessions[at].Sequence) : default;
+    public ulong IncarnationOf(ulong node) => Find(node) is >= 0 and var at ? _sessions[at].Incarnation : 0;
 
     /// <summary>Valid until the next call.</summary>
     public ReadOnlySpan<byte> Encode()

@@ -22,8 +22,8 @@ internal sealed class PendingProposals
 
     public int Writes => _writes.Count;
 
-    /// <summary>The sequence of the newest write, also after its answer.</summary>
-    public ulong LastWrite => Volatile.Read(ref _lastWrite);
+    /// <summary>The term in which this start first gave a write to a leader; <see cref="ulong.MaxValue"/> before. No earlier entry has one of its writes.</summary>
+    public ulong FirstGivenTerm { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = ulong.MaxValue;
 
     /// <summary>Monotonic nanoseconds when the oldest write was taken; <see cref="long.MaxValue"/>: there is none.</summary>
     public long OldestWriteSince

@@ -100,6 +100,7 @@ internal sealed class WriteRequests(
 
         if (entry.LastSequenceOf(start.NodeId) is not 0 and var last)
         {
+            NoteGiving();
             GiveThrough(last);
         }
 
@@ -227,6 +228,8 @@ internal sealed class WriteRequests(
         return true;
     }
 
+    private void NoteGiving() => pending.FirstGivenTerm = Math.Min(pending.FirstGivenTerm, core.Term);
+
     private void GiveThrough(ulong last) => pending.VisitWrites(last, static (last, ref write) =>
     {
         if (write.IsWaiting && write.Sequence <= last)
@@ -244,6 +247,7 @@ internal sealed class WriteRequests(
             return true;
         }
 
+        NoteGiving();
         if (!links.SendForward(core.Leader, core.Term, start.Incarnation, write.Sequence, write.Payload))
         {
             // In order or not at all: the rest waits too.
