@@ -113,7 +113,8 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
 
     private void TakeSlots(SlotNote note)
     {
-        if (note.HasAnchor)
+        // A replica that does not follow slots copies this one shard, whatever its keys are.
+        if (note.HasAnchor && SlotsChanged is not null)
         {
             throw new SourceException(SlotNote.SpreadRefusal);
         }

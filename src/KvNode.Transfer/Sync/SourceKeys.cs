@@ -75,7 +75,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
         if (ClusterNodes.HasAnchor(info))
         {
-            throw new IOException(SlotNote.SpreadRefusal);
+            throw new SyncException(SlotNote.SpreadRefusal);
         }
 
         IsKvNode = info.Field("kvnode_version") is not null;
