@@ -81,6 +81,11 @@ internal sealed class OverviewFeature : IFeature, IShardService
         var table = SlotTable.Of(host.Store) ?? SlotTable.AllServed;
         var slotCount = table.Rule.HasAnchor ? ClusterSlots.CountWithAnchor : ClusterSlots.Count;
         var slots = Enumerable.Range(0, slotCount).ToLookup(slot => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot));
+        if (slots[0].Contains(ClusterSlots.Anchor))
+        {
+            found[0].Status = found[0].Status with { Problem = $"{found[0].Status.Problem}; {ShardStatus.NoAnchor}".TrimStart(';', ' ') };
+        }
+
         return
         [
             .. found.OrderBy(shard => slots[shard.Id].FirstOrDefault(ClusterSlots.Count)).ThenBy(static shard => shard.Id)

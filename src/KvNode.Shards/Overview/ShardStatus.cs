@@ -16,6 +16,9 @@ internal sealed record ShardStatus(string Id, string State, MemberStatus[] Membe
     public const string Suspended = "suspended";
     public const string Failed = "fail";
 
+    /// <summary>The end of a <see cref="Problem"/>. The slots of the reply cannot show it, because they do not say whether there is an anchor slot.</summary>
+    public const string NoAnchor = "no shard has the anchor slot: restore the anchor shard, or send CLUSTER ADDSLOTS ANCHOR";
+
     public string Problem { get; init; } = "";
 
     public SlotSet Slots { get; init; } = SlotSet.Empty;

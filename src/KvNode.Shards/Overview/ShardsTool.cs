@@ -45,7 +45,8 @@ internal static class ShardsTool
             .. unowned.IsEmpty ? [] : (string[])[$"WARNING: no shard has the slots {unowned}"],
         ];
         output.Write(notes is [] ? "" : $"\n{string.Join('\n', notes)}\n");
-        return unowned.IsEmpty && Array.TrueForAll(shards, static shard => shard.State == ShardStatus.Ok) ? ExitCodes.Ok : ExitCodes.NotServed;
+        var areOk = Array.TrueForAll(shards, static shard => shard.State == ShardStatus.Ok && !shard.Problem.EndsWith(ShardStatus.NoAnchor, StringComparison.Ordinal));
+        return unowned.IsEmpty && areOk ? ExitCodes.Ok : ExitCodes.NotServed;
     }
 
     private static void WriteTable(TextWriter output, string titles, IEnumerable<string[]> rows)

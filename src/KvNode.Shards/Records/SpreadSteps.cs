@@ -24,7 +24,9 @@ internal static class SpreadSteps
     public static SlotTable? OfFirstShard(in WriteContext cx)
     {
         var (table, rule) = (SlotTable.In(cx.Db), cx.State.SpreadKeys);
-        return rule.HasAnchor ? (table ?? SlotTable.AllServed).WithRule(rule).With(SlotSet.Anchor, SlotState.Served) : table;
+
+        // The last survivor of a lost anchor shard has the rule already. Only ADDSLOTS may give it that slot, because it also raises the revisions.
+        return rule.HasAnchor && table is not { Rule.HasAnchor: true } ? (table ?? SlotTable.AllServed).WithRule(rule).With(SlotSet.Anchor, SlotState.Served) : table;
     }
 
     /// <summary>Stores a map, and the table with each prefix that a record has. Prefixes are never taken back, so all shards end with the same. The apply thread's.</summary>

@@ -121,8 +121,29 @@ public sealed class SpreadSettingTests
         shards.Nodes[0].Kill9();
         other.Until($"CLUSTER FORGET {id}", "+OK");
         front.ExpectMatch("GET job; KEYS *; GET session:{b}", "^-CLUSTERDOWN .* -CLUSTERDOWN .* '1'$");
+        var overview = Tool.Run(Repository.NodeBinary, ["shards", $"127.0.0.1:{shards.Nodes[1].Port}"]);
+        Assert.Equal((1, true), (overview.ExitCode, overview.Text.Contains("no shard has the anchor slot", StringComparison.Ordinal)));
         other.Expect("CLUSTER ADDSLOTS ANCHOR", "+OK");
         front.Expect("GET job; MSET job 3 session:{b} 4", "nil +OK");
+    }
+
+    /// <summary>Only ADDSLOTS raises the revisions above those that the lost shard may have given out as fencing tokens.</summary>
+    [Fact]
+    public void AMeetDoesNotGiveALostAnchorSlotToTheLastShard()
+    {
+        using var shards = new ShardSet(2, static shard => shard == 0 ? ["--spread-keys", "session:*"] : []);
+        var (other, front) = (shards.Data(1), shards.Front());
+        var id = shards.Data(0).Call("CLUSTER", "MYID").Text;
+        shards.Nodes[0].Kill9();
+        other.Until($"CLUSTER FORGET {id}", "+OK");
+
+        using var directory = new TempDirectory("replacement");
+        using var replacement = NodeProcess.Start(directory.Sub("data"), "--cluster-mode");
+        using var newcomer = replacement.Connect();
+        newcomer.Until($"CLUSTER MEET 127.0.0.1 {shards.Nodes[1].Port}", "+OK");
+        front.ExpectMatch("GET job", "^-CLUSTERDOWN");
+        other.Until("CLUSTER ADDSLOTS ANCHOR", "+OK");
+        front.Until("GET job", "nil");
     }
 
     private static ToolResult Check(NodeProcess node) => Tool.Run(Repository.NodeBinary, ["shards", "check", $"127.0.0.1:{node.Port}"]);
