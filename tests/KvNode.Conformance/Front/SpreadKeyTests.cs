@@ -91,7 +91,7 @@ public sealed class SpreadKeyTests : IClassFixture<SpreadFixture>
         _ = Tool.RunOk(Repository.NodeBinary, ["sync", front, standalone, "--once"]);
         _fixture.ConnectStandalone().Expect("MGET session:{a} job:{a}; SELECT 1; GET session:{c}", "['1', '2'] +OK '3'");
         _ = Tool.RunOk(Repository.NodeBinary, ["compare", front, standalone]);
-        string[][] refused = [["compare", data, standalone], ["sync", standalone, data, "--once"], ["sync", standalone, front, "--once"]];
+        string[][] refused = [["compare", data, standalone], ["sync", data, standalone], ["sync", standalone, data, "--once"], ["sync", standalone, front, "--once"]];
         Assert.All(refused.Select(static words => Tool.Run(Repository.NodeBinary, words)), static run => Assert.True(
             run.ExitCode != 0 && (run.Text + run.Errors).Contains("spread-keys", StringComparison.Ordinal), run.Text + run.Errors));
     }

@@ -14,6 +14,8 @@ namespace KvNode.Server.Tests;
 /// <summary>The batches that the writes of a source become, and the place of each.</summary>
 public sealed class SourceStreamTests
 {
+    private const int Start = 1000;
+
     [Fact]
     public void EachPlaceIsTheEndOfTheCommandsBeforeItAndTransactionsStayWhole() =>
         Seeds.Run(nameof(EachPlaceIsTheEndOfTheCommandsBeforeItAndTransactionsStayWhole), random =>
@@ -51,32 +53,42 @@ public sealed class SourceStreamTests
                 units[stream.Length] = (commands, database);
             }
 
-            using var listener = new TcpListener(IPAddress.Loopback, 0);
-            listener.Start();
-            using var directory = new TempDirectory("stream");
-            using var line = new PsyncConnection(new ServerAddress("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port), directory.Path);
-            using var source = listener.AcceptSocket();
-            _ = source.Send("+CONTINUE\r\n"u8);
-            _ = line.Follow("id", 0);
+            using var source = new Source();
             var sending = new Thread(() =>
             {
                 for (var rest = stream.ToArray().AsSpan(); !rest.IsEmpty;)
                 {
                     var count = Math.Min(random.Next(1, 200), rest.Length);
-                    _ = source.Send(rest[..count]);
+                    source.Send(rest[..count]);
                     rest = rest[count..];
                 }
             });
             sending.Start();
 
-            const int Start = 1000;
             var target = new Notes(goal: Start + stream.Length);
-            using var reader = new SourceStream(line, Start, 0, target, static () => 0);
+            using var reader = new SourceStream(source.Line, Start, 0, target, static () => 0);
             reader.Run();
             sending.Join();
             Assert.Equal(commands, target.Commands);
             Assert.All(target.Places, place => Assert.Equal(units.GetValueOrDefault(place.Offset - Start), (place.Commands, place.Database)));
         });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void SpreadKeysEndOnlyAReaderThatFollowsSlots(bool followsSlots)
+    {
+        var stream = new MemoryStream();
+        stream.Write((SlotNote.Of(null) with { HasAnchor = true }).Encode());
+        Write(stream, "INCR", "0");
+        using var source = new Source();
+        source.Send(stream.ToArray());
+
+        var target = new Notes(goal: Start + stream.Length);
+        using var reader = new SourceStream(source.Line, Start, 0, target, static () => 0) { SlotsChanged = followsSlots ? static _ => { } : null };
+        Assert.Equal(followsSlots ? SlotNote.SpreadRefusal : null, Record.Exception(reader.Run)?.Message);
+        Assert.Equal(followsSlots ? 0 : 1, target.Commands);
+    }
 
     [Fact]
     public void APlaceIsReadAsItWasWritten()
@@ -117,6 +129,35 @@ public sealed class SourceStreamTests
         stream.Write(command.Written);
     }
 
+    /// <summary>A source that has agreed to a partial resync.</summary>
+    private sealed class Source : IDisposable
+    {
+        private readonly TempDirectory _directory = new("stream");
+        private readonly Socket _socket;
+
+        public Source()
+        {
+            using var listener = new TcpListener(IPAddress.Loopback, 0);
+            listener.Start();
+            Line = new PsyncConnection(new ServerAddress("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port), _directory.Path);
+            _socket = listener.AcceptSocket();
+            Send("+CONTINUE\r\n"u8);
+            _ = Line.Follow("id", 0);
+        }
+
+        /// <summary>The replica's end.</summary>
+        public PsyncConnection Line { get; }
+
+        public void Send(ReadOnlySpan<byte> bytes) => _ = _socket.Send(bytes);
+
+        public void Dispose()
+        {
+            _socket.Dispose();
+            Line.Dispose();
+            _directory.Dispose();
+        }
+    }
+
     /// <summary>Notes the places.</summary>
     private sealed class Notes(long goal) : IStreamTarget
     {
@@ -135,7 +176,7 @@ public sealed class SourceStreamTests
 
         public bool Commit(long offset, int database, bool waits)
         {
-            if (offset > 1000)
+            if (offset > Start)
             {
                 Places.Add((offset, Commands, database));
             }
