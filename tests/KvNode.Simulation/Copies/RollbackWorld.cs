@@ -58,6 +58,9 @@ internal sealed class RollbackWorld
 
     public int Ended => _nodes.Count(static node => node.IsRefused);
 
+    /// <summary>The run has ended without a leader, and with the advice to recover one member.</summary>
+    public bool NeedsRecovery { get; private set; }
+
     private bool IsStorm => _network.Now < _stormEnd;
 
     private bool HasLostMajority => _restoreAt != 0 && _network.Now >= _restoreAt;
@@ -78,7 +81,13 @@ internal sealed class RollbackWorld
         world._nodes.ForEach(static node => node.Side = 0);
         while (!world.IsWhole())
         {
-            Expect.That(world._network.Now < world._stormEnd + CalmTicksMax, "stuck", $"{world.Describe()}");
+            if (world._network.Now >= world._stormEnd + CalmTicksMax)
+            {
+                world.NeedsRecovery = world.AdvisesOneRecovery();
+                Expect.That(world.NeedsRecovery, "stuck", $"{world.Describe()}");
+                break;
+            }
+
             if (world._network.Now == world._stormEnd + (CalmTicksMax / 2))
             {
                 world.AdviseLateFifth();
@@ -231,6 +240,28 @@ internal sealed class RollbackWorld
             waiting.Stop();
             waiting.IsRefused = true;
         }
+    }
+
+    /// <summary>A restored member can take its floor from one of the lost history, which ends afterwards. If the leader then fails before its log has passed
+    /// that floor, nobody can be elected. Each member must see that, as <see cref="QuorumWatch"/> does, and only one may advise a recovery.</summary>
+    private bool AdvisesOneRecovery()
+    {
+        var left = _nodes.FindAll(static node => !node.IsRefused);
+        if (Ended == 0 || !left.TrueForAll(static node => node is { IsSeated: true, Core.Leader: 0 }))
+        {
+            return false;
+        }
+
+        var advice = left.ConvertAll(node =>
+        {
+            var me = node.Book.Describe(node.Core!);
+            List<SeatReport> witnesses = [.. left.Where(other => other != node).Select(other => Identify(node, other))];
+            return SeatAdvice.HasQuorum(me, me.Members, witnesses) ? null : SeatAdvice.LastResort(me, me.Members, witnesses, "Only then");
+        });
+        return !advice.Contains(null) && advice.Count(static text => text!.Contains("'kvnode recover", StringComparison.Ordinal)) == 1;
+
+        static SeatReport Identify(SeatedNode node, SeatedNode other) =>
+            other.Witness.AnswerAsync(node.Id, SeatClaim.Identify(node.Book), node.Address).GetAwaiter().GetResult();
     }
 
     private void Tick()
