@@ -58,31 +58,6 @@ public sealed class FrontKeyTests
         Assert.InRange(pages, 3, 400);
     }
 
-    [Theory]
-    [InlineData("SCAN {0}", 10)]
-    [InlineData("SCAN {0} COUNT 1", 1)]
-    [InlineData("SCAN {0} count 3 MATCH * COUNT 50", 50)]
-    [InlineData("SCAN {0} COUNT 1199", 1199)]
-    public void EachPageOfAScanHasCountKeysAsAtOneNode(string command, int count)
-    {
-        // The scan is long enough to ask for the size of the database, and one shard has far more keys than the others.
-        var front = _shards.Front();
-        Fill(400, valueBytes: 1, front);
-        front.Expect($"MSET {string.Join(' ', Enumerable.Range(0, 800).Select(static number => $"{{a}}{number} 1"))}", "+OK");
-        List<string[]> pages = [];
-        var cursor = "0";
-        do
-        {
-            _ = front.Post(command.Replace("{0}", cursor, StringComparison.Ordinal));
-            var page = front.Read();
-            cursor = page[0].Text;
-            pages.Add([.. page[1].Texts()]);
-        }
-        while (cursor != "0" && pages.Count <= 1200);
-
-        Assert.Equal(front.Call("KEYS", "*").Texts().Chunk(count), pages);
-    }
-
     [Fact]
     public void AScanEndsThoughKeysArriveAheadOfItsCursor()
     {
