@@ -12,7 +12,7 @@ withBrowser(async (open) => {
   const openAs = async (name, rules) => {
     await send('ACL', 'SETUSER', name, 'on', '>secret', ...rules.split(' '));
     const page = await open(asUser(name));
-    await page.getByText(`User ${name}`).waitFor();
+    await page.getByText(`User ${name}`, { exact: true }).waitFor();
     return page;
   };
   for (const name of ['mine', 'other']) {
