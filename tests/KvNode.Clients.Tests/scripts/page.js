@@ -51,8 +51,10 @@ async function visit(open) {
 
   await openView(page, 'cluster');
 
-  // With this threshold every command is slow, and only the page has sent any since.
+  // The test's own INFO at the start may have been slow. With the threshold 0 every command is, and only the page sends any.
   const send = async (path) => assert.ok(await page.evaluate(async (path) => (await fetch(path)).ok, path), path);
+  await send('CONFIG/SET/slowlog-log-slower-than/-1');
+  await send('SLOWLOG/RESET');
   await send('CONFIG/SET/slowlog-log-slower-than/0');
   await send('ECHO/somebody');
   await page.locator('#slow', { hasText: 'ECHO somebody' }).waitFor();

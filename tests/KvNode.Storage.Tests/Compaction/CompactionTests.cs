@@ -225,7 +225,9 @@ public sealed class CompactionTests : IDisposable
             {
                 store.Fill(0, 500);
                 store.Checkpoint();
-                Assert.Equal(0, store.Status.Readers);
+
+                // The flusher reads the store's size after a checkpoint. A reader of the copy would stay, because its thread waits here.
+                Until(() => store.Status.Readers == 0);
             }
         };
         store.Compact();
