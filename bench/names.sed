@@ -5,7 +5,7 @@ s/kvnode/KvNode/g
 s/kvrocks/Kvrocks/g
 s/valkey/Valkey/g
 s/lucene/Lucene.Net/g
-s/redis/Redis/g
+s/\bredis/Redis/g
 s/[|] cluster [|]/| three nodes |/
 
 s/ZRANGE large/ZRANGE of one page in a large set/
