@@ -21,6 +21,9 @@ internal sealed record ShardStatus(string Id, string State, MemberStatus[] Membe
 
     public string Problem { get; init; } = "";
 
+    /// <summary>The asked node knows no owner of the anchor slot.</summary>
+    public bool ReportsNoAnchor => Problem.EndsWith(NoAnchor, StringComparison.Ordinal);
+
     public SlotSet Slots { get; init; } = SlotSet.Empty;
 
     /// <summary>The slots that can move.</summary>

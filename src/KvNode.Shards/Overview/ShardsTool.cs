@@ -45,7 +45,7 @@ internal static class ShardsTool
             .. unowned.IsEmpty ? [] : (string[])[$"WARNING: no shard has the slots {unowned}"],
         ];
         output.Write(notes is [] ? "" : $"\n{string.Join('\n', notes)}\n");
-        var areOk = Array.TrueForAll(shards, static shard => shard.State == ShardStatus.Ok && !shard.Problem.EndsWith(ShardStatus.NoAnchor, StringComparison.Ordinal));
+        var areOk = Array.TrueForAll(shards, static shard => shard.State == ShardStatus.Ok && !shard.ReportsNoAnchor);
         return unowned.IsEmpty && areOk ? ExitCodes.Ok : ExitCodes.NotServed;
     }
 

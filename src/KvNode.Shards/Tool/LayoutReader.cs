@@ -17,7 +17,7 @@ internal sealed class LayoutReader(NodeCalls calls, NodeFacts contact)
     /// <summary>From now on the members of this shard are asked.</summary>
     public void SwitchTo(Shard shard) => _contacts = ContactsOf(shard.Leader!.Address, shard.Members);
 
-    /// <exception cref="IOException">A shard is down or suspended, or the shards do not agree yet.</exception>
+    /// <exception cref="IOException">A shard is down or suspended, a slot has no owner, or the shards do not agree yet.</exception>
     public Layout Read()
     {
         var statuses = ReadOverview();
@@ -39,6 +39,11 @@ internal sealed class LayoutReader(NodeCalls calls, NodeFacts contact)
         }
 
         RequireOneOwner(shards);
+        if (Array.Exists(statuses, static status => status.ReportsNoAnchor))
+        {
+            throw new IOException(ShardStatus.NoAnchor);
+        }
+
         if (running.Count == 0 && shards.Where((shard, at) => !shard.Slots.Equals(statuses[at].HashedSlots)).Any())
         {
             throw new IOException($"{_contacts[0]} does not know yet where the slots are");

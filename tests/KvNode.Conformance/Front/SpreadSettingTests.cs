@@ -123,8 +123,13 @@ public sealed class SpreadSettingTests
         front.ExpectMatch("GET job; KEYS *; GET session:{b}", "^-CLUSTERDOWN .* -CLUSTERDOWN .* '1'$");
         var overview = Tool.Run(Repository.NodeBinary, ["shards", $"127.0.0.1:{shards.Nodes[1].Port}"]);
         Assert.Equal((1, true), (overview.ExitCode, overview.Text.Contains("no shard has the anchor slot", StringComparison.Ordinal)));
+        var refused = Rebalance("1");
+        Assert.Equal((1, true), (refused.ExitCode, refused.Errors.Contains("no shard has the anchor slot", StringComparison.Ordinal)));
         other.Expect("CLUSTER ADDSLOTS ANCHOR", "+OK");
         front.Expect("GET job; MSET job 3 session:{b} 4", "nil +OK");
+        Assert.Equal(0, Rebalance("60").ExitCode);
+
+        ToolResult Rebalance(string seconds) => Tool.Run(Repository.NodeBinary, ["shards", "rebalance", $"127.0.0.1:{shards.Nodes[1].Port}", "--wait", seconds]);
     }
 
     /// <summary>Only ADDSLOTS raises the revisions above those that the lost shard may have given out as fencing tokens.</summary>
