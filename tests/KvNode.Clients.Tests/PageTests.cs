@@ -75,6 +75,20 @@ public sealed class PageTests
     }
 
     [Fact]
+    public void APersonAtAnotherShardSeesTheIndexesAndDatabasesOfTheAnchorShard()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using var anchor = Nodes.Start(directory.Sub("anchor"), "--cluster-mode", "--spread-keys", "session:*");
+        using var other = Nodes.Start(directory.Sub("other"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
+        var growth = Tool.Run(Repository.NodeBinary, ["shards", "add", $"127.0.0.1:{anchor.Port}", $"127.0.0.1:{other.Port}"]);
+        Assert.True(growth.ExitCode == 0, growth.Errors);
+        using var person = Libraries.Run(port, "node", "page-anchor.js");
+        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+    }
+
+    [Fact]
     public void APersonFindsKeysAndChangesTheMembers()
     {
         Libraries.RequireInstalled();

@@ -80,25 +80,36 @@ async function moveAndLoss(page, open) {
   await page.locator('#events tr', { hasText: /The shard of .* stopped serving keys/ }).waitFor();
 }
 
+async function changeInfo(page, pattern, replacement) {
+  await page.route(/pipeline/, async (route) => {
+    const replies = await (await route.fetch()).json();
+    for (const reply of replies.filter(({ result }) => typeof result === 'string' && result.startsWith(btoa('# Serv')))) {
+      reply.result = btoa(atob(reply.result).replace(pattern, replacement));
+    }
+    await route.fulfill({ json: replies });
+  });
+}
+
 // INFO gets two more members for this shard: a dead one, and one that has not told the leader its position yet.
 async function silentFollower(page) {
   const members = 'raft_member1:id=1,addr=dead.test:1,voter=1,role=unreachable,match=0,lag=3373\r\n'
     + 'raft_member2:id=2,addr=back.test:1,voter=1,role=follower,match=0,lag=3373\r\n';
-  await page.route(/pipeline/, async (route) => {
-    const replies = await (await route.fetch()).json();
-    for (const reply of replies.filter(({ result }) => typeof result === 'string' && result.startsWith(btoa('# Serv')))) {
-      reply.result = btoa(atob(reply.result).replace('raft_member0:', `${members}$&`));
-    }
-    await route.fulfill({ json: replies });
-  });
+  await changeInfo(page, 'raft_member0:', `${members}$&`);
   await page.locator('#state.bad', { hasText: '1 of 3 shards serves no keys. dead.test:1 does not answer.' }).waitFor();
   assert.doesNotMatch(await page.locator('#members').textContent(), /behind/);
   await page.unrouteAll({ behavior: 'wait' });
 }
 
+// The headline still counts the shards that are down, and does not speak for all keys.
+async function noLeader(page) {
+  await changeInfo(page, /^raft_leader:[^\r]*/m, 'raft_leader:');
+  await page.locator('#state.bad', { hasText: '1 of 3 shards serves no keys. This shard has no leader: its keys' }).waitFor();
+  await page.unrouteAll({ behavior: 'wait' });
+}
+
 withBrowser(async (open) => {
   const page = await open();
-  for (const part of [keys, commands, reader, moveAndLoss, silentFollower]) {
+  for (const part of [keys, commands, reader, moveAndLoss, silentFollower, noLeader]) {
     await part(page, open);
   }
 });

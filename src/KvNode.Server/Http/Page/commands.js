@@ -12,8 +12,7 @@ const ALL_SHARDS = { "KvNode-Shards": "all" };
 
 const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || NOT_OVER_HTTP.test(reply.message));
 const forbiddenError = name => new Error(`${name} is not allowed over HTTP`);
-const runForBytes = (...commands) => runNamed(commands, {});
-const run = async (...commands) => decode(await runForBytes(...commands));
+const run = async (...commands) => decode(await runNamed(commands, {}));
 const runOne = async (...command) => orThrow((await run(command))[0]);
 
 function orThrow(reply) {
@@ -71,9 +70,11 @@ async function postPipeline(commands, headers) {
     return replies.map(reply => "error" in reply ? new Error(reply.error) : fromBase64(reply.result));
 }
 
-// Runs commands on keys. The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
-function runIn(database, ...commands) {
-    const headers = reachesAllShards() ? ALL_SHARDS : {};
+// Runs commands on keys, at the shards that the person has chosen.
+const runIn = (database, ...commands) => runInDatabase(database, commands, reachesAllShards() ? ALL_SHARDS : {});
+
+// The page's pipelines run in the default database, which is "" here. In another one each command is a request in Webdis's form.
+function runInDatabase(database, commands, headers) {
     return database === "" ? runNamed(commands, headers) : Promise.all(commands.map(command => postPath(database, command, { headers })));
 }
 

@@ -9,8 +9,8 @@ let indexesDueAt = 0;
 let isAskingIndexes = false;
 
 async function lookAtIndexes(info) {
-    // A shard has no indexes.
-    if (isShard || !may.indexes) {
+    // Among shards, only the anchor shard can have indexes.
+    if (!may.indexes || (info.shard_id && !info.anchor_shard)) {
         showIndexes([], "");
         return;
     }
@@ -20,14 +20,17 @@ async function lookAtIndexes(info) {
     isAskingIndexes = true;
     indexesDueAt = performance.now() + INDEXES_REST_MS;
     try {
-        const all = orThrow((await runForBytes(["FT._LIST"]))[0]);
+        const headers = isShard ? ALL_SHARDS : {};
+        const all = orThrow((await runNamed([["FT._LIST"]], headers))[0]);
         const names = all.slice(0, indexesShown);
-        const replies = names.length === 0 ? [] : await run(...names.map(name => ["FT.INFO", name]));
+        const replies = names.length === 0 ? [] : decode(await runNamed(names.map(name => ["FT.INFO", name]), headers));
         const indexes = replies.map(reply => reply instanceof Error ? reply : fieldsOf(reply));
         if (indexes.some(index => index.indexing)) {
             indexesDueAt = 0;
         }
-        const keys = info.db0 && Number(readFields(info.db0).keys);
+
+        // INFO counts only the keys of this node's shard.
+        const keys = info.db0 && info.anchor_shard === info.shard_id && Number(readFields(info.db0).keys);
         showIndexes(names.map((name, i) => indexRow(name, indexes[i], keys)), all.length > names.length ? oneTimeButton("More indexes", showMoreIndexes) : "");
     } catch (failure) {
         showIndexes([], problem("the indexes", failure));

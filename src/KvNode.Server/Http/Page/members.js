@@ -16,12 +16,15 @@ function showState(info, members) {
     const silent = members.filter(isSilent);
     const silence = silent.length === 0 ? "" : `${silent.map(member => member.addr).join(" and ")} ${silent.length === 1 ? "does" : "do"} not answer.`;
     const silentElsewhere = readLines(info, "shard").filter(shard => shard.id !== info.shard_id).reduce((sum, shard) => sum + (shard.members - shard.reachable), 0);
-    if (!info.raft_leader) {
+    const failedShards = info.shards_failed > 0 ? `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys. ` : "";
+    if (!info.raft_leader && isShard) {
+        [kind, text] = ["bad", `${failedShards}This shard has no leader: its keys cannot be written, and only old values can be read. ${silence}`];
+    } else if (!info.raft_leader) {
         [kind, text] = ["bad", `No leader: nothing can be written, and only old values can be read. ${silence}`];
     } else if (info.write_refusal) {
         [kind, text] = ["bad", `Writes are refused: ${info.write_refusal}`];
-    } else if (info.shards_failed > 0) {
-        [kind, text] = ["bad", `${info.shards_failed} of ${info.shards} shards ${info.shards_failed === "1" ? "serves" : "serve"} no keys. ${silence}`];
+    } else if (failedShards) {
+        [kind, text] = ["bad", `${failedShards}${silence}`];
     } else if (silence) {
         [kind, text] = [2 * silent.filter(member => member.voter === "1").length >= voters ? "bad" : "warn", silence];
     } else if (silentElsewhere > 0) {

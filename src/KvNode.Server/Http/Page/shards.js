@@ -35,11 +35,11 @@ async function lookAtShards(ownId) {
 }
 
 // The slot and the shard of a key. They are an extra, so a failure gives "".
-async function homeOf(key) {
+async function homeOf(database, key) {
     if (!isShard || !may.slot || !may.shards) {
         return "";
     }
-    const [slot, shards] = await run(["CLUSTER", "KEYSLOT", key], ["CLUSTER", "OVERVIEW"]).catch(() => []);
+    const [slot, shards] = await runInDatabase(database, [["CLUSTER", "KEYSLOT", key], ["CLUSTER", "OVERVIEW"]], {}).then(decode, () => []);
     const hasSlot = range => Number(range.split("-")[0]) <= slot && slot <= Number(range.split("-").at(-1));
     const owner = Array.isArray(shards) && shards.map(fieldsOf).find(shard => shard.slots !== "" && shard.slots.split(" ").some(hasSlot));
     return owner ? phrases(`slot ${slot} of shard ${owner.id}`) : "";

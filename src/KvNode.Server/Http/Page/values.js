@@ -52,7 +52,7 @@ async function* valuePages(panel, database, key) {
     const size = Array.isArray(answer) ? type.sizeOf(answer) : answer;
     const summary = soft(phrases(typeName(name), size >= 0 && count(size, type.unit, type.many), left > 0 && `expires in ${span(left)}`));
     panel.append(make("p", summary));
-    homeOf(key).then(home => summary.append(home && `, ${home}`));
+    homeOf(database, key).then(home => summary.append(home && `, ${home}`));
     const read = async (command, ...words) => orThrow((await runIn(database, [command, key, ...words.map(String)]))[0]);
     yield* type.pages(panel, read, size);
 }
