@@ -12,7 +12,7 @@ public sealed class CommandTests
     [
         "ERR leader not known", "ERR the node did not take over in time", "ERR leadership is being handed over",
         "ERR another leader was elected before the change was agreed", "ERR this node is not the leader",
-        "ERR the node does not answer: it cannot lead",
+        "ERR the node does not answer: it cannot lead", "ERR the election has ended with another leader than the one asked for",
     ];
 
     [Fact]
@@ -106,6 +106,16 @@ public sealed class CommandTests
         }
 
         cluster.RequireEqualStates();
+    }
+
+    /// <summary>The leader steps down during the transfer, because it has lost its quorum.</summary>
+    [Fact]
+    public void ATransferThatLeavesNoLeaderIsAnError()
+    {
+        using var cluster = Harness.Cluster.Start(2);
+        var leader = cluster.WaitForLeader();
+        cluster.SomeFollower(leader).Pause();
+        Assert.StartsWith("-ERR", Harness.Cluster.Ask(leader, "RAFT", "TRANSFER").ToString(), StringComparison.Ordinal);
     }
 
     [Fact]

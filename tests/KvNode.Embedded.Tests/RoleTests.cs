@@ -44,7 +44,9 @@ public sealed class RoleTests : IDisposable
             ((KvNodeServer)sender!).Dispose();
             disposed.TrySetResult();
         };
-        Until(() => Ask(a, "RAFT", "TRANSFER", $"{b.EndPoint}") == "OK" || disposed.Task.IsCompleted, "a transfer");
+
+        // The node hands the lead back when it stops, so the transfer may fail. Another one would then wait in vain for a quorum.
+        Until(() => Ask(a, "RAFT", "TRANSFER", $"{b.EndPoint}") == "OK" || b.Role != KvNodeRole.Follower, "a transfer");
         await disposed.Task.WaitAsync(Patience);
         Assert.True(b.Completion.IsCompletedSuccessfully);
     }

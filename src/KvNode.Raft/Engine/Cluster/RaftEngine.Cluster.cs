@@ -356,15 +356,13 @@ public sealed partial class RaftEngine
             return silent;
         }
 
-        if (!await OnRaftAsync(_ => _driver!.TransferTo(node == 0 ? null : node, isChosen)))
+        if (await OnRaftAsync(core => _driver!.TransferTo(node == 0 ? null : node, isChosen) ? new BegunTransfer(core.Term, node) : null) is not { } transfer)
         {
             return AskAnswer.Refused("there is no other voter that could lead");
         }
 
-        var over = await WhenAsync(
-            core => core.Role != CoreRole.Leader ? "" : core.TransferTarget == 0 ? "the node did not take over in time" : null,
-            _options.ElectionTimeout * 3);
-        return over is "" ? AskAnswer.Done("handed over") : AskAnswer.Refused(over ?? "the node did not take over in time");
+        var outcome = await WhenAsync(transfer.OutcomeAt, AnswerTimeout * 3);
+        return outcome is "" ? AskAnswer.Done("handed over") : AskAnswer.Refused(outcome ?? BegunTransfer.TooLate);
     }
 
     /// <summary>Carries a change through, unless the voters there would be then cannot be trusted to go on.</summary>
