@@ -315,6 +315,12 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
             source.MakeLabel().Write(store, history);
         }
 
+        // A directory that is gone looks empty. If it has come back since the first look, a new beginning would skip the entries after its end.
+        if (end is null && (Histories.NewestOf(store, source.Cluster) != history || FindEnd(history, out _) is not null))
+        {
+            return null;
+        }
+
         (_note, _noteKey) = (ShardNote.TryRead(store, history), default);
 
         DeleteDrafts(history);

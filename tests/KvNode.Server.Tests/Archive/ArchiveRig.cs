@@ -22,6 +22,8 @@ internal sealed class ModelSource : IArchiveSource
 
     public bool HasMajority { get; set; } = true;
 
+    public Action? DuringBarrier { get; set; }
+
     public string Address { get; init; } = "here:1";
 
     /// <summary>A snapshot begins with these bytes.</summary>
@@ -49,7 +51,11 @@ internal sealed class ModelSource : IArchiveSource
 
     public EntryId SyncLast() => Log[^1].Id;
 
-    public bool TryCatchUp(bool mayWait) => HasMajority && mayWait;
+    public bool TryCatchUp(bool mayWait)
+    {
+        DuringBarrier?.Invoke();
+        return HasMajority && mayWait;
+    }
 
     public ulong? TermOf(ulong index) => index >= BeforeFirst.Index && index <= (ulong)Log.Count ? Log[(int)index - 1].Id.Term : null;
 

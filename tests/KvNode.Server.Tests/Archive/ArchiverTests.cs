@@ -330,6 +330,25 @@ public sealed class ArchiverTests
         Assert.Equal(isLogGone ? 5 : 10, RequireRightStates(Archived));
     }
 
+    [Fact]
+    public void ATargetThatReturnsAfterTheLeadersLookGetsNoGap()
+    {
+        var leader = Lead();
+        leader.Work();
+        _node.Write(3);
+        leader.Work();
+        var mounted = _store.Objects.ToList();
+        _store.Objects.Clear();
+        _node.Write(3);
+        _node.DuringBarrier = () => mounted.ForEach(pair => _store.Objects.TryAdd(pair.Key, pair.Value));
+
+        leader = Lead();
+        leader.Work();
+        leader.Work();
+        Assert.Empty(Archived.Gaps);
+        Assert.Equal(7, RequireRightStates(Archived));
+    }
+
     /// <summary>A power failure at a low durability level, or a data directory that was put back, loses committed entries.</summary>
     [Theory]
     [InlineData(0, 2)]
