@@ -311,11 +311,7 @@ public sealed class ArchiverTests
     public void ADiskThatWasUnmountedForSecondsHasTheNewestStateAtOnce(bool isLogGone)
     {
         var leader = Lead();
-        leader.Work();
-        _node.Write(3);
-        leader.Work();
-        var mounted = _store.Objects.ToList();
-        _store.Objects.Clear();
+        var mounted = ArchiveAndUnmount(leader);
         _node.Write(3);
         leader.Work();
         Assert.Equal(7UL, Archived.RangeAtEnd().Last);
@@ -334,11 +330,7 @@ public sealed class ArchiverTests
     public void ATargetThatReturnsAfterTheLeadersLookGetsNoGap()
     {
         var leader = Lead();
-        leader.Work();
-        _node.Write(3);
-        leader.Work();
-        var mounted = _store.Objects.ToList();
-        _store.Objects.Clear();
+        var mounted = ArchiveAndUnmount(leader);
         _node.Write(3);
         _node.DuringBarrier = () => mounted.ForEach(pair => _store.Objects.TryAdd(pair.Key, pair.Value));
 
@@ -466,6 +458,18 @@ public sealed class ArchiverTests
         time.Advance(TimeSpan.FromSeconds(1) + (hangs ? ArchiveLimits.SnapshotIdleMax : TimeSpan.Zero));
         Assert.Equal(0, _node.OpenSnapshots);
         _ = Assert.Throws<IOException>(() => lease.Read(new byte[1]));
+    }
+
+    /// <summary>Archives a full backup and three writes, and then leaves the target empty.</summary>
+    /// <returns>The objects that the target has had.</returns>
+    private List<KeyValuePair<string, byte[]>> ArchiveAndUnmount(Leader leader)
+    {
+        leader.Work();
+        _node.Write(3);
+        leader.Work();
+        var mounted = _store.Objects.ToList();
+        _store.Objects.Clear();
+        return mounted;
     }
 
     /// <returns>How many states the history has.</returns>

@@ -356,12 +356,13 @@ public sealed partial class RaftEngine
             return silent;
         }
 
-        if (await OnRaftAsync(core => _driver!.TransferTo(node == 0 ? null : node, isChosen) ? new BegunTransfer(core.Term, node) : null) is not { } transfer)
+        var (hasBegun, term) = await OnRaftAsync(core => (_driver!.TransferTo(node == 0 ? null : node, isChosen), core.Term));
+        if (!hasBegun)
         {
             return AskAnswer.Refused("there is no other voter that could lead");
         }
 
-        var outcome = await WhenAsync(transfer.OutcomeAt, AnswerTimeout * 3);
+        var outcome = await WhenAsync(new BegunTransfer(term, node).OutcomeAt, AnswerTimeout * 3);
         return outcome is "" ? AskAnswer.Done("handed over") : AskAnswer.Refused(outcome ?? BegunTransfer.TooLate);
     }
 
