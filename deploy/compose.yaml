@@ -8,7 +8,7 @@ x-variables: &variables
   KVNODE_CLUSTER_SECRET: ${CLUSTER_SECRET:-secret-of-the-nodes-${PASSWORD}}
 
 x-node: &node
-  image: kvnode:1.5.0
+  image: kvnode:1.6.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 1m

@@ -33,11 +33,14 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.5.0. Below it, release 1.4.0 must be able to read all that a node stores.</summary>
     public const int Sixth = 6;
 
+    /// <summary>PERSISTED. The level of release 1.6.0. Below it, release 1.5.0 must be able to read all that a node stores.</summary>
+    public const int Seventh = 7;
+
     /// <summary>The lowest level at which an operator can hold a cluster. A new, restored or recovered cluster may begin at it.</summary>
     public const int HoldMin = Third;
 
     /// <summary>The end of an error that says that a shard's level is too low.</summary>
     public const string UpgradeAdvice = "upgrade its members, and end their holds";
 
-    private const int Newest = Sixth;
+    private const int Newest = Seventh;
 }

@@ -10,7 +10,8 @@ case ${1:-} in
     1.2.0) commit=2b87f8d5 ;;
     1.3.0) commit=97b9d347 ;;
     1.4.0) commit=9aca81d2 ;;
-    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0|1.2.0|1.3.0|1.4.0" >&2 && exit 64 ;;
+    1.5.0) commit=ee6c3ee5 ;;
+    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0|1.2.0|1.3.0|1.4.0|1.5.0" >&2 && exit 64 ;;
 esac
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/releases
