@@ -151,6 +151,21 @@ public sealed class SnapshotTests : IDisposable
             result.Text);
     }
 
+    /// <summary>Without its trailer the file still has whole records, so only the end of the gzip data shows the cut.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(8)]
+    [InlineData(12)]
+    public void ACutSnapshotOfTheOriginalKvnodeGivesNoCommand(int missingBytes)
+    {
+        var file = _directory.Sub("original.bin");
+        WriteOriginal(file, ("ka", "1"), ("kb", "2"));
+        var result = Tool.Run(Repository.NodeBinary, ["--parse-snapshot", "-"], File.ReadAllBytes(file)[..^missingBytes]);
+        Assert.Equal(ExitCodes.BadData, result.ExitCode);
+        Assert.Contains("truncated", result.Errors, StringComparison.Ordinal);
+        Assert.Empty(result.Output);
+    }
+
     [Fact]
     public void SnapshotOfAnEmptyNodeRestoresNothing()
     {

@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.IO.Pipelines;
 using System.Security.Cryptography;
 using KvNode.Testing;
@@ -38,6 +39,23 @@ public sealed class SnapshotTests : IDisposable
 
         _ = await Assert.ThrowsAsync<FileNotFoundException>(() => KvNodeSnapshot.WriteRedisCommandsAsync(file + ".missing", output));
         Assert.Equal(0, output.Length);
+    }
+
+    /// <summary>The host's own gzip streams go on accepting a cut file, as .NET's default is.</summary>
+    [Fact]
+    public async Task ACutGzipSnapshotIsRefusedAndTheHostsGzipStaysAsItIs()
+    {
+        var cut = LegacySnapshotFile.Gzip([("ka"u8.ToArray(), "1"u8.ToArray())])[..^8];
+        using var directory = new TempDirectory("gzip");
+        var file = directory.Sub("state.bin");
+        await File.WriteAllBytesAsync(file, cut);
+        using var output = new MemoryStream();
+        Assert.Contains("truncated", (await Assert.ThrowsAsync<InvalidDataException>(() => KvNodeSnapshot.WriteRedisCommandsAsync(file, output))).Message);
+        Assert.Equal(0, output.Length);
+
+        await using var own = new GZipStream(new MemoryStream(cut), CompressionMode.Decompress);
+        await own.CopyToAsync(output);
+        Assert.Equal(19, output.Length);
     }
 
     [Fact]

@@ -22,8 +22,8 @@ public sealed class LegacySnapshotReader : ISnapshotRecords
     private int _keyLength;
     private long _valueLeft;
 
-    /// <exception cref="SnapshotFormatException">Not gzip, or gzip with something else inside.</exception>
-    public LegacySnapshotReader(Stream source) => _input = new BufferedInput(new GzipMemberReader(source));
+    /// <param name="source">It must be able to seek.</param>
+    public LegacySnapshotReader(Stream source) => _input = new BufferedInput(new GzipInput(source));
 
     /// <summary>The record's key as stored; valid until the next <see cref="MoveNext"/>.</summary>
     public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);

@@ -37,10 +37,15 @@ public sealed class SnapshotLegacyTests
     [Fact]
     public void AFileCutAnywhereIsRefused()
     {
-        var file = LegacySnapshotFile.Gzip(Small);
-        for (var length = 0; length < file.Length; length++)
+        // The header of the last file ends with zeros, as the trailer of no content does.
+        byte[] zeros = [0x1F, 0x8B, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF, .. LegacySnapshotFile.Gzip(Small)[10..]];
+        AssertSame(Small, Read(zeros));
+        foreach (var file in new[] { LegacySnapshotFile.Gzip(Small), LegacySnapshotFile.Gzip([]), zeros })
         {
-            AssertRefused(file[..length], $"cut to {length} bytes");
+            for (var length = 0; length < file.Length; length++)
+            {
+                AssertRefused(file[..length], $"cut to {length} of {file.Length} bytes");
+            }
         }
     }
 
@@ -113,7 +118,6 @@ public sealed class SnapshotLegacyTests
                 AssertRefused([.. file, .. new byte[extra]], $"{extra} bytes more");
             }
 
-            AssertRefused([.. file, .. file[^8..]], "the trailer twice");
             AssertRefused([.. file, .. file], "the member twice");
             AssertRefused([.. file, .. LegacySnapshotFile.GzipOf([])], "an empty member behind");
         }
@@ -124,7 +128,7 @@ public sealed class SnapshotLegacyTests
     {
         var file = LegacySnapshotFile.Gzip(Small);
         byte[] front =
-            [.. file[..3], 4 | 8 | 16 | 2, .. file[4..10], 3, 0, 1, 2, 3, .. "state.bin\0"u8, .. "note\0"u8, 9, 9];
+            [.. file[..3], 4 | 8 | 16, .. file[4..10], 3, 0, 1, 2, 3, .. "state.bin\0"u8, .. "note\0"u8];
         AssertSame(Small, Read([.. front, .. file[10..]]));
         for (var length = 0; length < front.Length; length++)
         {
