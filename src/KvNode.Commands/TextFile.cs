@@ -4,8 +4,8 @@ using System.Text.Unicode;
 namespace KvNode.Commands;
 
 /// <summary>A text file that a person wrote, in any form in which editors and shells save one.</summary>
-/// <remarks>The file may be UTF-8, UTF-16 or UTF-32, and its lines may end in LF, CRLF or CR. Bytes that are not UTF-8 stay as they
-/// are, because they may belong to a password. They are an error only for a caller that asks for <see cref="TextLine.Text"/>.</remarks>
+/// <remarks>A file with UTF-16's byte order mark is converted to UTF-8. The bytes of any other file stay as they are, because they may belong
+/// to a password. Bytes that are not UTF-8 are an error only for a caller that asks for <see cref="TextLine.Text"/>. Lines may end in LF, CRLF or CR.</remarks>
 internal sealed class TextFile
 {
     private TextFile(string path, ReadOnlyMemory<byte> bytes)
@@ -58,13 +58,13 @@ internal sealed class TextFile
     /// <exception cref="TextFileException">The bytes are not text.</exception>
     public static TextFile Parse(string path, byte[] bytes)
     {
-        var utf8 = WideEncodingOf(bytes) is { } wide ? ToUtf8(path, bytes, wide) : bytes;
+        var utf8 = bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] ? FromUtf16(path, bytes) : bytes;
         var file = new TextFile(path, WithoutByteOrderMarks(utf8));
         foreach (var line in file.Lines)
         {
             if (line.Bytes.Span.Contains((byte)0))
             {
-                throw line.Error("the line has a NUL byte, so this is not a text file");
+                throw line.Error("the line has a NUL byte, as in a binary file, in UTF-32, or in UTF-16 without a byte order mark; save the file as UTF-8");
             }
         }
 
@@ -83,35 +83,17 @@ internal sealed class TextFile
         return Bytes;
     }
 
-    /// <summary>A file without a byte order mark begins with an ASCII character, whose zero bytes show the encoding.</summary>
-    private static Encoding? WideEncodingOf(ReadOnlySpan<byte> bytes) => bytes switch
+    private static byte[] FromUtf16(string path, byte[] bytes)
     {
-        [0xFF, 0xFE, 0, 0, ..] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
-        [0, 0, 0xFE, 0xFF, ..] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
-        [0xFF, 0xFE, ..] or [> 0, 0, ..] => new UnicodeEncoding(bigEndian: false, byteOrderMark: false, throwOnInvalidBytes: true),
-        [0xFE, 0xFF, ..] or [0, > 0, ..] => new UnicodeEncoding(bigEndian: true, byteOrderMark: false, throwOnInvalidBytes: true),
-        _ => null,
-    };
-
-    private static byte[] ToUtf8(string path, byte[] bytes, Encoding encoding)
-    {
-        var name = encoding is UTF32Encoding ? "UTF-32" : "UTF-16";
-        byte[] utf8;
+        var utf16 = new UnicodeEncoding(bigEndian: bytes[0] == 0xFE, byteOrderMark: false, throwOnInvalidBytes: true);
         try
         {
-            utf8 = Encoding.UTF8.GetBytes(encoding.GetString(bytes));
+            return Encoding.Convert(utf16, Encoding.UTF8, bytes);
         }
         catch (DecoderFallbackException e)
         {
-            var before = Encoding.GetEncoding(encoding.CodePage).GetString(bytes, 0, Math.Clamp(e.Index, 0, bytes.Length));
-            throw Split(path, Encoding.UTF8.GetBytes(before + "?"))[^1].Error($"the file begins as {name}, but this line is not {name}");
+            throw new TextFileException($"{path}: the file begins as UTF-16, but is not UTF-16 near byte {e.Index}; save the file as UTF-8");
         }
-
-        // `echo line >> file` appends single bytes. Read as UTF-16 they are valid characters, and a comment could hide them.
-        var lines = Split(path, utf8);
-        return lines.Count > 0 && utf8[^1] is not ((byte)'\n' or (byte)'\r') && bytes is [.., >= 0x20 and < 0x7F, >= 0x0D and < 0x7F, (byte)'\n']
-            ? throw lines[^1].Error($"the file begins as {name}, but this line is not {name}")
-            : utf8;
     }
 
     private static ReadOnlyMemory<byte> WithoutByteOrderMarks(ReadOnlyMemory<byte> text)

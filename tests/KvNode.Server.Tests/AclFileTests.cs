@@ -30,7 +30,7 @@ public sealed class AclFileTests : IDisposable
     {
         foreach (var encoding in (Encoding[])[Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode])
         {
-            File.WriteAllBytes(FilePath, encoding.GetBytes(text));
+            File.WriteAllBytes(FilePath, encoding.GetBytes(encoding is UnicodeEncoding ? "\uFEFF" + text : text));
             var users = AclFile.Read(FilePath);
             Assert.Equal(["default", "b"], users.Select(static user => user.Name));
             Assert.True(users[0].Rights.Accepts(PasswordHash.Of("pä"u8)));

@@ -12,12 +12,8 @@ public sealed class TextFileTests
     [InlineData("utf-8", "")]
     [InlineData("utf-8", "\uFEFF")]
     [InlineData("utf-8", "\uFEFF\uFEFF")]
-    [InlineData("utf-16", "")]
     [InlineData("utf-16", "\uFEFF")]
-    [InlineData("utf-16BE", "")]
     [InlineData("utf-16BE", "\uFEFF")]
-    [InlineData("utf-32", "\uFEFF")]
-    [InlineData("utf-32BE", "\uFEFF")]
     public void EachEncodingAndLineEndGivesTheSameLines(string encoding, string mark)
     {
         var file = TextFile.Parse("f", Encoding.GetEncoding(encoding).GetBytes(mark + "a ä\r\n\n c\r\uFEFFd\nlast"));
@@ -36,10 +32,19 @@ public sealed class TextFileTests
 
     [Theory]
     [InlineData("abc\n\0\0\0\0", "f:2: the line has a NUL byte")]
-    [InlineData("\xFF\xFE#\0\n\0#\0x", "f:2: the file begins as UTF-16")]
-    [InlineData("\xFF\xFE#\0\n\0#\0user ab\n", "f:2: the file begins as UTF-16")]
-    public void DamagedTextIsRefusedWithItsLine(string bytes, string message) => Assert.StartsWith(
+    [InlineData("\xFF\xFE#\0\n\0#\0x", "f: the file begins as UTF-16, but is not UTF-16 near byte 8")]
+    [InlineData("\xFF\xFE#\0\0\xDC#\0", "f: the file begins as UTF-16, but is not UTF-16 near byte 4")]
+    public void DamagedTextIsRefusedWithItsPlace(string bytes, string message) => Assert.StartsWith(
         message, Assert.Throws<TextFileException>(() => TextFile.Parse("f", Encoding.Latin1.GetBytes(bytes))).Message, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("utf-16", "")]
+    [InlineData("utf-16BE", "")]
+    [InlineData("utf-32", "\uFEFF")]
+    [InlineData("utf-32BE", "\uFEFF")]
+    public void OtherWideEncodingsAreRefusedByName(string encoding, string mark) => Assert.Equal(
+        "f:1: the line has a NUL byte, as in a binary file, in UTF-32, or in UTF-16 without a byte order mark; save the file as UTF-8",
+        Assert.Throws<TextFileException>(() => TextFile.Parse("f", Encoding.GetEncoding(encoding).GetBytes(mark + "port 1\n"))).Message);
 
     [Fact]
     public void AFileMayBeAsLargeAsItsLimit()
