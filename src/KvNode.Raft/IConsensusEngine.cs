@@ -168,6 +168,9 @@ public enum ProposalStep
 /// <summary>The log is damaged where a torn last write cannot explain it; starting could lose acknowledged entries.</summary>
 public sealed class LogCorruptException(string message) : IOException(message)
 {
+    /// <summary>Set if the log is sound, but is another node's or has no identity beside it: the message without its remedy.</summary>
+    public string? OwnerFinding { get; init; }
+
     /// <summary>The id of the segment that has the damage; 0: the fault is not in one segment.</summary>
     internal ulong Segment { get; init; }
 

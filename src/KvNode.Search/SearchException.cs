@@ -11,6 +11,11 @@ internal sealed class SearchException(string message) : Exception(message)
 
     private const int ShownBytesMax = 100;
 
+    /// <summary>The index is not ready, so the command may succeed after a wait.</summary>
+    public bool IsBeingBuilt { get; private init; }
+
+    public static SearchException NotReady() => new(BeingBuilt) { IsBeingBuilt = true };
+
     public static SearchException Lacks(string what) => new($"ERR KvNode's search lacks {Show(what)}");
 
     public static string Show(string word) => word.Length > ShownBytesMax ? $"{word[..ShownBytesMax]}..." : word;

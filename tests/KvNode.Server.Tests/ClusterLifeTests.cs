@@ -553,6 +553,6 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     public void NothingIsRecoveredWhereNoNodeWas()
     {
         using var text = new StringWriter();
-        _ = Assert.Throws<DirectoryNotFoundException>(() => RecoverTool.Run(_rig.Path("none"), _rig.Path("none"), "h:1", text));
+        _ = Assert.ThrowsAny<DirectoryNotFoundException>(() => RecoverTool.Run(_rig.Path("none"), _rig.Path("none"), "h:1", text));
     }
 }

@@ -45,18 +45,19 @@ internal sealed class RespClient : IDisposable
     public bool IsReady => _start == _end && _socket?.Poll(0, SelectMode.SelectRead) != true;
 
     /// <summary>Connects and logs in, with the limits of a tool.</summary>
-    /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
+    /// <exception cref="ServerException">There is no server, or it refuses the login.</exception>
     public static RespClient Open(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds)
     {
         RespClient? client = null;
+        string? refusal = null;
         try
         {
             client = Connect(address, timeoutMs);
-            var refusal = client.LogIn(address);
+            refusal = client.LogIn(address);
             if (refusal is not null && ConnectIfDenied(address, refusal, timeoutMs) is { } local)
             {
                 client.Dispose();
-                client = local;
+                (client, refusal) = (local, null);
                 refusal = client.LogIn(address);
             }
 
@@ -65,7 +66,7 @@ internal sealed class RespClient : IDisposable
         catch (IOException e)
         {
             client?.Dispose();
-            throw new IOException($"{address}: {e.Message}", e);
+            throw new ServerException(address, e) { Refusal = refusal };
         }
     }
 

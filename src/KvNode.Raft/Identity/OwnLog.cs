@@ -21,7 +21,7 @@ public static class OwnLog
 
     /// <summary>Finds a wrong directory before anything is made in it.</summary>
     /// <param name="logDirectory">As given to the engine.</param>
-    /// <exception cref="DirectoryNotFoundException">There is no log; says what to do.</exception>
+    /// <exception cref="LogMissingException">There is no log; says what to do.</exception>
     public static void CheckPresent(string logDirectory)
     {
         if (!Directory.Exists(WalFormat.Folder(logDirectory)))
@@ -36,7 +36,7 @@ public static class OwnLog
     /// <param name="applied">The last entry that the store has applied, to be compared; null if it is not known.</param>
     /// <param name="installed">The store notes that it took over a snapshot of exactly that position: then a log that does
     /// not have it yet is restarted there by the next start.</param>
-    /// <exception cref="DirectoryNotFoundException">The node's log is missing.</exception>
+    /// <exception cref="LogMissingException">The node's log is missing.</exception>
     /// <exception cref="IOException">The files cannot be read.</exception>
     public static WalReport Inspect(string dataDirectory, string logDirectory, EntryId? applied, bool installed = false)
     {
@@ -48,7 +48,7 @@ public static class OwnLog
     /// <param name="place">Place of the log, for messages.</param>
     /// <param name="node">The id in the identity file; null when there is no such file.</param>
     /// <param name="applied">Index of the last entry that the store holds.</param>
-    /// <exception cref="DirectoryNotFoundException">The node has no log there.</exception>
+    /// <exception cref="LogMissingException">The node has no log there.</exception>
     /// <exception cref="LogCorruptException">The log is another node's, or the identity is missing.</exception>
     internal static void Check(WalImage image, string place, ulong? node, ulong applied)
     {
@@ -57,9 +57,9 @@ public static class OwnLog
             // A log that has promised nothing is left from a first start that a crash ended. The next start takes over its id.
             if (applied > 0 || image.Last.Index > 0 || image.HardState != default)
             {
-                throw new LogCorruptException(
+                throw Mismatch(
                     $"the log or the store holds data of a node, but the file '{NodeIdentity.FileName}' that says which one is "
-                    + $"missing. Mount the disk that has it, or correct --data. If it is lost for good, {IfLost}");
+                    + "missing. Mount the disk that has it, or correct --data. If it is lost for good");
             }
         }
         else if (image.Used.Count == 0)
@@ -68,12 +68,21 @@ public static class OwnLog
         }
         else if (image.LogId != node)
         {
-            throw new LogCorruptException(
+            throw Mismatch(
                 $"the log in '{place}' is that of node {image.LogId:x16}, but this is node {node:x16}. Mount the disk that has this "
-                + $"node's log, or correct --log-dir. If that log is lost for good, {IfLost}");
+                + "node's log, or correct --log-dir. If that log is lost for good");
         }
     }
 
-    private static DirectoryNotFoundException Missing(string place) => new(
-        $"there is no log in '{place}'. Mount the disk that has this node's log, or correct --log-dir. If that log is lost for good, {IfLost}");
+    private static LogCorruptException Mismatch(string finding) => new($"{finding}, {IfLost}") { OwnerFinding = finding };
+
+    private static LogMissingException Missing(string place) => new(
+        $"there is no log in '{place}'. Mount the disk that has this node's log, or correct --log-dir. If that log is lost for good");
+}
+
+/// <summary>A node has an identity, but its log is not in the given directory.</summary>
+public sealed class LogMissingException(string finding) : DirectoryNotFoundException($"{finding}, {OwnLog.IfLost}")
+{
+    /// <summary>The message without its remedy, <see cref="OwnLog.IfLost"/>.</summary>
+    public string Finding { get; } = finding;
 }

@@ -212,7 +212,7 @@ internal sealed class IndexChange
 
         if (IndexCatalog.TimesOf(schema.Name).NextOfWalk(_view) is not null)
         {
-            throw new SearchException(SearchException.BeingBuilt);
+            throw SearchException.NotReady();
         }
 
         return (ref cx) => _search[schema.Name].BeginDrop(cx);

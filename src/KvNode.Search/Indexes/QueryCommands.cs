@@ -89,7 +89,7 @@ internal static class QueryCommands
         catch (SearchException e)
         {
             cx.Reply.Truncate(replyAt);
-            if (index is not null && e.Message == SearchException.BeingBuilt)
+            if (index is not null && e.IsBeingBuilt)
             {
                 PostponeIfPossible(cx, index.State.ReadyFields, index.Budget.TimeoutMs);
             }

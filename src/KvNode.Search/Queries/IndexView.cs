@@ -57,7 +57,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         _mustBeBuilt = true;
         if (_lacksField || State.ReadyFields == 0)
         {
-            throw new SearchException(SearchException.BeingBuilt);
+            throw SearchException.NotReady();
         }
     }
 

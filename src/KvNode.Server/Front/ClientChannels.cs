@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using KvNode.Commands;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -94,9 +93,6 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
 
     /// <summary>The error after <see cref="OpenAsync"/> has failed.</summary>
     public ReadOnlySpan<byte> Unreachable(ulong shard) => output.ErrorOfShards(FrontErrors.Unreachable(fronts.Routes.NameOf(shard), _problems![shard]));
-
-    /// <summary>After <see cref="OpenAsync"/> has failed: the shard runs, but has no front yet.</summary>
-    public bool NeedsUpgrade(ulong shard) => _problems![shard]?.EndsWith(ClusterLevel.UpgradeAdvice, StringComparison.Ordinal) == true;
 
     public void Close(ShardChannel channel)
     {

@@ -1,5 +1,6 @@
 using System.Runtime.ExceptionServices;
 using KvNode.Raft;
+using KvNode.Raft.Identity;
 using KvNode.Server.Health;
 using KvNode.Server.Options;
 using KvNode.Storage;
@@ -130,13 +131,13 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
         {
             return await RunOneAsync(start, earlier, listening);
         }
-        catch (DirectoryNotFoundException e) when (RefusedStart.IsAboutOwner(e))
+        catch (LogMissingException e)
         {
-            throw new DirectoryNotFoundException(refused.AdviseOnOwner(e), e);
+            throw new DirectoryNotFoundException(refused.AdviseOnOwner(e.Finding), e);
         }
-        catch (LogCorruptException e) when (RefusedStart.IsAboutOwner(e))
+        catch (LogCorruptException e) when (e.OwnerFinding is { } finding)
         {
-            throw new LogCorruptException(refused.AdviseOnOwner(e));
+            throw new LogCorruptException(refused.AdviseOnOwner(finding));
         }
         catch (LogCorruptException e) when (!NodeScope.Current.HasFailed)
         {

@@ -28,17 +28,14 @@ internal sealed class RefusedStart(NodeOptions options, bool isRepairing, ILogge
         return $"the writes of {entries}{after}{until}";
     }
 
-    /// <summary>The log or the identity is missing, or they are of different nodes.</summary>
-    public static bool IsAboutOwner(Exception refusal) => refusal.Message.EndsWith(OwnLog.IfLost, StringComparison.Ordinal);
-
-    /// <summary>The message of such a refusal, with the remedy of this kind of node.</summary>
-    public string AdviseOnOwner(Exception refusal)
+    /// <summary>The message for a log or an identity that is missing, or that are of different nodes. It ends with the remedy of this kind of node.</summary>
+    public string AdviseOnOwner(string finding)
     {
         var known = _node.FindMembers();
         var remedy = _node.IsOnlyVoter(known) ? $"{RecoverCommand()} goes on with the data that is left"
             : _node.IsMember(known) ? $"run {_node.SetAsideCommand(known, options)}, and the node joins its cluster as a new member"
             : OwnLog.IfLost;
-        return refusal.Message[..^OwnLog.IfLost.Length] + remedy;
+        return $"{finding}, {remedy}";
     }
 
     /// <summary>A member repairs its store by itself, but only with a sound file <c>position</c>.</summary>

@@ -10,8 +10,6 @@ namespace KvNode.Server.Http;
 /// </summary>
 internal sealed class JsonCommands(HttpSettings settings)
 {
-    private const string NotAllowed = "ERR this command is not allowed over HTTP";
-
     /// <summary>No command of Webdis begins so.</summary>
     public static bool IsJson(ReadOnlySpan<byte> body) => WithoutMark(body).TrimStart(" \t\r\n"u8).StartsWith("["u8);
 
@@ -60,7 +58,7 @@ internal sealed class JsonCommands(HttpSettings settings)
     {
         using var text = new RespWriter();
         UpstashCommand.Write(text, path, body.Span, context.Request.QueryString.Value);
-        var problem = !IsAllowed(CommandReader.Parse(text.Written), context) ? NotAllowed
+        var problem = !IsAllowed(CommandReader.Parse(text.Written), context) ? Forbid(context)
             : !await caller.TrySelectAsync(settings.Database, path.Database.Span) ? HttpCaller.NoDatabase
             : null;
         await (problem is null
@@ -208,7 +206,15 @@ internal sealed class JsonCommands(HttpSettings settings)
         var isBase64 = context.Request.QueryString.HasValue && context.Request.Query["arguments"] == "base64";
         return AddWords(ref reader, commands, isBase64) == 0 ? "ERR empty command"
             : !isRun || IsAllowed(CommandReader.Parse(commands.Written[start..]), context) ? null
-            : NotAllowed;
+            : Forbid(context);
+    }
+
+    /// <summary>Upstash's clients expect status 400 for each refusal, so a header tells this one from the others.</summary>
+    /// <returns>The error.</returns>
+    private static string Forbid(HttpContext context)
+    {
+        context.Response.Headers["KvNode-Forbidden"] = "command";
+        return "ERR this command is not allowed over HTTP";
     }
 
     /// <summary>A subscription has no end, and so no place among JSON replies.</summary>

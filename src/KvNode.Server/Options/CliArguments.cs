@@ -12,9 +12,9 @@ internal sealed record CliArguments
     public const string Name = "cli";
     public const string ShardsName = "shards";
 
-    public const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
-
     public const string Login = "The node's own variables and file give the address, the password and the certificates. REDISCLI_AUTH overrides the password.";
+
+    private const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
 
     /// <summary>The words for the parser of the node's flags.</summary>
     public string[] NodeFlags { get; private init; } = [];
@@ -47,7 +47,7 @@ internal sealed record CliArguments
 
     /// <param name="words">The words behind <see cref="Name"/>.</param>
     /// <returns>Null when sound, otherwise what is wrong.</returns>
-    public static string? TryParse(string[] words, out CliArguments cli)
+    public static Invocation.Refuse? TryParse(string[] words, out CliArguments cli)
     {
         cli = new CliArguments();
         string? host = null, port = null;
@@ -66,20 +66,20 @@ internal sealed record CliArguments
                     cli = cli with { UserName = name };
                     break;
                 case ["-h" or "-p", "", ..]:
-                    return $"{words[0]}: it is empty";
+                    return new Invocation.Refuse($"{words[0]}: it is empty");
                 case ["-h" or "-p", var part, ..]:
                     (host, port) = words[0] == "-h" ? (part, port) : (host, part);
                     break;
                 case ["--wait", var text, ..]:
                     if (ValueParsers.Number(Limits.CliWaitSeconds)(text, out var seconds) is { } problem)
                     {
-                        return $"--wait: {problem}";
+                        return new Invocation.Refuse($"--wait: {problem}");
                     }
 
                     cli = cli with { WaitSeconds = seconds };
                     break;
                 default:
-                    return $"cli has no flag '{words[0]}', or its value is missing: {Usage}";
+                    return WithUsage($"cli has no flag '{words[0]}', or its value is missing");
             }
 
             words = words[2..];
@@ -93,9 +93,12 @@ internal sealed record CliArguments
 
         // No command has a colon or a slash in its name.
         cli = words is [var first, ..] && first.AsSpan().ContainsAny(':', '/') ? cli with { Address = first, Command = words[1..] } : cli with { Command = words };
-        return cli.Command is [] or [['-', ..], ..] ? $"cli needs a command, and its flags come first: {Usage}"
-            : cli.Address is { } address && !IsPath(address) ? ServerAddress.ProblemOf(address)
-            : null;
+        if (cli.Command is [] or [['-', ..], ..])
+        {
+            return WithUsage("cli needs a command, and its flags come first");
+        }
+
+        return cli.Address is { } address && !IsPath(address) && ServerAddress.ProblemOf(address) is { } wrong ? new Invocation.Refuse(wrong) : null;
     }
 
     /// <param name="node">The node that the variables and the file describe.</param>
@@ -103,7 +106,7 @@ internal sealed record CliArguments
     {
         if ((Address is null ? OwnAddress(node) : GivenAddress(Address, node.Security)) is not { } server)
         {
-            return new Invocation.Refuse($"the node listens on port 0, so cli needs its address: {Usage}");
+            return WithUsage("the node listens on port 0, so cli needs its address");
         }
 
         server = server.WithLogin(server.User.Length > 0 ? null : UserName ?? Variable("KVNODE_CLI_USER"), password: null);
@@ -116,6 +119,8 @@ internal sealed record CliArguments
 
         string? Variable(string name) => environment(name) is { Length: > 0 } value ? value : null;
     }
+
+    private static Invocation.Refuse WithUsage(string reason) => new($"{reason}: {Usage}", ShowsCliUsage: true);
 
     private static bool IsPath(string address) => address is ['/' or '.', ..];
 

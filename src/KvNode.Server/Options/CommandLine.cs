@@ -69,7 +69,7 @@ internal sealed class CommandLine
     public Invocation Parse(string[] arguments)
     {
         var invocation = HelpRequests.Answer(arguments, this) ?? (arguments is [CliArguments.Name, .. var words] ? ParseCli(words) : Parse(arguments, cli: null));
-        return invocation is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, Pages) : invocation;
+        return invocation is Invocation.Refuse refuse ? Suggestions.Refuse(refuse.Reason, arguments, Pages) with { ShowsCliUsage = refuse.ShowsCliUsage } : invocation;
     }
 
     /// <summary>Keeps a line that this object has parsed, for a daemon and for CONFIG REWRITE.</summary>
@@ -99,7 +99,7 @@ internal sealed class CommandLine
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
     }
 
-    private Invocation ParseCli(string[] words) => CliArguments.TryParse(words, out var cli) is { } problem ? new Invocation.Refuse(problem) : Parse(cli.NodeFlags, cli);
+    private Invocation ParseCli(string[] words) => CliArguments.TryParse(words, out var cli) ?? Parse(cli.NodeFlags, cli);
 
     /// <param name="cli">Null: the arguments are the whole line.</param>
     private Invocation Parse(string[] arguments, CliArguments? cli)

@@ -68,5 +68,6 @@ internal abstract record Invocation
     public sealed record Say(string Text) : Invocation;
 
     /// <summary>Text for standard error; exit code <see cref="ExitCodes.Usage"/>.</summary>
-    public sealed record Refuse(string Reason) : Invocation;
+    /// <param name="ShowsCliUsage">The reason ends with the usage of <c>kvnode cli</c>. A tool that borrows that parser shows its own instead.</param>
+    public sealed record Refuse(string Reason, bool ShowsCliUsage = false) : Invocation;
 }

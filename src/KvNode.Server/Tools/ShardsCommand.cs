@@ -53,8 +53,7 @@ internal static class ShardsCommand
             Invocation.Refuse when LastFlag(line, words) is { NeedsValue: true } flag => new Invocation.Refuse($"{flag.Name} needs a value: {Usage}"),
             Invocation.Cli { Command.Length: 2 } cli => new Invocation.Tool(() => Run(cli, print)),
             Invocation.Cli cli => new Invocation.Refuse(Usage + Typos.Hint(cli.Command[0], ShardsArguments.Actions.Select(static action => action.Name))),
-            Invocation.Refuse refuse when refuse.Reason.Contains(CliArguments.Usage, StringComparison.Ordinal) =>
-                Suggestions.Refuse(Usage, [CliArguments.ShardsName, .. words], line.Pages),
+            Invocation.Refuse { ShowsCliUsage: true } => Suggestions.Refuse(Usage, [CliArguments.ShardsName, .. words], line.Pages),
             var other => other,
         };
 

@@ -13,6 +13,7 @@ internal sealed class NodeCalls(ServerAddress cluster)
     // CLUSTER MEET asks the other cluster several times.
     private const int ChangeMilliseconds = 3 * ShardLimits.ShardChangeMilliseconds;
 
+    // ON THE WIRE. CLUSTER MEET and its relatives reply with the code ERR, so only these words of the reply mark a refusal that passes.
     private static readonly string[] TemporaryErrors = ["TRYAGAIN", "LOADING", "CLUSTERDOWN", "UNKNOWN", "try again", "takes part in a move"];
 
     private readonly Dictionary<string, ServerAddress> _named = new(StringComparer.Ordinal);
@@ -79,9 +80,6 @@ internal sealed class NodeCalls(ServerAddress cluster)
 
     private static string NameOf(string[] words) => words is ["CLUSTER", ..] ? string.Join(' ', words[..2]) : words[0];
 
-    private static bool IsRefusedLogin(IOException e) =>
-        Array.Exists(["WRONGPASS", "NOAUTH", "without any password configured"], text => e.Message.Contains(text, StringComparison.Ordinal));
-
     private ServerAddress Resolve(string address)
     {
         if (_named.TryGetValue(address, out var named))
@@ -102,7 +100,7 @@ internal sealed class NodeCalls(ServerAddress cluster)
         }
 
         var message = $"{node} refuses {NameOf(words)}: {reply}";
-        var isTemporary = Array.Exists(TemporaryErrors, text => message.Contains(text, StringComparison.Ordinal));
+        var isTemporary = Array.Exists(TemporaryErrors, text => reply.ToString().Contains(text, StringComparison.Ordinal));
         throw isTemporary ? new IOException(message) : new RefusedException(message);
     }
 
@@ -117,7 +115,7 @@ internal sealed class NodeCalls(ServerAddress cluster)
             {
                 return CallOnce(login, timeoutMs, words);
             }
-            catch (IOException e) when (IsRefusedLogin(e))
+            catch (ServerException e) when (e.IsOfLogin)
             {
                 refusal ??= e;
             }

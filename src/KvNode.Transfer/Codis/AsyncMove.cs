@@ -147,7 +147,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
         });
         _transfer = null;
         _ = cx.Node.Stats.NetOutputBytes.Add(transfer.SentBytes);
-        return problem == MoveTransfer.Canceled && batch.IsLost && !_canceled.IsCancellationRequested ? "the batch is over" : problem;
+        return transfer.WasCanceled && batch.IsLost && !_canceled.IsCancellationRequested ? "the batch is over" : problem;
     }
 
     private IEnumerable<bool> WriteGreeting(RespWriter writer, MoveConnection connection)

@@ -9,9 +9,6 @@ namespace KvNode.Transfer.Codis;
 /// <param name="stop">Ends it; it ends itself by this too.</param>
 internal sealed class MoveTransfer(RespClient connection, int chunkBytes, CancellationTokenSource stop)
 {
-    /// <summary>The reason when nothing else was wrong.</summary>
-    public const string Canceled = "canceled";
-
     private const string NotTheProtocol = "the target does not speak the protocol";
 
     private long _messages;
@@ -27,6 +24,9 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
 
     /// <summary>Since the last answer, or the beginning.</summary>
     public long SilenceMs => Environment.TickCount64 - Volatile.Read(ref _lastAnswerMs);
+
+    /// <summary>The transfer was canceled, and nothing else was wrong before that.</summary>
+    public bool WasCanceled { get; private set; }
 
     private bool IsDone => _isAllSent && Unanswered <= 0;
 
@@ -67,7 +67,12 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
         }
         catch (OperationCanceledException)
         {
-            Stop(Canceled);
+            if (Interlocked.CompareExchange(ref _problem, "canceled", null) is null)
+            {
+                WasCanceled = true;
+            }
+
+            await stop.CancelAsync();
         }
         catch (NoPayloadException e)
         {

@@ -12,8 +12,6 @@ internal sealed class PsyncConnection : IDisposable
 {
     private const int LineBytesMax = 1024;
     private const string ValkeyVersion = "9.0.0";
-    private const string Silent = "it has been silent for too long";
-
     // The beginnings of the errors of a source that will accept a replica later. Each service has its own words for a refusal that stays.
     private static readonly string[] PassingStates =
     [
@@ -56,7 +54,7 @@ internal sealed class PsyncConnection : IDisposable
     public ServerStats? Stats { get; init; }
 
     /// <summary>The source has not hung up: it has said nothing for too long.</summary>
-    public static bool IsSilence(IOException failure) => failure.GetBaseException().Message == Silent || failure.Message == Silent;
+    public static bool IsSilence(IOException failure) => failure is SilenceException || failure.GetBaseException() is SilenceException;
 
     public void Dispose()
     {
@@ -115,7 +113,7 @@ internal sealed class PsyncConnection : IDisposable
         }
         catch (IOException e) when (RespClient.IsTimeout(e))
         {
-            throw new IOException(Silent, e);
+            throw new SilenceException(e);
         }
     }
 
@@ -193,11 +191,13 @@ internal sealed class PsyncConnection : IDisposable
         catch (Exception e)
         {
             // The thread that reads learns it.
-            _spool.End(RespClient.IsTimeout(e) ? new IOException(Silent) : e);
+            _spool.End(RespClient.IsTimeout(e) ? new SilenceException(cause: null) : e);
             _hasEnded = true;
             _news.Set();
         }
     }
+
+    private sealed class SilenceException(Exception? cause) : IOException("it has been silent for too long", cause);
 }
 
 /// <summary>The source has no PSYNC, or none for this user. Managed services are so.</summary>

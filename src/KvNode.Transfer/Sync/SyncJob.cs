@@ -199,7 +199,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             }
             catch (IOException e) when (e is not PsyncForbiddenException)
             {
-                throw new IOException($"{options.Source}: {e.Message}", e);
+                throw new ServerException(options.Source!, e);
             }
             finally
             {

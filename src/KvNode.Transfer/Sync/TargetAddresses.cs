@@ -23,9 +23,9 @@ internal sealed class TargetAddresses(ServerAddress named)
                 address = candidate;
                 return RespClient.Open(candidate);
             }
-            catch (IOException e)
+            catch (ServerException e)
             {
-                problem ??= TargetError.KindOf(e.GetBaseException().Message) == TargetErrorKind.Later ? new TargetBusyException(e.Message) : e;
+                problem ??= e.Refusal is { } refusal && TargetError.KindOf(refusal) == TargetErrorKind.Later ? new TargetBusyException(e.Message) : e;
             }
         }
 

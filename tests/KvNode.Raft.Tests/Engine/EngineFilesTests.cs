@@ -17,7 +17,7 @@ public sealed class EngineFilesTests
         var empty = new SimDisk();
         for (var i = 0; i < 2; i++)
         {
-            var refusal = await Assert.ThrowsAsync<DirectoryNotFoundException>(() => StartAsync(empty, data));
+            var refusal = await Assert.ThrowsAsync<LogMissingException>(() => StartAsync(empty, data));
             Assert.Contains("there is no log in 'sim'. Mount the disk", refusal.Message, StringComparison.Ordinal);
             Assert.Contains("joins it again after kvnode set-aside", refusal.Message, StringComparison.Ordinal);
             Assert.Empty(empty.Names());

@@ -192,10 +192,10 @@ public sealed partial class CheckToolTests : IDisposable
     [Fact]
     public void WhereThereIsNoNodeNothingIsMade()
     {
-        Assert.Throws<DirectoryNotFoundException>(() => Check());
+        Assert.ThrowsAny<DirectoryNotFoundException>(() => Check());
         Directory.CreateDirectory(Data);
         Directory.CreateDirectory(Log);
-        Assert.Throws<DirectoryNotFoundException>(() => Check());
+        Assert.ThrowsAny<DirectoryNotFoundException>(() => Check());
         Assert.Empty(Directory.GetFileSystemEntries(Data));
         Assert.Empty(Directory.GetFileSystemEntries(Log));
     }

@@ -36,7 +36,7 @@ public sealed class RespClientTests
     public void AnAnswerBeyondALimitIsRefusedWithoutWaitingForMore(string part, int times, string end)
     {
         using var server = new Server(_ => string.Concat(Enumerable.Repeat(part, times)) + end, isBrief: true);
-        var refusal = Assert.Throws<IOException>(() => Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address)).Dispose());
+        var refusal = Assert.Throws<Protocol.Client.ServerException>(() => Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address)).Dispose());
         _ = Assert.IsType<ReplyFormatException>(refusal.InnerException);
     }
 

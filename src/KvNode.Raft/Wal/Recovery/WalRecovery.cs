@@ -16,7 +16,6 @@ internal sealed class WalRecovery
     public const int WindowBytes = 4 << 20;
 
     private const int LivePassesMax = 10;
-    private const string UnknownRecord = "a record in this frame is of an unknown kind";
 
     private readonly IDisk _disk;
     private readonly bool _isEarlier;
@@ -322,7 +321,7 @@ internal sealed class WalRecovery
         {
             if (!WalRecord.TryDecode(ref rest, out var record))
             {
-                Refuse(WalFormat.SegmentName(id), offset, UnknownRecord);
+                Refuse(WalFormat.SegmentName(id), offset, "a record in this frame is of an unknown kind", isOfNewerProgram: true);
             }
 
             if (_image.State.After(record, out var refusal) is not { } state
@@ -450,10 +449,10 @@ internal sealed class WalRecovery
         $"{Path.Combine(_disk.Location, name)} at byte {offset}: {reason}";
 
     [DoesNotReturn]
-    private void Refuse(string name, long offset, string reason) =>
+    private void Refuse(string name, long offset, string reason, bool isOfNewerProgram = false) =>
         throw new LogCorruptException($"the log is damaged: {Describe(name, offset, reason)}")
         {
             Segment = WalFormat.TryParseName(name, WalFormat.SegmentSuffix, out var id) ? id : 0,
-            Offset = reason == UnknownRecord ? null : offset,
+            Offset = isOfNewerProgram ? null : offset,
         };
 }

@@ -212,20 +212,13 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         return channels;
     }
 
-    /// <exception cref="FrontClosedException">The shard does not answer. Redis never refuses a subscription, and some clients would not try again after an error.
-    /// So the client gets one only if trying again cannot help.</exception>
+    /// <exception cref="FrontClosedException">The shard does not answer. Redis never refuses a subscription, and some clients would not try again after an error.</exception>
     private async ValueTask<ShardChannel> OpenAsync(ulong shard)
     {
         if (await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
         {
             channel.IsVital = true;
             return channel;
-        }
-
-        if (front.Channels.NeedsUpgrade(shard))
-        {
-            front.Output.Message(front.Channels.Unreachable(shard));
-            await front.Output.FlushAsync();
         }
 
         throw new FrontClosedException("a shard that it would listen to does not answer");

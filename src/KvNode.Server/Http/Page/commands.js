@@ -2,7 +2,6 @@
 // A word is a text or bytes. A reply has bytes, so that a key that is not UTF-8 can be named again. A refused command's reply is an Error.
 
 const OWN_NAME = "kvnode-page";
-const NOT_OVER_HTTP = /not allowed over HTTP/;
 
 // The commands that the node's settings for HTTP forbid.
 const forbidden = new Set();
@@ -10,8 +9,8 @@ const forbidden = new Set();
 // With this header a node runs a request at the shards that have its keys, and a list has the keys of all shards.
 const ALL_SHARDS = { "KvNode-Shards": "all" };
 
-const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || NOT_OVER_HTTP.test(reply.message));
-const forbiddenError = name => new Error(`${name} is not allowed over HTTP`);
+const isDenied = reply => reply instanceof Error && (reply.message.startsWith("NOPERM") || reply.isForbidden === true);
+const forbiddenError = name => Object.assign(new Error(`${name} is not allowed over HTTP`), { isForbidden: true });
 const run = async (...commands) => decode(await runNamed(commands, {}));
 const runOne = async (...command) => orThrow((await run(command))[0]);
 
@@ -38,7 +37,7 @@ async function runAllowed(commands, headers) {
         const replies = allowed.length === 0 ? [] : await postPipeline(allowed, headers);
         return commands.map(command => allowed.includes(command) ? replies.shift() : forbiddenError(command[0]));
     } catch (failure) {
-        if (!NOT_OVER_HTTP.test(failure.message)) {
+        if (!failure.isForbidden) {
             throw failure;
         }
     }
@@ -54,7 +53,11 @@ async function runAllowed(commands, headers) {
 }
 
 const post = (path, body, options) => fetch(location.origin + location.pathname + path, { method: "POST", body, ...options });
-const errorOf = async response => new Error((await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`);
+
+async function errorOf(response) {
+    const message = (await response.json().catch(() => ({}))).error ?? `the node answers ${response.status}`;
+    return Object.assign(new Error(message), { isForbidden: response.headers.has("KvNode-Forbidden") });
+}
 
 async function postJson(route, commands, headers = {}) {
     const body = JSON.stringify(commands.map(words => words.map(toBase64)));

@@ -77,7 +77,7 @@ async function replyTo(words, upper, signal) {
     if (reply instanceof Error && OF_ONE_SHARD.test(reply.message)) {
         return new Error(reply.message.replace(OF_ONE_SHARD, 'would cover one shard only. Choose "This shard" above'));
     }
-    if (reply instanceof Error && NOT_OVER_HTTP.test(reply.message)) {
+    if (reply?.isForbidden) {
         return new Error(`${reply.message}: it needs a connection of its own, or the settings for HTTP forbid it. Use redis-cli.`);
     }
     return reply;

@@ -16,7 +16,7 @@ internal static class Suggestions
     private static string FindHint(string reason, string[] arguments, HelpPages pages)
     {
         var page = pages.OfLine(arguments);
-        if (page.IsOfNode && reason.Contains("'-p'", StringComparison.Ordinal))
+        if (page.IsOfNode && page.WithoutValues(arguments).Contains("-p", StringComparer.Ordinal))
         {
             return ". A node takes --port or --addr, and 'kvnode cli -p' talks to one";
         }

@@ -205,7 +205,7 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
         }
         catch (IOException e)
         {
-            throw new IOException($"{address}: {e.Message}", e);
+            throw new ServerException(address, e);
         }
     }
 

@@ -35,7 +35,7 @@ internal static class CompareLogins
             RespClient.Open(server).Dispose();
             return false;
         }
-        catch (IOException e) when (e.InnerException is { } refusal && refusal.Message.StartsWith("NOAUTH", StringComparison.Ordinal))
+        catch (ServerException e) when (e.NeedsPassword)
         {
             return true;
         }

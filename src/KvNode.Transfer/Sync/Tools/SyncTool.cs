@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Sync.Files;
@@ -150,8 +151,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output) : IDispos
         UnauthorizedAccessException => (ExitCodes.NoPermission, exception.Message),
 
         // A word without a port may be a mistyped file name.
-        IOException when options.Source is { } source && !options.Pair.Source.AsSpan().ContainsAny(':', '@')
-            && exception.Message.StartsWith($"{source}: ", StringComparison.Ordinal) =>
+        ServerException { Server: var server } when server == options.Source && !options.Pair.Source.AsSpan().ContainsAny(':', '@') =>
             (ExitCodes.InputOutput, $"there is no such file as '{options.Pair.Source}', and no such server: {exception.Message}"),
         IOException => (ExitCodes.InputOutput, exception.Message),
         _ => null,
