@@ -62,7 +62,7 @@ internal sealed class SearchArgs(byte[][] words, int at, int level = ClusterLeve
         return rest;
     }
 
-    /// <summary>Refuses an option of a definition while a member may run release 1.2.0, which could not read it.</summary>
+    /// <summary>Refuses an option of a definition in an entry below cluster level 4.</summary>
     public void RequireFourthLevel(string option)
     {
         if (level < ClusterLevel.Fourth)

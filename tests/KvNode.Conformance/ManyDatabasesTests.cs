@@ -105,14 +105,6 @@ public sealed class ManyDatabasesTests : IDisposable
         Assert.Equal(":1", Do(redis, "SELECT 291", "EXISTS moved"));
     }
 
-    [Fact]
-    public void ALowerClusterLevelHasSixteen()
-    {
-        using var held = NodeProcess.Start(_directory.Sub("held"), [.. Flag, "--hold-cluster-level", "3"]);
-        using var client = held.Connect(Patience);
-        Assert.Equal("-ERR DB index is out of range", client.Text("SELECT", "16"));
-    }
-
     [Theory]
     [InlineData("16", HttpStatusCode.ServiceUnavailable)]
     [InlineData("21", HttpStatusCode.OK)]

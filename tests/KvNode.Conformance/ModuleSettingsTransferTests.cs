@@ -134,21 +134,14 @@ public sealed class ModuleSettingsTransferTests : IDisposable
     }
 
     [Fact]
-    public void ARewriteKeepsLinesThatWaitForTheirLevelAndThenChangesTheWordsOfAModule()
+    public void ARewriteChangesTheWordsOfAModule()
     {
         var file = _directory.Sub("redis.conf");
         File.WriteAllText(file, Lines);
-        using (var held = NodeProcess.Start(_directory.Sub("node"), "--config", file, "--hold-cluster-level", "5"))
-        {
-            Run(held.Port, "TS.ADD held 1 1; TS.ADD held 5000 1; CONFIG REWRITE");
-            Assert.Equal(Lines, File.ReadAllText(file));
-            Assert.Equal(0, held.Terminate());
-        }
 
         using var node = NodeProcess.Start(_directory.Sub("node"), "--config", file);
         using var client = node.Connect(Patience);
         Until(() => client.Call("CONFIG", "GET", "ts-retention-policy").Texts().Last() == "1000", () => node.ErrorText);
-        Assert.Equal("1=1 5000=1", SamplesOf(client, "held"));
         Run(node.Port, "CONFIG SET ts-duplicate-policy max bf-initial-size 8; CONFIG REWRITE");
         Assert.Equal(Lines.Replace("LAST", "max", StringComparison.Ordinal).Replace('7', '8'), File.ReadAllText(file));
     }

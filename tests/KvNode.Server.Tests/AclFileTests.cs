@@ -105,12 +105,10 @@ public sealed class AclFileTests : IDisposable
         Assert.Equal([rule], rules);
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.First)]
-    [InlineData(ClusterLevel.Second)]
-    public void AclLoadChangesAllInOneEntryOrNothing(int level)
+    [Fact]
+    public void AclLoadChangesAllInOneEntryOrNothing()
     {
-        using var node = NodeAt(level);
+        using var node = NewNode();
         using var admin = node.Connect();
         Assert.Equal(Ok, Load(admin, Admin + "user old on nopass\nuser loader on nopass +acl|load\n"));
         var before = admin.Ask("ACL", "LIST");
@@ -136,12 +134,10 @@ public sealed class AclFileTests : IDisposable
     }
 
     /// <summary>The old and the new users together exceed the limit.</summary>
-    [Theory]
-    [InlineData(ClusterLevel.First)]
-    [InlineData(ClusterLevel.Second)]
-    public void AclLoadNeedsRoomForTheNewUsersOnly(int level)
+    [Fact]
+    public void AclLoadNeedsRoomForTheNewUsersOnly()
     {
-        using var node = NodeAt(level);
+        using var node = NewNode();
         using var admin = node.Connect();
         Assert.Equal(Ok, Load(admin, Admin + Bulky("a", 30) + Bulky("b", 30)));
         Assert.Equal(Ok, Load(admin, Admin + Bulky("c", 60) + string.Concat(Enumerable.Range(0, 30).Select(static i => $"user a{i}\n"))));
@@ -152,12 +148,10 @@ public sealed class AclFileTests : IDisposable
         Assert.Equal(node.Services.Node.Users.Bytes, stored.Bytes);
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.First)]
-    [InlineData(ClusterLevel.Second)]
-    public void TwentyThousandUsersLoadInOneEntry(int level)
+    [Fact]
+    public void TwentyThousandUsersLoadInOneEntry()
     {
-        using var node = NodeAt(level);
+        using var node = NewNode();
         using var admin = node.Connect();
         var index = node.Store.AppliedIndex;
         Assert.Equal(Ok, Load(admin, string.Concat(Enumerable.Range(0, 20_000).Select(static i => $"user u{i} on >p{i} ~u{i}:* +@all -@dangerous\n"))));
@@ -169,7 +163,7 @@ public sealed class AclFileTests : IDisposable
     [Fact]
     public void AclSaveKeepsChangesAndForeignRulesForTheNextLoad()
     {
-        using var node = NodeAt(ClusterLevel.Second);
+        using var node = NewNode();
         using var admin = node.Connect();
         Assert.Equal(Ok, Load(admin, "user a on\n"));
         Assert.Equal(Ok, admin.Ask("CONFIG", "SET", "requirepass", "main"));
@@ -189,7 +183,7 @@ public sealed class AclFileTests : IDisposable
     [Fact]
     public void LevelOneKeepsItsReplies()
     {
-        using var node = NodeAt(ClusterLevel.First);
+        using var node = new LoneNode { Level = ClusterLevel.First };
         using var admin = node.Connect();
         Assert.Equal("-ERR Error in ACL SETUSER modifier 'alldbs': Syntax error\r\n", admin.Ask("ACL", "SETUSER", "a", "alldbs"));
         for (var (i, length) = (0, 60_000); length > 0; i++)
@@ -227,12 +221,11 @@ public sealed class AclFileTests : IDisposable
         return client.Say("ACL", "LOAD");
     }
 
-    private LoneNode NodeAt(int level)
+    private LoneNode NewNode()
     {
-        var node = new LoneNode { Level = level };
+        var node = new LoneNode();
         var control = (FakeNode)node.Services.Node;
         control.SettingList.Add(new("aclfile", FilePath));
-        control.Status = control.Status with { Level = level };
         return node;
     }
 }

@@ -138,10 +138,10 @@ internal sealed class LoneNode : IDisposable
         set => _engine.WriteFailure = value;
     }
 
-    /// <summary>The cluster level of the next entries.</summary>
+    /// <summary>The cluster level of the next entries. Below the minimum level they stand for an old log, which sessions know nothing of.</summary>
     public int Level
     {
-        set => _engine.ClusterLevel = value;
+        set => _engine.EntryLevel = value;
     }
 
     /// <summary>The bound that the next entries carry.</summary>
@@ -437,7 +437,9 @@ internal sealed class LoneNode : IDisposable
 
         public int MostWrites { get; private set; }
 
-        public int ClusterLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
+        public int EntryLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
+
+        public int ClusterLevel => Math.Max(EntryLevel, KvNode.Commands.ClusterLevel.Sixth);
 
         public WriteMemory WriteMemory { get; set; }
 
@@ -549,7 +551,7 @@ internal sealed class LoneNode : IDisposable
             using var working = _working.EnterScope();
             while (Missed.TryPeek(out var entry))
             {
-                _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, entry.Payload, null, new EntryStamp(ClusterLevel, entry.TimeMs))], []);
+                _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, entry.Payload, null, new EntryStamp(EntryLevel, entry.TimeMs))], []);
                 _ = Missed.TryDequeue(out _);
             }
         }
@@ -558,7 +560,7 @@ internal sealed class LoneNode : IDisposable
         {
             using var working = _working.EnterScope();
             ApplyMissed();
-            var payload = batch.Seal();
+            var payload = OldPayloads.AtLevel(batch.Seal(), EntryLevel);
             if (AfterNextSeal is { } action)
             {
                 AfterNextSeal = null;
@@ -583,7 +585,7 @@ internal sealed class LoneNode : IDisposable
                 return;
             }
 
-            var isAdmitted = Reserve is not var (admission, use) || admission.TryAdmit(ref payload, new ReserveState(ClusterLevel, use, IsLogAhead: false));
+            var isAdmitted = Reserve is not var (admission, use) || admission.TryAdmit(ref payload, new ReserveState(EntryLevel, use, IsLogAhead: false));
             if ((isAdmitted ? WriteRefusal ?? LeaderRefusal : DiskReserve.Refusal) is { } refusal)
             {
                 batch.Complete(new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal));
@@ -593,7 +595,7 @@ internal sealed class LoneNode : IDisposable
             Entries++;
             MostWrites = Math.Max(MostWrites, EntryHeader.Read(payload.Span).Count);
             IsLastLong = _machine.IsLong(payload.Span);
-            var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs, WriteMemory));
+            var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(EntryLevel, StampMs, WriteMemory));
             _machine.Apply([entry], []);
             var took = Posix.ThreadTime() - began;
             _worked += took;

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
@@ -27,7 +28,7 @@ internal sealed class PortNode : IAsyncDisposable
     private readonly Executor _executor;
 
     /// <param name="heldBytesMax">See <see cref="ClientList.HeldBytesMax"/>.</param>
-    public PortNode(CommandTable table, long heldBytesMax = 0, int level = 1)
+    public PortNode(CommandTable table, long heldBytesMax = 0)
     {
         _table = table;
         Clients = new ClientList(_stats, TimeSpan.Zero) { HeldBytesMax = heldBytesMax };
@@ -42,7 +43,7 @@ internal sealed class PortNode : IAsyncDisposable
         _executor = new Executor(table, _stats);
         _machine = new KvStateMachine(_store, _executor);
         _engine = new RaftEngine(
-            new RaftOptions { LogDirectory = data, DataDirectory = data, Address = "127.0.0.1:1", SegmentBytes = 1 << 20, Level = level },
+            new RaftOptions { LogDirectory = data, DataDirectory = data, Address = "127.0.0.1:1", SegmentBytes = 1 << 20, Level = ClusterLevel.OfThisProgram },
             new NoSnapshots(),
             TransportSecurity.None,
             static _ => { },

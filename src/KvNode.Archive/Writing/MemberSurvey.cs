@@ -10,7 +10,7 @@ internal sealed class MemberSurvey
     private volatile string? _problem;
     private long _dueMs;
 
-    /// <summary>A member answers with its own problem as text. Release 1.1.0 answers nothing, as a member without a problem does.</summary>
+    /// <summary>A member answers with its own problem as text. A member without a problem answers nothing.</summary>
     public static MemberQuestion Question { get; } = new("archive.own", ArgumentShape.None, firstRelease: "1.2.0");
 
     /// <summary>Of the first member that has one. A member that does not answer has none.</summary>

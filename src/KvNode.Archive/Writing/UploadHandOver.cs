@@ -9,7 +9,7 @@ namespace KvNode.Archive.Writing;
 /// </summary>
 internal static class UploadHandOver
 {
-    /// <summary>A member that is stopping, has no archive, or runs release 1.1.0 answers nothing.</summary>
+    /// <summary>A member that is stopping or has no archive answers nothing.</summary>
     public static MemberQuestion Question { get; } = new("archive.applied", ArgumentShape.None, firstRelease: "1.2.0");
 
     public static byte[] Answer(ulong appliedIndex)

@@ -34,7 +34,6 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private KeyspaceView _view = null!;
     private WriteView? _writes;
     private int _level;
-    private bool _isLogged;
     private long _walked;
     private Channels? _channels;
     private UserRights? _restricted;
@@ -96,7 +95,6 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _view = view;
         _writes = writes;
         _level = level;
-        _isLogged = cursors is null;
         _walked = walked;
         OverBudget = null;
         _cursors = cursors;
@@ -119,7 +117,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     public long LastCallSteps { get; private set; }
 
-    private bool CountsSubscribers => _level >= ClusterLevel.Fourth && (_isLogged || !state.Feature<SubscriberCounts>().IsOff);
+    private bool CountsSubscribers => _level >= ClusterLevel.Fourth;
 
     public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
     {

@@ -85,7 +85,7 @@ internal sealed record SyncPair(string Source, string Target)
     /// <returns>The first problem; null: there is none.</returns>
     public static string? ProblemAtLevel(string text, int level) => ProblemOfAddresses(text, level) ?? TryParseAll(text, out _, level);
 
-    /// <summary>Checks the addresses of a new value of the setting. Older nodes read fewer forms, and do not look for mistakes in a login.</summary>
+    /// <summary>Checks the addresses of a new value of the setting. Entries below cluster level 3 take fewer forms, and do not look for mistakes in a login.</summary>
     /// <returns>The first problem; null: there is none.</returns>
     private static string? ProblemOfAddresses(string text, int level) => PairsIn(text)
         .SelectMany(words => TryParse(WordsOf(words), out var pair, level) is null ? (string[])[pair.Source, pair.Target] : [])

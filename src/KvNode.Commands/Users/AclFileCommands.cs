@@ -100,13 +100,7 @@ internal static class AclFileCommands
             throw new TextFileException($"{path}: {RuleProblem.TooLong}.");
         }
 
-        var commands = cx.Node.Level >= ClusterLevel.Second ? [ReplaceCommand(cx.Connection.User, users)] : await ChangesAsync(cx, users);
-        if (commands is null)
-        {
-            return;
-        }
-
-        if (commands.Count > 0 && await cx.Connection.WriteAsNodeAsync(commands) is { } failure)
+        if (await cx.Connection.WriteAsNodeAsync([ReplaceCommand(cx.Connection.User, users)]) is { } failure)
         {
             if (failure.AsSpan().StartsWith("-NOPERM "u8))
             {
@@ -133,37 +127,6 @@ internal static class AclFileCommands
         "ACL.REPLACE"u8.ToArray(), Encoding.Latin1.GetBytes(caller.Name),
         .. users.SelectMany(static user => (byte[][])[Encoding.Latin1.GetBytes(user.Name), user.Record]),
     ];
-
-    /// <summary>The same change in commands that a cluster at level 1 knows. They follow from the users that this node has now.</summary>
-    /// <returns>Null after the reply says why there are none.</returns>
-    private static async ValueTask<List<byte[][]>?> ChangesAsync(AsyncContext cx, ListedUser[] users)
-    {
-        if (!await cx.CatchUpAsync())
-        {
-            return null;
-        }
-
-        if (!MayLoad((User)cx.Connection.User, cx.Reply))
-        {
-            LogDenial(cx);
-            return null;
-        }
-
-        return await Task.Run(Changes);
-
-        List<byte[][]> Changes()
-        {
-            var old = cx.Node.Users.All.ToDictionary(static user => user.Name, static user => new ListedUser(user.Name, user.Rights), StringComparer.Ordinal);
-            var deletions = old.Keys.Except(users.Select(static user => user.Name), StringComparer.Ordinal)
-                .Select(static name => (byte[][])["ACL"u8.ToArray(), "DELUSER"u8.ToArray(), Encoding.Latin1.GetBytes(name)]);
-
-            // Users that shrink come first, so that no command in between meets the limit of all users' rules.
-            var changes = users
-                .Where(user => !old.TryGetValue(user.Name, out var before) || !before.Record.AsSpan().SequenceEqual(user.Record))
-                .OrderBy(user => user.Bytes - (old.GetValueOrDefault(user.Name)?.Bytes ?? 0));
-            return [.. deletions, .. changes.Select(static user => user.Command)];
-        }
-    }
 
     private static void Replace(ref WriteContext cx)
     {

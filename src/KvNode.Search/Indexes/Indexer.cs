@@ -201,10 +201,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IProjection
         }
 
         var timeMs = Math.Max(nowMs, view.ClockMs);
-        var level = search.NextLevel;
-        return _lastLook.StepAtMs <= timeMs
-            || (level >= ClusterLevel.Fourth && (_needsUpgrade || _codeAtMs <= timeMs))
-            || (level >= ClusterLevel.Fifth && _packAtMs <= timeMs);
+        return _lastLook.StepAtMs <= timeMs || _needsUpgrade || _codeAtMs <= timeMs || _packAtMs <= timeMs;
     }
 
     public void Step(scoped in WriteContext cx)

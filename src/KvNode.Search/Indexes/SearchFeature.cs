@@ -19,7 +19,6 @@ internal sealed class SearchFeature : IFeature
     public static readonly CommandGroup Group = new("search", AclCategories.Search);
 
     private ClusterState _state = null!;
-    private IFeatureHost? _host;
 
     // The apply thread replaces it; any thread reads.
     private volatile Dictionary<string, Indexer> _indexers = new(StringComparer.Ordinal);
@@ -41,9 +40,6 @@ internal sealed class SearchFeature : IFeature
 
     /// <summary>The present entry stores the positions of words, and blocks of postings.</summary>
     public bool HasTextRecords => _state.EntryLevel >= ClusterLevel.Fifth;
-
-    /// <summary>A step that the leader logs now will have this cluster level or more, also if no entry has had it yet. Any thread.</summary>
-    public int NextLevel => _host?.Level ?? _state.EntryLevel;
 
     public Cursors Cursors { get; } = new();
 
@@ -89,8 +85,6 @@ internal sealed class SearchFeature : IFeature
     }
 
     public void Open(string dataDirectory) => Cursors.Disk.Directory = dataDirectory;
-
-    public void Start(IFeatureHost host, TimeProvider time) => _host = host;
 
     public void Stop() => Cursors.DropAll();
 

@@ -54,11 +54,11 @@ internal struct CallSize
     public static bool AreLong(CommandArgs args) => AreLong(args.Count, args.Raw.Length);
 
     /// <summary>Estimates the command that this is the size of, at the first call.</summary>
-    public long EstimateOn(KeyspaceView view, CommandSpec spec, CommandArgs args, int level)
+    public long EstimateOn(KeyspaceView view, CommandSpec spec, CommandArgs args)
     {
         if (Estimate == 0)
         {
-            Estimate = CommandCost.EstimateAtOnce(spec, args, view, level);
+            Estimate = CommandCost.EstimateAtOnce(spec, args, view);
         }
 
         return Estimate;

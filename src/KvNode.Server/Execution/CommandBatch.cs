@@ -236,19 +236,18 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public override bool ReadsAreLong => _readsLength > Limits.LongReadsBytes;
 
     /// <summary>Closes the batch. Under its lane's lock.</summary>
-    /// <param name="level">Of the cluster.</param>
-    public ReadOnlyMemory<byte> Close(int level = ClusterLevel.First)
+    public ReadOnlyMemory<byte> Close()
     {
         Sealed = true;
         _times.Seal();
-        var hasUsers = Writes > 0 && level >= ClusterLevel.Second;
-        var hasLogins = hasUsers && level >= ClusterLevel.Fourth && _users.HasLogins;
+        var hasUsers = Writes > 0;
+        var hasLogins = hasUsers && _users.HasLogins;
         if (_payloadLength > 0)
         {
             var isLong = _isLong || Math.Max(_estimate, ExpectedLoad) > CommandLimits.PromptCostMax || ReadsAreLong;
-            var isPaced = Backlogs.Count > 0 && level >= ClusterLevel.Fourth;
+            var isPaced = Backlogs.Count > 0;
             var header = new EntryHeader(Writes, isLong) { HasUsers = hasUsers, HasLogins = hasLogins, IsPaced = isPaced, RepeatsWrites = RepeatsWrites };
-            if (level >= ClusterLevel.Fourth && owner.Credit is { } credit)
+            if (owner.Credit is { } credit)
             {
                 CreditBytes = credit.Claim(Commands, CreditBytes);
                 header = header with { CreditBytes = CreditBytes };

@@ -6,12 +6,12 @@ namespace KvNode.Server.Execution;
 /// <param name="UsedBytes">The node's store and log.</param>
 internal sealed record MemberDisk(long UsedBytes, long FreeBytes, long SizeBytes)
 {
-    private const int Bytes = 3 * sizeof(long);
+    private const int Bytes = 4 * sizeof(long);
 
     public static MemberQuestion Question { get; } = new("d", ArgumentShape.None, firstRelease: "1.1.0");
 
-    /// <summary>When the member wrote its newest backup, in milliseconds since 1970; 0: it has none. Null: a release before 1.4.0 does not tell.</summary>
-    public long? LastBackupMs { get; init; }
+    /// <summary>When the member wrote its newest backup, in milliseconds since 1970; 0: it has none.</summary>
+    public long LastBackupMs { get; init; }
 
     /// <summary>Null for an answer without a disk. A newer program may add fields.</summary>
     public static MemberDisk? Decode(ReadOnlySpan<byte> answer)
@@ -24,18 +24,18 @@ internal sealed record MemberDisk(long UsedBytes, long FreeBytes, long SizeBytes
         return new MemberDisk(
             BinaryPrimitives.ReadInt64LittleEndian(answer), BinaryPrimitives.ReadInt64LittleEndian(answer[8..]), BinaryPrimitives.ReadInt64LittleEndian(answer[16..]))
         {
-            LastBackupMs = BinaryPrimitives.TryReadInt64LittleEndian(answer[Bytes..], out var unixMs) ? unixMs : null,
+            LastBackupMs = BinaryPrimitives.ReadInt64LittleEndian(answer[24..]),
         };
     }
 
     /// <summary>ON THE WIRE: the three numbers and the time of the backup, little-endian.</summary>
     public byte[] Encode()
     {
-        var answer = new byte[Bytes + sizeof(long)];
+        var answer = new byte[Bytes];
         BinaryPrimitives.WriteInt64LittleEndian(answer, UsedBytes);
         BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(8), FreeBytes);
         BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(16), SizeBytes);
-        BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(Bytes), LastBackupMs ?? 0);
+        BinaryPrimitives.WriteInt64LittleEndian(answer.AsSpan(24), LastBackupMs);
         return answer;
     }
 }

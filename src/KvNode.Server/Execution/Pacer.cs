@@ -13,9 +13,8 @@ internal sealed class Pacer(Proposer proposer, ProposerLane lane, IConsensusEngi
     private const long PlannedLoadMax = CommandLimits.BatchLoadMax / 4 * 3;
     private const long LightLoadMax = CommandLimits.BatchLoadMax / 32;
 
-    // The price of a connection that is not measured. Below cluster level 4 no batch stops early, so a guess must be high.
+    // The price of a connection that is not measured.
     private const long FirstPrice = 1000;
-    private const long UnstoppedFirstPrice = CommandLimits.BatchLoadMax / 8;
 
     private readonly Queue<Backlog> _light = new();
     private readonly Queue<Backlog> _heavy = new();
@@ -151,8 +150,7 @@ internal sealed class Pacer(Proposer proposer, ProposerLane lane, IConsensusEngi
             return backlog.Price.Load;
         }
 
-        var first = engine.ClusterLevel < ClusterLevel.Fourth ? UnstoppedFirstPrice : FirstPrice;
-        return Math.Max(first, Math.Max(backlog.Price.Load, PriceByName(backlog)));
+        return Math.Max(FirstPrice, Math.Max(backlog.Price.Load, PriceByName(backlog)));
     }
 
     private bool TryAddLight(Backlog backlog, long price)

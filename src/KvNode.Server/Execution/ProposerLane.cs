@@ -156,7 +156,7 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
             }
 
             Pacer.NoteSealed(batch);
-            return batch.Close(engine.ClusterLevel);
+            return batch.Close();
         }
     }
 

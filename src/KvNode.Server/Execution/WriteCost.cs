@@ -18,10 +18,6 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
     // A write such as APPEND has an estimate only because some key has a long value. Up to this one, its own value is short.
     private const long ShortValuesEstimateMax = 32 * 1024;
 
-    // Below cluster level 4 no batch stops early. So it takes only about 100 writes that may be long, or 8 copies.
-    private const long UnstoppedEstimateMin = EstimatePerLoad * CommandLimits.BatchLoadMax / 128;
-    private const long UnstoppedCopyEstimateMin = EstimatePerLoad * CommandLimits.BatchLoadMax / 10;
-
     /// <summary>The estimate in the unit of <see cref="WorkMeter.Load"/>.</summary>
     public long Load => Math.Min(Estimate / EstimatePerLoad, CommandLimits.BatchLoadMax);
 
@@ -61,16 +57,5 @@ internal readonly record struct WriteCost(long Estimate, bool IsLong, bool IsPac
 
         // MOVE also writes to another database.
         return !namesKeys || spec.Name == "MOVE";
-    }
-
-    /// <param name="copiesKeys">See <see cref="CommandCost.CopiesKeys"/>.</param>
-    public WriteCost AtLevel(int level, bool copiesKeys)
-    {
-        if (!IsLong || level >= ClusterLevel.Fourth)
-        {
-            return this;
-        }
-
-        return this with { Estimate = Math.Max(Estimate, copiesKeys ? UnstoppedCopyEstimateMin : UnstoppedEstimateMin) };
     }
 }

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
@@ -161,10 +160,6 @@ internal sealed class FrontGate(FrontParts front)
         else if (spec.Crossing is Crossing.DataPort or Crossing.Unstated)
         {
             _ = Refuse(reply, CrossingRules.OfDataPort(spec));
-        }
-        else if (_services.Engine.ClusterLevel < ClusterLevel.Sixth && spec.Crossing is not (Crossing.Node or Crossing.Connection or Crossing.Report) && front.Routes.IsSharded)
-        {
-            _ = Refuse(reply, $"CLUSTERDOWN The balancer port of a shard needs cluster level {ClusterLevel.Sixth}: {ClusterLevel.UpgradeAdvice}");
         }
         else
         {

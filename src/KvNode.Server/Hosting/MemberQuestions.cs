@@ -55,14 +55,12 @@ internal static class MemberQuestions
         return
         [
             new(ScanCursors.Question, executor.Cursors.Answer),
-            new(ScanCursors.ProgressQuestion, executor.Cursors.AnswerWithProgress),
             new(CursorPages.Question, state.Feature<SearchFeature>().Pages.Answer),
             new(ReadLog.Report, reads => ReadReports.Take(store, executor.Stats.KeyUses, reads)),
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
             new(StartupWatch.Question, _ => startup.Answer()),
             new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
-            new(StepAnswer.Question, scrub.AnswerStep),
             new(StepAnswer.VoteQuestion, scrub.Ranges.AnswerVote),
             new(StoreSource.Question, repair.AnswerSource),
             new(UsersNote.Question, repair.AnswerUsers),

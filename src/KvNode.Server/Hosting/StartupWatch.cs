@@ -8,7 +8,7 @@ namespace KvNode.Server.Hosting;
 /// users and settings.</summary>
 internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
 {
-    // ON THE WIRE. Earlier releases give the empty answer, as a node does that has nothing to store.
+    // ON THE WIRE. A node that has nothing to store gives the empty answer.
     private const byte IsStoring = 1;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);

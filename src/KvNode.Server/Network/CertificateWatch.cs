@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text;
-using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
@@ -117,12 +116,6 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
         if (TrialHandshake.AsPeer(next, next, _host) is { } refusal)
         {
             return $"other nodes would refuse this one: {refusal}";
-        }
-
-        var mayHaveOlderPeers = status is { ClusterId: not 0, Level: < ClusterLevel.Fourth } && TrialHandshake.AsOlderPeer(tls, _host) is null;
-        if (mayHaveOlderPeers && TrialHandshake.AsOlderPeer(next, _host) is not null)
-        {
-            return "below cluster level 4 a member may run release 1.2.0, which needs the usage clientAuth and a root in --tls-ca";
         }
 
         if (TrialHandshake.AsPeer(tls, next, _host) is not null)

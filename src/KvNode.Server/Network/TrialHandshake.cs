@@ -36,15 +36,6 @@ internal static class TrialHandshake
         return reason ?? failure;
     }
 
-    /// <summary>Releases up to 1.2.0 judge as .NET does by itself.</summary>
-    public static string? AsOlderPeer(TlsMaterial both, string host)
-    {
-        var (client, server) = (both.ClientOptions(host), both.ServerOptions(static _ => { }));
-        client.RemoteCertificateValidationCallback = null;
-        server.RemoteCertificateValidationCallback = null;
-        return Run(client, server);
-    }
-
     private static string? Run(SslClientAuthenticationOptions client, SslServerAuthenticationOptions server)
     {
         string? firstFailure = null;

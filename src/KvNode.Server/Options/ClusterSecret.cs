@@ -6,7 +6,7 @@ using KvNode.Raft.Transport;
 namespace KvNode.Server.Options;
 
 /// <summary>The secret of a flag or a file. All forms in which editors and shells save the same text make the same secret.</summary>
-/// <param name="Forms">For a <see cref="SecretRing"/>. The last one is the text as release 1.0.0 reads it, with all its lines and blanks.</param>
+/// <param name="Forms">For a <see cref="SecretRing"/>. For a file of two lines, the last one is both lines together, as a flag may have them.</param>
 /// <param name="Count">Of secrets: a file of two lines has two.</param>
 internal sealed record ClusterSecret(byte[][] Forms, int Count)
 {
@@ -25,20 +25,19 @@ internal sealed record ClusterSecret(byte[][] Forms, int Count)
         }
 
         var lines = LinesOf(bytes);
-        byte[][] whole = [Join(lines, otherwise: literal), literal];
+        var whole = Join(lines, otherwise: literal);
         return lines.Length == 2 && Array.TrueForAll(lines, IsSecretByItself)
-            ? new ClusterSecret(Distinct([.. lines.Select(Encoding.UTF8.GetBytes), .. whole]), Count: 2)
-            : new ClusterSecret(Distinct(whole), Count: 1);
+            ? new ClusterSecret(Distinct([.. lines.Select(Encoding.UTF8.GetBytes), whole]), Count: 2)
+            : new ClusterSecret([whole], Count: 1);
     }
 
     /// <param name="text">Empty for no secret.</param>
-    /// <param name="literal">The text as release 1.0.0 reads it.</param>
-    public static ClusterSecret OfText(string text, string literal)
+    public static ClusterSecret OfText(string text)
     {
         var bytes = Encoding.UTF8.GetBytes(text);
         return text.Length == 0
             ? new ClusterSecret([], Count: 0)
-            : new ClusterSecret(Distinct([Join(LinesOf(bytes), otherwise: bytes), Encoding.UTF8.GetBytes(literal)]), Count: 1);
+            : new ClusterSecret([Join(LinesOf(bytes), otherwise: bytes)], Count: 1);
     }
 
     /// <summary>The end of a sentence that refuses a secret of this length; null if it is long enough.</summary>

@@ -350,7 +350,7 @@ internal sealed record NodeOptions
             return "--join and --meet with --tls-cert need --tls-ca or a cluster secret: without both, the node accepts no other node";
         }
 
-        if (!SocketOwner.CanTell && Security is { HasSecret: false, HasTls: false, LiteralSecret: null } && (HasJoin || Meet.Length > 0))
+        if (!SocketOwner.CanTell && Security is { HasSecret: false, HasTls: false } && (HasJoin || Meet.Length > 0))
         {
             return "--join and --meet need a cluster secret or TLS here: only Linux can tell that the other node belongs to the same user";
         }

@@ -15,9 +15,6 @@ internal sealed record SecurityOptions
     /// <summary><c>--cluster-secret</c>.</summary>
     public string Secret { get; init; } = "";
 
-    /// <summary>The line of <c>--config</c> that gave <see cref="Secret"/>, as release 1.0.0 reads it; null without such a line.</summary>
-    public string? LiteralSecret { get; init; }
-
     /// <summary>The node has no secret and accepts no other node, whatever certificate that one shows.</summary>
     public bool RefusesPeers { get; init; }
 
@@ -112,7 +109,7 @@ internal sealed record SecurityOptions
 
         var secrets = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile, Files).Forms
             : RefusesPeers || HasTlsForClientsOnly ? [RandomNumberGenerator.GetBytes(SecretRing.SecretBytesMin)]
-            : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret).Forms;
+            : ClusterSecret.OfText(Secret).Forms;
         return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? LoadTls(Files) : null };
     }
 

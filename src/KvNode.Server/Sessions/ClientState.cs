@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
@@ -186,7 +185,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public byte[]? LogFormOf(CommandSpec spec, CommandArgs args)
     {
         var form = spec.LogForm?.Invoke(args, Login);
-        if (Channel is not null && spec.RunsScript && _services.Engine.ClusterLevel >= ClusterLevel.Sixth)
+        if (Channel is not null && spec.RunsScript)
         {
             form = RunAsCommands.InOneSlot(form is null ? args : CommandReader.Parse(form), isRead: spec is ReadCommand);
         }

@@ -96,11 +96,11 @@ internal sealed class ClientWatches(WatchedKeys ofNode, ClientInfo client)
 
     /// <summary>Writes the <see cref="TransactionHeader"/> with all that this node knows now. Its length stays the same while the keys do.</summary>
     /// <returns>The position of the count.</returns>
-    public int WriteHeader(RespWriter writer, bool hasOffset)
+    public int WriteHeader(RespWriter writer)
     {
         var offset = 0L;
         var hasChanged = Count > 0 && ofNode.MayHaveChanged(_watches, out offset);
-        var countAt = TransactionHeader.Write(writer, Count, watches: default, hasOffset ? offset : null);
+        var countAt = TransactionHeader.Write(writer, Count, watches: default, Count > 0 ? offset : null);
         foreach (var watch in _watches)
         {
             TransactionHeader.WriteWatch(writer, DatabaseCode.Read(watch.Name), DatabaseCode.Skip(watch.Name), hasChanged ? TransactionHeader.ChangedVersion : watch.Version);

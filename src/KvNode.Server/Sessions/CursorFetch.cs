@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Table.Replies;
 
 namespace KvNode.Server.Sessions;
@@ -18,7 +17,7 @@ internal static class CursorFetch
         foreach (var member in services.Node.Status.Members)
         {
             if (member.Id != cursors.Node && ScanCursors.IsOf(cursor, member.Id)
-                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor, withProgress: services.Node.Level >= ClusterLevel.Fourth)) is { } answer
+                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor)) is { } answer
                 && cursors.TryAdopt(cursor, answer))
             {
                 return;

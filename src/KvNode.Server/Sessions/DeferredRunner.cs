@@ -108,8 +108,9 @@ internal sealed class DeferredRunner(
             {
                 invoker.RunLocal(local, command.Args, reply);
             }
-            else if (gate.AdmitsCost(command, reply))
+            else
             {
+                gate.Estimate(command);
                 return false;
             }
         }

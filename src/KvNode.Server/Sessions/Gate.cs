@@ -1,8 +1,6 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
-using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -22,12 +20,6 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     // The node has caught up since it received the last bytes.
     private bool _hasCaughtUp;
-
-    /// <summary>The cluster's level, as far as this node knows it.</summary>
-    public int Level => services.Engine.ClusterLevel;
-
-    /// <summary>An estimate that is so high, beside the arguments, need not go on.</summary>
-    public long CostMax => EstimateLimits.CostMax(services.RespLimits.ValueBytesMax);
 
     /// <summary>Refuses a write for the state of this node, such as a full one, unless that state may be out of date.</summary>
     public void RefuseByState(CommandSpec spec, CommandArgs args, RespWriter reply, ReadOnlySpan<byte> error)
@@ -50,7 +42,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return null;
         }
 
-        return spec is not null && IsKnownToAll(spec, args, reply) && (_slots.PassesUnseen(spec) || AdmitsSlots(spec, args, reply)) ? spec : null;
+        return spec is not null && IsKnownToAll(spec, reply) && (_slots.PassesUnseen(spec) || AdmitsSlots(spec, args, reply)) ? spec : null;
     }
 
     /// <inheritdoc cref="SlotGate.MayMeetHandOver"/>
@@ -82,43 +74,40 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
     public bool AdmitsDeferred(PendingCommand command, RespWriter reply) =>
         CommandTable.AdmitResolved(command.Spec, command.Args, reply, services.RespLimits.ValueBytesMax) is not null
-        && IsKnownToAll(command.Spec, command.Args, reply);
+        && IsKnownToAll(command.Spec, reply);
 
     /// <summary>For a command that another one gives in the client's place, whatever its rights.</summary>
     /// <returns>Null: it is refused.</returns>
-    public PendingCommand? AdmitInner(byte[] raw, RespWriter reply) =>
-        services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is { } spec
-        && new PendingCommand(spec, raw) is var command && IsKnownToAll(spec, command.Args, reply) && AdmitsCost(command, reply) ? command : null;
+    public PendingCommand? AdmitInner(byte[] raw, RespWriter reply)
+    {
+        if (services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is not { } spec || !IsKnownToAll(spec, reply))
+        {
+            return null;
+        }
 
-    /// <summary>Estimates a write, to pace it. Cluster level 1 has no meter, so there the estimate also refuses.</summary>
-    public bool AdmitsCost(PendingCommand command, RespWriter reply)
+        var command = new PendingCommand(spec, raw);
+        Estimate(command);
+        return command;
+    }
+
+    /// <summary>Estimates a write, to pace it.</summary>
+    public void Estimate(PendingCommand command)
     {
         if (command.Spec is not WriteCommand)
         {
-            return true;
+            return;
         }
 
         using var view = reader.OpenView();
         var size = CallSize.Of(command.Spec, command.Args, services.Store.HoldsLongValues);
-        var estimate = size.EstimateOn(view, command.Spec, command.Args, Level);
+        _ = size.EstimateOn(view, command.Spec, command.Args);
         if (services.Store.HoldsLongValues)
         {
             _ = size.ReplyBytesOn(view, command.Spec, command.Args);
         }
 
         command.Size = size;
-        if (AdmitsCost(estimate, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
-        {
-            return true;
-        }
-
-        Reject(command.Spec);
-        return false;
     }
-
-    /// <param name="errorCode">The beginning of the error.</param>
-    public bool AdmitsCost(long cost, long costOfArguments, ReadOnlySpan<byte> errorCode, RespWriter reply) =>
-        Level >= ClusterLevel.Second || EstimateLimits.CostFits(cost - costOfArguments, services.RespLimits.ValueBytesMax, errorCode, reply);
 
     /// <summary>Applies the writes that are acknowledged by now, as far as this node can. Until more bytes come, each refusal is final.</summary>
     public async ValueTask CatchUpAsync()
@@ -288,12 +277,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return false;
     }
 
-    /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
-    private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec.Level <= 1 || spec.Level <= Level || !(spec is WriteCommand || spec.Acl.HasFlag(AclCategories.Write)) || RefuseLevel(spec, "", spec.Level, reply))
-        && (spec.Level1.LacksOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
-            || RefuseLevel(spec, "this option of ", ClusterLevel.Second, reply))
-        && ((!ShortNames.MayRefuse(args) && spec.Cost.LengthAfter is null) || FitsLevel(spec, args, reply));
+    /// <summary>False: a member's program is too old for the write.</summary>
+    private bool IsKnownToAll(CommandSpec spec, RespWriter reply) =>
+        HasLevelOf(spec) || !(spec is WriteCommand || spec.Acl.HasFlag(AclCategories.Write)) || RefuseLevel(spec, "", spec.Level, reply);
+
+    private bool HasLevelOf(CommandSpec spec) => spec.Level <= ClusterLevel.Sixth || spec.Level <= services.Engine.ClusterLevel;
 
     /// <summary>A transaction with a write takes its reads into the log, where one that an older member does not know would stop it.</summary>
     private bool AreQueuedReadsKnownToAll(CommandSpec next, RespWriter reply)
@@ -305,19 +293,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         }
 
         var newest = queued.Newest?.Level > next.Level ? queued.Newest : next;
-        return newest.Level <= ClusterLevel.First || newest.Level <= Level || RefuseLevel(newest, "a transaction with a write and ", newest.Level, reply);
-    }
-
-    private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
-    {
-        if (spec is not WriteCommand || (EstimateLimits.ArgumentsFit(spec, args, Level, reply) && ShortNames.Fit(spec, args, Level, reply)
-            && WholeStrings.Fit(spec, args, Level, reply, services.RespLimits.ValueBytesMax)))
-        {
-            return true;
-        }
-
-        Reject(spec);
-        return false;
+        return HasLevelOf(newest) || RefuseLevel(newest, "a transaction with a write and ", newest.Level, reply);
     }
 
     private bool RefuseLevel(CommandSpec spec, string part, int level, RespWriter reply)

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands.Projections;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -185,8 +184,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     public WriteCost CostOf(CommandSpec spec, CommandArgs args, in CallSize size)
     {
         var isWatched = WriteCost.HasWatchers(services.Store) && IsWatched(spec, args);
-        var cost = WriteCost.Of((WriteCommand)spec, args, size, isWatched);
-        return cost.IsLong ? cost.AtLevel(gate.Level, CommandCost.CopiesKeys(spec)) : cost;
+        return WriteCost.Of((WriteCommand)spec, args, size, isWatched);
     }
 
     /// <inheritdoc cref="WriteCost.IsWatched"/>

@@ -154,7 +154,7 @@ internal static class PassReads
         }
 
         ref var size = ref pass.SizeOf(command, args);
-        return size.IsBounded || size.EstimateOn(pass.Estimates(), command, args, ClusterLevel.OfThisProgram) <= CommandLimits.PromptCostMax;
+        return size.IsBounded || size.EstimateOn(pass.Estimates(), command, args) <= CommandLimits.PromptCostMax;
     }
 
     public static bool TryAddRead(ref Pass pass, ReadOnlySpan<byte> raw, bool needsClock)

@@ -91,7 +91,7 @@ internal static class PassTransactions
         }
 
         var cost = size.IsBounded ? transaction.CostOfArguments
-            : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.PipelinedCostMax, pass.Session.Gate.Level);
+            : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.PipelinedCostMax);
         return transaction.HasWrites ? TryWrite(ref pass, transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(ref pass, transaction);
     }
 

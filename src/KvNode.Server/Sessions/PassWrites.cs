@@ -117,7 +117,7 @@ internal static class PassWrites
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        var estimate = size.EstimateOn(pass.Estimates(), spec, args, pass.Session.Gate.Level);
+        var estimate = size.EstimateOn(pass.Estimates(), spec, args);
         if (estimate > CommandLimits.PipelinedCostMax)
         {
             return pass.Defer(spec, args, isSlow: !spec.Cost.AppliesSlowly);

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
@@ -21,7 +20,6 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
     private const int SelectBytesMax = 64;
 
     private readonly List<LocalPart> _locals = [];
-    private bool _hasOffset;
     private GatherBuffer _bytes;
     private int _length;
     private int _countAt;
@@ -62,7 +60,7 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
     public ClientWatches Watches => watches;
 
     /// <inheritdoc cref="ClientWatches.LacksHistory"/>
-    public bool LacksHistory => _hasOffset && HasWrites && watches.LacksHistory;
+    public bool LacksHistory => watches.Count > 0 && HasWrites && watches.LacksHistory;
 
     /// <summary>The state of the store has nothing to do with it: no command looks at it, and no key is watched.</summary>
     public bool IsLocal => _inView == 0 && watches.Count == 0;
@@ -76,9 +74,6 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
 
     /// <inheritdoc cref="CostRules.AppliesSlowly"/>
     public bool AppliesSlowly => _cost.AppliesSlowly;
-
-    /// <summary>Its commands of which <see cref="CommandCost.CopiesKeys"/> is true.</summary>
-    public int Copies { get; private set; }
 
     /// <summary>One of its writes would have a budget of its own.</summary>
     public bool HasBudgetedWrite { get; private set; }
@@ -96,7 +91,7 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
         if (watches.Count > 0)
         {
             using var header = new RespWriter();
-            _ = watches.WriteHeader(header, _hasOffset);
+            _ = watches.WriteHeader(header);
             Invariant.Check(header.Length == _commandsAt, "the watched keys stay the same after MULTI");
             header.Written.CopyTo(_bytes.Bytes);
         }
@@ -105,14 +100,12 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
         return _bytes.Bytes[.._length];
     }
 
-    /// <param name="level">Of the cluster.</param>
-    public void Begin(int database, int level)
+    public void Begin(int database)
     {
         IsOpen = true;
         _database = _writtenDatabase = database;
         using var header = new RespWriter();
-        _hasOffset = watches.Count > 0 && level >= ClusterLevel.Fourth;
-        _countAt = watches.WriteHeader(header, _hasOffset);
+        _countAt = watches.WriteHeader(header);
         Append(header.Written);
         _commandsAt = _length;
     }
@@ -120,10 +113,10 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
     /// <summary>Adds a command.</summary>
     /// <param name="logForm">The command as it stands in the log, or among the reads; null: as the client sent it.</param>
     /// <returns>False when the transaction is too long for it.</returns>
-    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, int databases, int argumentsMax)
+    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, int databases)
     {
         _arguments += args.Count;
-        if (_arguments > argumentsMax || _length + _localBytes + args.Raw.Length > limits.CommandBytesMax - SelectBytesMax)
+        if (_arguments > Limits.TransactionArgumentsMax || _length + _localBytes + args.Raw.Length > limits.CommandBytesMax - SelectBytesMax)
         {
             return false;
         }
@@ -146,7 +139,6 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
         HasWrites |= spec is WriteCommand;
         TakesSpace |= spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace);
         HasBudgetedWrite |= spec is WriteCommand write && write.Budget.AppliesTo(args);
-        Copies += CommandCost.CopiesKeys(spec) ? 1 : 0;
         _cost.Add(spec, args);
         return true;
     }
@@ -185,7 +177,6 @@ internal sealed class QueuedTransaction(RespLimits limits, ClientWatches watches
         _locals.Clear();
         HasWrites = TakesSpace = false;
         Newest = null;
-        Copies = 0;
         HasBudgetedWrite = false;
         _cost = default;
     }

@@ -3,7 +3,6 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
-using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
@@ -26,8 +25,6 @@ internal sealed class Transaction(
 
     private CallSize Size => _queued.SizeWith(services.Store.HoldsLongValues);
 
-    private int ArgumentsMax => gate.Level < ClusterLevel.Second ? EstimateLimits.TransactionArgumentsMax : Limits.TransactionArgumentsMax;
-
     /// <summary>Takes a step that needs no store.</summary>
     /// <returns>False: it is a WATCH or an EXEC that has to run.</returns>
     public bool TryAnswer(TransactionCommand command, RespWriter reply)
@@ -40,7 +37,7 @@ internal sealed class Transaction(
             case TransactionStep.Execute when _queued.IsOpen:
                 return TryAnswerExecute(command, reply);
             case TransactionStep.Begin when !_queued.IsOpen:
-                _queued.Begin(client.Info.Database, gate.Level);
+                _queued.Begin(client.Info.Database);
                 _rightsAtMulti = client.Login.Rights;
                 reply.Ok();
                 break;
@@ -67,7 +64,7 @@ internal sealed class Transaction(
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
         if (gate.AdmitsAfterMulti(spec, args, reply) && FitsInMemory(spec, args, reply)
-            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), DatabaseNumber.CountFor(services.Node, client.Info), ArgumentsMax)
+            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), DatabaseNumber.CountFor(services.Node, client.Info))
                 || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
             reply.Raw("+QUEUED\r\n"u8);
@@ -140,7 +137,7 @@ internal sealed class Transaction(
     {
         var isLong = _queued.AppliesSlowly || _queued.HasBudgetedWrite || WriteCost.HasWatchers(services.Store);
         var isPaced = isLong || !Size.IsBounded;
-        return new WriteCost(estimate, isLong, isPaced).AtLevel(gate.Level, _queued.Copies > 0);
+        return new WriteCost(estimate, isLong, isPaced);
     }
 
     /// <summary>The stored bytes that the queued commands may return. The estimate of a script is its time, and says nothing about that.</summary>
@@ -247,14 +244,14 @@ internal sealed class Transaction(
     private long Estimate()
     {
         using var view = reader.OpenView();
-        return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments, gate.Level);
+        var costMax = Math.Max(CommandLimits.WriteCostMax, services.RespLimits.ValueBytesMax);
+        return TransactionCost.Estimate(services.Table, _queued.Commands, view, costMax + _queued.CostOfArguments);
     }
 
     /// <returns>False after the reply says why the transaction is not proposed.</returns>
     private async ValueTask<bool> TryPrepareWriteAsync(long cost, RespWriter reply)
     {
-        if (!gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply)
-            || !await connection.TryReserveReplyAsync(ReplyBytesOf(cost), reply))
+        if (!await connection.TryReserveReplyAsync(ReplyBytesOf(cost), reply))
         {
             return false;
         }

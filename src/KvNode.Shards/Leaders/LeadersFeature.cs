@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
@@ -40,7 +39,7 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
 
     public void Poll(IFeatureHost host)
     {
-        if (!IsOn(host))
+        if (!host.State.Shards.HasOthers)
         {
             return;
         }
@@ -75,7 +74,7 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
         using var patience = new CancellationTokenSource(Successors.SteadyMilliseconds);
         try
         {
-            while (IsOn(host) && await ShardConnection.AtLeaderAsync(host, [ShardWords.Of("CHOSEN")], patience.Token) is not [(byte)'+', ..])
+            while (host.State.Shards.HasOthers && await ShardConnection.AtLeaderAsync(host, [ShardWords.Of("CHOSEN")], patience.Token) is not [(byte)'+', ..])
             {
                 await Task.Delay(ChosenRetryMilliseconds, patience.Token);
             }
@@ -85,8 +84,6 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
             ShardLog.LeaderChoiceLost(host.Logger);
         }
     }
-
-    private static bool IsOn(IFeatureHost host) => host.State.Shards.HasOthers && host.Level >= ClusterLevel.Third;
 
     /// <summary>The records know less than the leaders do, but they spare all questions while the spread is even.</summary>
     private static bool Plans(ShardMap map) =>
@@ -103,7 +100,7 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
         using var leader = await ShardConnection.OpenAsync(host, shard, stop);
         var reply = await ShardConnection.WithinAsync(ShardLimits.ShardSilenceMilliseconds, token => leader.AskAsync(words, token), stop);
 
-        // A leader that refuses stays where it is. Release 1.1.0 does so.
+        // A leader that refuses stays where it is.
         return reply.Items is [] ? [LeaderSpread.HostOf(leader.Address)] : [.. reply.Texts()];
     }
 

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
@@ -17,11 +16,11 @@ internal static class MemberRows
     [
         MembershipCommands.Row("MEET", -4, "ip port [cluster-bus-port]", "Joins this cluster and that node's. The empty one becomes a new shard.", Meet),
         MembershipCommands.Row("FORGET", 3, "node-id", "Removes a replica, or the whole shard of that node if it is lost or has no slots.",
-            static (level, args) => [Word(level, MemberRemoval.Forget, "FORGET"), IdIn(args)]),
+            static args => [ShardWords.Of(MemberRemoval.Forget), IdIn(args)]),
         MembershipCommands.Row("ADDSLOTS", -3, "slot [slot ...]", "Lets this shard serve slots that have no owner. Before the first MEET it names the slots that it will get.",
-            static (level, args) => AddSlots(level, args, words: 1)),
+            static args => AddSlots(args, words: 1)),
         MembershipCommands.Row("ADDSLOTSRANGE", -4, "start-slot end-slot [start-slot end-slot ...]", "Does the same as ADDSLOTS for ranges of slots.",
-            static (level, args) => AddSlots(level, args, words: 2), since: "7.0.0"),
+            static args => AddSlots(args, words: 2), since: "7.0.0"),
         AtThisNode("REPLICATE", 3, MembershipCommands.Admin, "node-id", "Makes this node, which has no slots and no keys, a member of that node's shard.",
             static cx => ShardChange.ReplicateAsync(cx, Encoding.UTF8.GetString(IdIn(cx.Args)))),
         AtThisNode("RESET", -2, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale, "[HARD | SOFT]",
@@ -33,11 +32,8 @@ internal static class MemberRows
 
     private static byte[] IdIn(byte[][] args) => args[2][..Math.Min(args[2].Length, IdBytesMax)];
 
-    /// <summary>Below the third level the leader may be of release 1.1.0.</summary>
-    private static byte[] Word(int level, string word, string older) => ShardWords.Of(level >= ClusterLevel.Third ? word : older);
-
     /// <summary>There is no bus, so its port means nothing.</summary>
-    private static byte[][] Meet(int level, byte[][] args)
+    private static byte[][] Meet(byte[][] args)
     {
         var (host, port) = (Encoding.UTF8.GetString(args[2]), Encoding.UTF8.GetString(args[3]));
         if (args.Length > 5)
@@ -51,19 +47,19 @@ internal static class MemberRows
         }
 
         return number is > 0 and <= ushort.MaxValue && args[2].Length <= HostBytesMax && Uri.CheckHostName(host) != UriHostNameType.Unknown
-            ? [Word(level, SlotPlan.Meet, "MEET"), ShardWords.Of(host.Contains(':', StringComparison.Ordinal) && host[0] != '[' ? $"[{host}]:{port}" : $"{host}:{port}")]
+            ? [ShardWords.Of(SlotPlan.Meet), ShardWords.Of(host.Contains(':', StringComparison.Ordinal) && host[0] != '[' ? $"[{host}]:{port}" : $"{host}:{port}")]
             : throw new IOException($"Invalid node address specified: {host}:{port}");
     }
 
     /// <param name="words">The arguments for each range.</param>
-    private static byte[][] AddSlots(int level, byte[][] args, int words)
+    private static byte[][] AddSlots(byte[][] args, int words)
     {
         if (args.Length % words != 0)
         {
             throw new IOException("wrong number of arguments for 'cluster|addslotsrange' command");
         }
 
-        if (level >= ClusterLevel.Sixth && args is [_, _, var only] && Ascii.EqualsIgnoreCase(only, "ANCHOR"u8))
+        if (args is [_, _, var only] && Ascii.EqualsIgnoreCase(only, "ANCHOR"u8))
         {
             return [ShardWords.Of("ADDSLOTS"), ShardWords.Of(SlotSet.Anchor.ToString())];
         }
@@ -77,6 +73,6 @@ internal static class MemberRows
             slots.Fill(slots.IndexOf(value: true) is >= 0 and var twice ? throw new IOException($"Slot {first + twice} specified multiple times") : true);
         }
 
-        return [Word(level, SlotPlan.Add, "ADDSLOTS"), ShardWords.Of(SlotSet.Where(slot => isNamed[slot]).ToString())];
+        return [ShardWords.Of(SlotPlan.Add), ShardWords.Of(SlotSet.Where(slot => isNamed[slot]).ToString())];
     }
 }

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
@@ -101,11 +100,6 @@ internal static class ShardChange
         if (SlotTable.Of(host.Store)?.AreAllForeign != true || host.Store.HasKeys())
         {
             throw new IOException(NotEmpty);
-        }
-
-        if (host.Level < ClusterLevel.Third)
-        {
-            throw new IOException($"CLUSTER REPLICATE needs cluster level {ClusterLevel.Third}, and this cluster is at {host.Level}: upgrade all its nodes");
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
@@ -233,7 +232,7 @@ internal sealed class StrayWatch : IDisposable
         // These are no strays: a cluster that has reused one address, a recovered node, which keeps its id, and a node with keys that no shard misses.
         var own = Array.Find(records, record => record.Cluster != status.ClusterId
             && status.Members.All(mine => record.Members.Any(member => mine.Address == member.Address && mine.Id != member.Id)));
-        if (own is null || !_host.IsLeader || _host.Level < ClusterLevel.Third || (records.Length == 1 && _host.Store.HasKeys()))
+        if (own is null || !_host.IsLeader || (records.Length == 1 && _host.Store.HasKeys()))
         {
             return;
         }

@@ -12,7 +12,7 @@ namespace KvNode.Shards.Moves;
 /// <code>
 /// answer = status offset message [clock level digest]
 /// </code>
-/// An open import has no message. There the word carries <see cref="ShardTraits.Inventory"/>, because release 1.1.0 takes no further word.
+/// An open import has no message. There the word carries <see cref="ShardTraits.Inventory"/>.
 /// In the answer to a piece it carries <see cref="TargetAnswer.IsBusy"/>.</remarks>
 internal static class MoveWords
 {

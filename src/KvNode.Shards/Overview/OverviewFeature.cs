@@ -110,11 +110,6 @@ internal sealed class OverviewFeature : IFeature, IShardService
             }, gone);
             return ShardStatus.Parse(ShardWords.Require(reply)) with { Id = record.Name };
         }
-        catch (ShardErrorException e) when (e.Code == "ERR")
-        {
-            // Release 1.1.0 lacks the command.
-            return new ShardStatus(record.Name, record.IsSuspended ? ShardStatus.Suspended : ShardStatus.Ok, members) { Problem = $"its leader tells no figures: {e.Detail}" };
-        }
         catch (IOException e)
         {
             return new ShardStatus(record.Name, ShardStatus.Failed, members) { Problem = e is ShardErrorException error ? error.Detail : e.Message };

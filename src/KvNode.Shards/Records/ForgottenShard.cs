@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Table.Features;
 
 namespace KvNode.Shards.Records;
@@ -10,7 +9,7 @@ internal static class ForgottenShard
     /// <param name="own">The record whose id is forgotten.</param>
     public static async Task ComeBackAsync(IFeatureHost host, ShardRecord own, string reason, CancellationToken cancellation)
     {
-        if (host.Level < ClusterLevel.Third || (own.Slots.IsEmpty && own.Pending.IsEmpty))
+        if (own.Slots.IsEmpty && own.Pending.IsEmpty)
         {
             await OwnRecord.LeaveAsync(host, own, LeaveReason.Forgotten, reason, cancellation);
             return;

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
@@ -38,9 +37,7 @@ internal static class FrontCall
                 return channel;
             }
 
-            var text = ReplyReader.TextOf(answer);
-            var isOld = text.Contains(ShardServer.UnknownCommand, StringComparison.Ordinal);
-            throw new IOException(isOld ? $"it runs a release before 1.5.0: {ClusterLevel.UpgradeAdvice}" : text.Split(' ', 2)[^1]);
+            throw new IOException(ReplyReader.TextOf(answer).Split(' ', 2)[^1]);
         }
         catch
         {
@@ -72,8 +69,6 @@ internal static class FrontCall
             { HeldBy: not null } => $"it is {ShardServer.OnHold}",
             _ when ShardConnection.HoldOf(host) is { } reason => reason,
             _ when map.Find(caller)?.Cluster != cluster => $"it does not know this cluster as shard {ShardRecord.NameOf(caller)}",
-            _ when host.Level < ClusterLevel.Sixth =>
-                $"it is at cluster level {host.Level}, and the balancer port needs {ClusterLevel.Sixth}: {ClusterLevel.UpgradeAdvice}",
             _ => null,
         };
     }

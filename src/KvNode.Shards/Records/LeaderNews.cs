@@ -5,7 +5,7 @@ namespace KvNode.Shards.Records;
 /// <summary>Brings a new leader's record to the nodes of all shards before CLUSTER FAILOVER replies.</summary>
 /// <remarks>The links would bring it a moment later. But <c>redis-cli --cluster del-node</c> keeps the master that its first node shows for a replica, even if
 /// that replica calls itself a master. So it would send CLUSTER REPLICATE to the new leader, and stop at the error.
-/// ON THE WIRE. Release 1.3.0 answers an error:
+/// ON THE WIRE:
 /// <code>
 /// APPLIED  -> OK, once the reachable members have applied all that the leader has
 /// </code></remarks>

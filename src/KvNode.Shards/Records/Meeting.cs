@@ -36,7 +36,7 @@ internal static class Meeting
         var hasOthers = host.State.Shards.HasOthers;
         if (hasOthers || host.Store.HasKeys())
         {
-            _ = await AboutAsync(address, AwaitReadyAsync(other, gone));
+            _ = await AboutAsync(address, other.RequireAsync([ShardWords.Of("READY")], gone, ShardLimits.ShardChangeMilliseconds));
             var (_, records) = await AboutAsync(address, RecordExchange.ListAsync(other, gone));
             if (records.Length <= 1)
             {
@@ -54,20 +54,6 @@ internal static class Meeting
         }
 
         return await JoinAsync(host, other, address, gone);
-    }
-
-    /// <returns>False: it runs an earlier release, which has no READY.</returns>
-    private static async Task<bool> AwaitReadyAsync(ShardConnection other, CancellationToken gone)
-    {
-        try
-        {
-            _ = await other.RequireAsync([ShardWords.Of("READY")], gone, ShardLimits.ShardChangeMilliseconds);
-            return true;
-        }
-        catch (ShardErrorException e) when (e.Detail.StartsWith(ShardServer.UnknownCommand, StringComparison.Ordinal))
-        {
-            return false;
-        }
     }
 
     private static async Task<byte[]> InviteAsync(IFeatureHost host, ShardConnection other, string address, CancellationToken gone)

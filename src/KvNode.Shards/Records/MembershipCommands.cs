@@ -13,12 +13,7 @@ internal static class MembershipCommands
     /// <param name="forLeader">Makes the <see cref="ShardCommand"/>, or throws an <see cref="IOException"/>.</param>
     public static AsyncCommand Row(
         string name, int arity, string syntax, string summary, Func<byte[][], byte[][]> forLeader, string since = "3.0.0", int level = ClusterLevel.First) =>
-        Row(name, arity, syntax, summary, (_, args) => forLeader(args), since, level);
-
-    /// <param name="forLeader">Also gets the cluster level.</param>
-    public static AsyncCommand Row(
-        string name, int arity, string syntax, string summary, Func<int, byte[][], byte[][]> forLeader, string since = "3.0.0", int level = ClusterLevel.First) =>
-        new($"CLUSTER|{name}", arity, KeySpec.None, Admin, "cluster", summary, cx => InClusterModeAsync(cx, cx => AtLeaderAsync(cx, forLeader(cx.Node.Level, cx.Args))))
+        new($"CLUSTER|{name}", arity, KeySpec.None, Admin, "cluster", summary, cx => InClusterModeAsync(cx, cx => AtLeaderAsync(cx, forLeader(cx.Args))))
         {
             Syntax = syntax,
             Since = since,
@@ -48,7 +43,5 @@ internal static class MembershipCommands
         CommandNumbers.TryParse(word, out var slot) && slot is >= 0 and < ClusterSlots.Count ? (int)slot : throw new IOException("Invalid or out of range slot");
 
     public static async Task AtLeaderAsync(AsyncContext cx, byte[][] words) =>
-        cx.Reply.Raw(cx.Node.Level >= ClusterLevel.Second ? await ShardConnection.AtLeaderAsync(cx.Node, words, cx.Gone)
-            : throw new IOException(!cx.Node.Members.Any() ? "this node is in no cluster yet"
-                : $"shards need cluster level {ClusterLevel.Second}, and this cluster is at {cx.Node.Level}: upgrade all its nodes"));
+        cx.Reply.Raw(cx.Node.Members.Any() ? await ShardConnection.AtLeaderAsync(cx.Node, words, cx.Gone) : throw new IOException("this node is in no cluster yet"));
 }

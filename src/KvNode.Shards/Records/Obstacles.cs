@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
@@ -15,14 +14,9 @@ internal static class Obstacles
 {
     private const string Remedy = ". Or list the prefixes to spread in the setting spread-keys, so that all else stays here";
 
-    /// <summary>The level and the flags of all members that answer. Another member stops when it finds itself in a shard.</summary>
+    /// <summary>The flags of all members that answer. Another member stops when it finds itself in a shard.</summary>
     public static async Task<string?> OfMembersAsync(IFeatureHost host, CancellationToken cancellation)
     {
-        if (host.Level < ClusterLevel.Second)
-        {
-            return $"it is at cluster level {host.Level}, and shards need level {ClusterLevel.Second}: upgrade all its nodes";
-        }
-
         var status = host.RaftStatus;
         var found = await Task.WhenAll(status.Members.Select(async member =>
             (member.Id == status.NodeId ? host.ShardRefusal : await AskAsync(host, member.Address, cancellation)) is { Length: > 0 } flags

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Commands;
 using KvNode.Commands.Table.Features;
 
 namespace KvNode.Shards.Records;
@@ -26,14 +25,14 @@ internal sealed class OriginalWatch(IFeatureHost host)
     /// <summary>A serving shard knows this cluster as the shard, so the original has lost its place. A hold would leave the slots to nobody.</summary>
     public bool IsAccepted { get; set; }
 
-    /// <summary>Below cluster level 3 the log does not keep the original's record, and there is no CLUSTER TAKEOVER.</summary>
+    /// <summary>An entry below cluster level 3 has suspended the shard without keeping the original's record.</summary>
     private ShardRecord[] Originals => host.State.Shards.Original is { } original && original.Cluster != host.ClusterId ? [original, _latest ?? original] : [];
 
     /// <summary>Returns if this cluster may show its record to other shards.</summary>
     /// <exception cref="IOException">It is on hold.</exception>
     public async Task RequireGoneAsync(CancellationToken cancellation)
     {
-        if (host.Level >= ClusterLevel.Third && !IsAccepted && host.State.Shards is { Own.IsSuspended: true, HeldBy: null })
+        if (!IsAccepted && host.State.Shards is { Own.IsSuspended: true, HeldBy: null })
         {
             await SharedCheckAsync(cancellation).WaitAsync(cancellation);
         }
@@ -88,7 +87,7 @@ internal sealed class OriginalWatch(IFeatureHost host)
 
     /// <summary>Another shard has refused this one, because the original has a member at that address.</summary>
     public Task HearAsync(string address, CancellationToken cancellation) =>
-        host.Level >= ClusterLevel.Third && !IsAccepted ? HoldAsync(address, cancellation) : Task.CompletedTask;
+        !IsAccepted ? HoldAsync(address, cancellation) : Task.CompletedTask;
 
     /// <returns>The address of a running member; null: neither this node nor another shard reaches one.</returns>
     public async Task<string?> FindOriginalAsync(CancellationToken cancellation)

@@ -86,7 +86,7 @@ internal static class RecordExchange
     public static async Task LearnAsync(IFeatureHost host, ulong[] forgotten, ShardRecord[] records, CancellationToken cancellation)
     {
         var map = host.State.Shards;
-        (forgotten, records) = (Array.FindAll(forgotten, shard => !map.IsForgotten(shard)), [.. records.Select(record => record.AtLevel(host.Level)).Where(map.IsNews)]);
+        (forgotten, records) = (Array.FindAll(forgotten, shard => !map.IsForgotten(shard)), Array.FindAll(records, map.IsNews));
         if (map.Own is { } own && forgotten.Contains(own.Id))
         {
             throw new ShardErrorException(ShardServer.ForgottenError);

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
@@ -43,5 +42,5 @@ internal sealed class ScriptRuleFeature : IFeature
         }
     }
 
-    private static bool IsUnset(IFeatureHost host) => host.Level >= ClusterLevel.Third && ClusterSettings.Of(host.Store).ScriptSlots == ScriptSlotRule.Unset;
+    private static bool IsUnset(IFeatureHost host) => ClusterSettings.Of(host.Store).ScriptSlots == ScriptSlotRule.Unset;
 }

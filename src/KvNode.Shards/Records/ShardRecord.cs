@@ -10,7 +10,7 @@ namespace KvNode.Shards.Records;
 /// record = id:u64 cluster:u64 life:u64 version:u64 epoch:u64 leader:u64 suspended:u8 slots:text pending:text digest:text members:i32 member ... [announced:text ... [rule:text]]
 /// member = id:u64 address:text reachable:u8
 /// </code>
-/// The announced addresses, one for each member, are there if one is not empty. Release 1.1.0 drops them, and so does each entry below cluster level 3.
+/// The announced addresses, one for each member, are there if one is not empty. An entry below cluster level 3 drops them.
 /// They are also there before the rule, which a record has from cluster level 6 on, unless all keys are spread.</remarks>
 /// <param name="Id">Drawn at the first CLUSTER MEET. It stays when the shard is recovered or restored.</param>
 /// <param name="Cluster">The id of the Raft cluster that is the shard now.</param>
@@ -65,8 +65,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             // A new leader may not have heard from a member yet.
             Announced = host.AnnouncedBy(member.Id) ?? host.State.Shards.Own?.Members.FirstOrDefault(known => known.Id == member.Id).Announced ?? "",
         });
-        return new ShardRecord(id, status.ClusterId) { Leader = status.NodeId, Members = ShardMember.LeaderFirst(members, status.NodeId), Digest = digest }
-            .AtLevel(status.Level);
+        return new ShardRecord(id, status.ClusterId) { Leader = status.NodeId, Members = ShardMember.LeaderFirst(members, status.NodeId), Digest = digest };
     }
 
     /// <exception cref="IOException">It is no record.</exception>
@@ -127,7 +126,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
         return bytes.ToArray();
     }
 
-    /// <summary>The record as a cluster of this level stores it.</summary>
+    /// <summary>The record as an entry of this level stores it.</summary>
     public ShardRecord AtLevel(int level) =>
         level >= ClusterLevel.Third || !HasAnnounced ? this : this with { Members = Array.ConvertAll(Members, static member => member with { Announced = "" }) };
 

@@ -33,8 +33,6 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
     /// <summary>This cluster has left the others, or has aborted its MEET. That counts only if the caller's record names this cluster.</summary>
     public const string CalledGone = "GONE";
 
-    public const string UnknownCommand = "this node has no command";
-
     public const string OnHold = "a restored copy of a shard, and on hold until it gets CLUSTER TAKEOVER or CLUSTER DETACH";
 
     private const int ReadBytes = 32 * 1024;
@@ -99,7 +97,7 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
             var name = Encoding.ASCII.GetString(words[0]);
             if (!_commands.TryGetValue(name, out var command) || (command.Arity < 0 ? words.Length < -command.Arity : words.Length != command.Arity))
             {
-                throw new IOException($"{UnknownCommand} {name} of {words.Length} words for shards");
+                throw new IOException($"this node has no command {name} of {words.Length} words for shards");
             }
 
             return Refusal(command.Caller, shard, cluster) is { } refusal ? throw new ShardErrorException(refusal) : await command.Run(new ShardRequest(words, shard, host, gone));

@@ -23,7 +23,7 @@ internal static class SharedState
     private const string Script = "script";
     private const string Settings = "settings";
 
-    /// <summary>Equal for two shards with the same functions, and users with the same rules in the same order. Release 1.1.0 compares only this.</summary>
+    /// <summary>Equal for two shards with the same functions, and users with the same rules in the same order.</summary>
     public static string ExactDigest(KeyspaceView view, ClusterState state) =>
         HashOf(CommandArgs.Encode([.. Words(User, Users(view, state)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions))]));
 
@@ -36,13 +36,10 @@ internal static class SharedState
     ]);
 
     /// <summary>For the shard's record: the <see cref="ExactDigest"/>, and a blank and a hash of the <see cref="Inventory"/>.</summary>
-    /// <remarks>The hash is left out while all shards have the same exact digest, because release 1.1.0 compares the whole text.</remarks>
     public static string Digest(IFeatureHost host)
     {
         using var view = host.OpenView();
-        var exact = ExactDigest(view, host.State);
-        var isCommon = host.State.Shards.Others.Values.All(record => record.Digest.StartsWith(exact, StringComparison.Ordinal));
-        return isCommon ? exact : $"{exact} {HashOf(Encoding.Latin1.GetBytes(Inventory(view, host.State)))}";
+        return $"{ExactDigest(view, host.State)} {HashOf(Encoding.Latin1.GetBytes(Inventory(view, host.State)))}";
     }
 
     /// <summary>Compares two results of <see cref="Digest"/>. A new shard has none for a moment.</summary>

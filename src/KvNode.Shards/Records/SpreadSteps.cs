@@ -67,15 +67,8 @@ internal static class SpreadSteps
             return null;
         }
 
-        try
-        {
-            var text = string.Concat((await other.RequireAsync([ShardWords.Of(Ask)], cancellation)).Texts());
-            return SpreadRule.Parse(text) is { HasAnchor: true } rule && !own.PrefixesBeyond(rule).Any() ? null
-                : $"it has spread-keys '{own.Text}', and the other cluster '{text}': set the prefixes there, or * here";
-        }
-        catch (ShardErrorException e) when (e.Detail.StartsWith(ShardServer.UnknownCommand, StringComparison.Ordinal))
-        {
-            return "it has spread-keys, and the other cluster runs an earlier release";
-        }
+        var text = string.Concat((await other.RequireAsync([ShardWords.Of(Ask)], cancellation)).Texts());
+        return SpreadRule.Parse(text) is { HasAnchor: true } rule && !own.PrefixesBeyond(rule).Any() ? null
+            : $"it has spread-keys '{own.Text}', and the other cluster '{text}': set the prefixes there, or * here";
     }
 }

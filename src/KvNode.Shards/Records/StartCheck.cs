@@ -138,7 +138,6 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
         }
     }
 
-    /// <summary>It sends only commands that earlier releases have too.</summary>
     /// <returns>False: that shard has forgotten this one, or knows another cluster in its place.</returns>
     /// <exception cref="IOException">It gives no answer that counts.</exception>
     private async Task<bool> KnowsAsync(ulong shard, ShardRecord own, CancellationToken stop)
@@ -146,7 +145,9 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
         try
         {
             using var other = await ShardConnection.OpenAsync(host, shard, stop);
-            await RequireQuorumAsync(other, stop);
+
+            // MET passes the read barrier, so that shard has a quorum.
+            _ = await other.RequireAsync([ShardWords.Of("MET")], stop);
             var (_, records) = await RecordExchange.ListAsync(other, stop);
 
             // The records of a restored shard may be of long ago.
@@ -157,19 +158,6 @@ internal sealed class StartCheck(IFeatureHost host) : IStartCheck
         catch (ShardErrorException e) when (e.Code == ShardServer.CallerForgotten)
         {
             return false;
-        }
-    }
-
-    /// <summary>Both commands pass the read barrier. CLAIMS may fail on a full disk, and release 1.1.0 has no MET.</summary>
-    private static async Task RequireQuorumAsync(ShardConnection other, CancellationToken stop)
-    {
-        try
-        {
-            _ = await other.RequireAsync([ShardWords.Of("MET")], stop);
-        }
-        catch (ShardErrorException)
-        {
-            _ = await RecordExchange.ClaimsAsync(other, stop);
         }
     }
 

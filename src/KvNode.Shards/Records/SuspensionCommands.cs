@@ -68,7 +68,6 @@ internal static class SuspensionCommands
         var host = request.Host;
         await host.CatchUpAsync();
         return host.State.Shards.Own is not { IsSuspended: true } ? throw new IOException(SuspensionSteps.NotSuspended)
-            : host.Level < ClusterLevel.Third ? throw new IOException($"this needs cluster level {ClusterLevel.Third}, and this cluster is at {host.Level}: upgrade all its nodes")
             : await OwnRecord.UpdateAsync(host, digest: null, request.Gone);
     }
 }

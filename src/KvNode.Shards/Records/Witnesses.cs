@@ -5,7 +5,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Shards.Records;
 
 /// <summary>Asks the other shards whether a shard runs. They may reach members that the caller does not reach, or does not know.</summary>
-/// <remarks>ON THE WIRE. It changes nothing, and release 1.1.0 answers an error:
+/// <remarks>ON THE WIRE. It changes nothing:
 /// <code>
 /// RUNNING shard  -> cluster address suspended
 /// </code></remarks>

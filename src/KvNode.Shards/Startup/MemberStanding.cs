@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 using KvNode.Shards.Records;
@@ -33,8 +32,7 @@ internal sealed record MemberStanding(string Address, bool IsHome = false)
         return answers.Where(static answer => answer.Bytes is not null).ToDictionary(static answer => answer.Member.Id, answer => answer.Bytes!.Length > 0
             ? Parse(answer.Bytes)
 
-            // A leader of an earlier release uses all ties without a check.
-            : new MemberStanding(answer.Member.Address, IsHome: answer.Member.Id == status.LeaderId && host.Level < ClusterLevel.Fifth));
+            : new MemberStanding(answer.Member.Address));
     }
 
     public byte[] Encode() =>

@@ -110,18 +110,9 @@ internal static class TwinSearch
         }
     }
 
-    /// <returns>The address that the node advertises. For release 1.3.0, which does not tell, it is the one that was called.</returns>
-    private static async Task<string> AddressOfAsync(ShardConnection node, CancellationToken cancellation)
-    {
-        try
-        {
-            return (await node.RequireAsync([ShardWords.Of(ShardServer.OwnAddress)], cancellation)).Items is [{ Text: { } text }] ? Encoding.UTF8.GetString(text) : node.Address;
-        }
-        catch (ShardErrorException)
-        {
-            return node.Address;
-        }
-    }
+    /// <returns>The address that the node advertises.</returns>
+    private static async Task<string> AddressOfAsync(ShardConnection node, CancellationToken cancellation) =>
+        (await node.RequireAsync([ShardWords.Of(ShardServer.OwnAddress)], cancellation)).Items is [{ Text: { } text }] ? Encoding.UTF8.GetString(text) : node.Address;
 
     /// <exception cref="IOException">The own member with that id does not answer.</exception>
     private static async Task<bool> IsTwinAsync(IFeatureHost host, ulong node, string address, CancellationToken cancellation)
@@ -146,7 +137,7 @@ internal static class TwinSearch
         }
         catch (IOException)
         {
-            // Release 1.3.0 does not know the command.
+            // The report only serves the log of the other end.
         }
     }
 }

@@ -21,7 +21,7 @@ internal sealed class Survey(ShardsOrder order, NodeCalls calls)
         _ => PlanDrain(),
     };
 
-    /// <summary>One sentence on the keys that move with the slots. Releases before 1.5.0 lack the setting, and the user may lack the right.</summary>
+    /// <summary>One sentence on the keys that move with the slots. A Redis Cluster lacks the setting, and the user may lack the right.</summary>
     public string DescribeSpread(Layout layout)
     {
         const string Everything = "every key moves with its slot, and the keys of a write or script then need one slot";

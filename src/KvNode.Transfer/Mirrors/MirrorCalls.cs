@@ -10,7 +10,7 @@ namespace KvNode.Transfer.Mirrors;
 
 /// <summary>When the other site has last called this one. A cluster that may be a copy asks for it, and so learns whether its original runs. Any thread.</summary>
 /// <remarks>ON THE WIRE. The question is a message with only the prefix. <see cref="MirrorHeader.From"/> of the answer is 1 more than the milliseconds for which the site
-/// has heard no call, and <see cref="MirrorHeader.To"/> 1 more than the age of the last call. Each is 0 if it is not known, as at release 1.3.0.
+/// has heard no call, and <see cref="MirrorHeader.To"/> 1 more than the age of the last call. Each is 0 if it is not known.
 /// A member answers <c>mirror.called PREFIX</c> with these two as <c>i64</c>, little-endian.</remarks>
 internal sealed class MirrorCalls
 {

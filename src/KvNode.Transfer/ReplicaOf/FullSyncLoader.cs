@@ -1,7 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Values;
-using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 
@@ -10,7 +9,7 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <summary>All keys of a source, on their way into the log. They replace the cluster's own when all are there.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the full sync.</param>
 /// <param name="level">The cluster's level.</param>
-/// <param name="valueBytesMax">A longer string ends the full sync, and is never skipped. So does a longer stream below cluster level 5.</param>
+/// <param name="valueBytesMax">A longer string ends the full sync, and is never skipped.</param>
 /// <param name="directory">For what does not fit into memory.</param>
 internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax, string directory) : ISourceCopy
 {
@@ -38,8 +37,8 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
             ValueBytesMax = valueBytesMax,
             KeyBytesMax = CommandLimits.KeyBytesMax,
             LibraryBytesMax = CommandLimits.FunctionsBytesMax,
-            SplitsStreams = level >= ClusterLevel.Fifth,
-            LongValue = level >= ClusterLevel.Fifth ? FilePieces.NewLongValue(directory) : null,
+            SplitsStreams = true,
+            LongValue = FilePieces.NewLongValue(directory),
         };
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
@@ -98,23 +97,12 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         _ => null,
     };
 
-    /// <summary>The nodes of level 1 read no newer stream than that of Redis 7.2, and store none newer than that of 7.0.</summary>
-    private static byte[] Downgrade(RdbFile file)
-    {
-        var value = RdbStreamDowngrade.Of(file.Value, out var isLossy);
-        return !isLossy ? value : throw new SourceException($"its stream '{SourceCommands.NameOf(file.Key)}' uses XNACK or IDMP, which need cluster level 2");
-    }
-
     /// <returns>The problem, or null.</returns>
     private string? TryAdd(RdbFile file)
     {
         if (file.IsLibrary)
         {
             _libraries.Add(file.Value.ToArray());
-        }
-        else if (level < ClusterLevel.Second && RdbStreamDowngrade.IsNeeded(file.Value))
-        {
-            Add(file, ValuePiece.None, Downgrade(file), isFirst: true);
         }
         else if (!FilePieces.TryGive(file, (piece, bytes, isFirst) => Add(file, piece, bytes, isFirst)))
         {

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
@@ -185,7 +184,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         using var writes = new SourceWrites(log, skipped, new SkippedSearch(text => TransferLog.SourceSkips(_log, source.Address, text)), _host);
         using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.WallMs)
         {
-            HasFieldTimes = _host.Level >= ClusterLevel.Second,
+            HasFieldTimes = true,
             CommandBytesMax = log.WriteBytesMax,
             Modules = modules,
             Trailing = trailing,

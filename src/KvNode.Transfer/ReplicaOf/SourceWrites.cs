@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
-using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using Microsoft.Extensions.Logging;
@@ -44,10 +43,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedS
 
         if (database < host.State.Databases && NewerStreamChanges.IsOne(args))
         {
-            if (NewerStreamChanges.CommandOf(args, host.Level) is { } command)
-            {
-                log.Add(database, command);
-            }
+            log.Add(database, NewerStreamChanges.CommandOf(args));
         }
         else if (Problem(spec, args, database) is not { } problem)
         {
@@ -83,7 +79,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedS
         _refusal.Reset();
         return spec is not (WriteCommand or ReadCommand) || spec.Level > host.Level || !spec.ArityFits(args.Count) || (spec.Cost.AppliesSlowly && !IsSource(spec))
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
-            : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max) || !ShortNames.Fit(spec, args, host.Level, _refusal)
+            : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max)
                 ? $"it has written what KvNode refuses ({spec.Name}): {Encoding.Latin1.GetString(_refusal.Written).Trim()}"
             : log.ProblemOf(database);
     }

@@ -112,7 +112,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
 
         // A plain server needs hidden keys too, because it does not know when they come to be served.
-        var slots = isServer && !(replica.KnowsSlots && feeds.HasSlotNotes) ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
+        var slots = isServer && !replica.KnowsSlots ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
 
         // Redis wants to know the length before.
         using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots };

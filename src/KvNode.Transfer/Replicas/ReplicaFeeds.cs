@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
@@ -18,9 +17,6 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     public ReplicaBacklog? Backlog => stream.Backlog;
 
     public ServerStats Stats => host.Stats;
-
-    /// <summary>The stream has a <see cref="ReplicaOf.SlotNote"/> for each change of the slots.</summary>
-    public bool HasSlotNotes => host.Level >= ClusterLevel.Third;
 
     /// <summary>Limits the full syncs that run at one time.</summary>
     public SemaphoreSlim Copies { get; } = new(TransferLimits.ReplicaCopiesMax);

@@ -78,10 +78,15 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
             throw new SyncException(SlotNote.SpreadRefusal);
         }
 
+        // Its answers about keys could be of another database. A node that replays its log shows an old level only for a while.
+        if (NumberOf(info.Field("raft_cluster_level")) is < ClusterLevel.Fourth and var level)
+        {
+            throw new IOException($"the source is a KvNode at cluster level {level}: upgrade it, and end its hold");
+        }
+
         IsKvNode = info.Field("kvnode_version") is not null;
         IsShard = IsKvNode && (IsShard || info.Field("shard_id") is not null);
-        var level = NumberOf(info.Field("raft_cluster_level"));
-        IsCluster = IsKvNode ? IsShard && level >= ClusterLevel.Third : info.Field("cluster_enabled") == "1";
+        IsCluster = IsKvNode ? IsShard : info.Field("cluster_enabled") == "1";
 
         // HELLO needs no permission.
         IsCluster |= info.IsForbidden && connection.Ask("HELLO", "2").ValueOf("mode") == "cluster";
@@ -93,10 +98,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         }
 
         // KvNode's INFO is not of the same moment as the other commands of its transaction, so it has a command of its own.
-        // Below cluster level 4 a node may answer it from database 0, whatever is selected.
         _hasExists = Has("EXISTS", SyncKeys.OwnPrefix);
         IsReadable = Offset is not null && _hasExists && (IsKvNode
-            ? (IsCluster ? Has("CLUSTER", "MYSHARDID") : level >= ClusterLevel.Fourth) && Has("RAFT", "DUMP", SyncKeys.OwnPrefix)
+            ? (!IsCluster || Has("CLUSTER", "MYSHARDID")) && Has("RAFT", "DUMP", SyncKeys.OwnPrefix)
             : Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
                 && (!IsCluster || (Has("CLUSTER", "MYID") && Has("ASKING"))) && Has("MULTI") && Has("EXEC"));
         _knowsMoments = IsReadable && !IsKvNode && Has("PEXPIRETIME", SyncKeys.OwnPrefix);

@@ -5,16 +5,6 @@ using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
-/// <summary>Whether the jobs follow an order that the log has.</summary>
-internal enum OrderOutcome
-{
-    Pending,
-    Followed,
-
-    /// <summary>The leader's release cannot tell.</summary>
-    Unknown,
-}
-
 /// <summary>Finds out when the jobs of the cluster follow the setting <c>sync-orders</c>. Any thread.</summary>
 /// <remarks>An order is committed before it has any effect: the leader notices it at its next poll, and a job needs time to end. Any node takes
 /// orders, so it asks the other members. A former leader may still have a job too. The leader must answer, but no other member has to,
@@ -42,7 +32,8 @@ internal sealed class SyncControl(IFeatureHost host, LeaderJobs<WantedSync, Sync
     public SyncRun? Find(string source) => runs.Find(source);
 
     /// <summary>Waits until the jobs of these sources follow all committed orders, for <see cref="TransferLimits.SyncOrderMilliseconds"/> at most.</summary>
-    public async Task<OrderOutcome> WaitAsync(IEnumerable<string> sources)
+    /// <returns>False: a job may still run by an earlier order.</returns>
+    public async Task<bool> WaitAsync(IEnumerable<string> sources)
     {
         var deadlineMs = Environment.TickCount64 + TransferLimits.SyncOrderMilliseconds;
         for (; Environment.TickCount64 < deadlineMs; await Task.Delay(AskPause))
@@ -54,33 +45,23 @@ internal sealed class SyncControl(IFeatureHost host, LeaderJobs<WantedSync, Sync
 
             var index = host.Store.AppliedIndex;
             var outcomes = await Task.WhenAll(sources.Select(source => Task.Run(() => AskAllAsync(index, HashOf(source)))));
-            if (!outcomes.Contains(OrderOutcome.Pending))
+            if (!outcomes.Contains(value: false))
             {
-                return outcomes.Contains(OrderOutcome.Unknown) ? OrderOutcome.Unknown : OrderOutcome.Followed;
+                return true;
             }
         }
 
-        return OrderOutcome.Pending;
+        return false;
     }
 
     private static ulong HashOf(string source) => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(source));
 
-    private async Task<OrderOutcome> AskAllAsync(ulong index, ulong source)
+    private async Task<bool> AskAllAsync(ulong index, ulong source)
     {
         var question = Question.EncodeNumbers(index, source);
-        var answers = await Task.WhenAll(host.Members.Select(async member => (member.Address, Bytes: await host.AskMemberAsync(member.Id, question))));
-        byte[] states = [StateOf(index, source), .. answers.SelectMany(static answer => answer.Bytes ?? [])];
-        if (states.Contains(IsPending))
-        {
-            return OrderOutcome.Pending;
-        }
-
-        if (states.Contains(LeadsAndFollows))
-        {
-            return OrderOutcome.Followed;
-        }
-
-        return Array.Exists(answers, answer => answer.Address == host.LeaderAddress && answer.Bytes is []) ? OrderOutcome.Unknown : OrderOutcome.Pending;
+        var answers = await Task.WhenAll(host.Members.Select(async member => await host.AskMemberAsync(member.Id, question)));
+        byte[] states = [StateOf(index, source), .. answers.SelectMany(static answer => answer ?? [])];
+        return !states.Contains(IsPending) && states.Contains(LeadsAndFollows);
     }
 
     private byte StateOf(ulong index, ulong source)

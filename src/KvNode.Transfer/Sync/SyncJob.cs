@@ -356,8 +356,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         }
 
         var needed = source.IsKvNode ? "EXISTS, RAFT DUMP and CLUSTER MYSHARDID" : "INFO, EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID";
-        var cause = source.IsCluster ? $"the source's user lacks one of {needed}" : "the source is a shard below cluster level 3";
-        var text = $"the target would lose the keys of a slot that moves, because {cause}";
+        var text = $"the target would lose the keys of a slot that moves, because the source's user lacks one of {needed}";
         if (!options.Pair.SkipsUnknown)
         {
             throw new SyncException($"{text}; if no slot will move, --skip-unknown copies all the same, and leaves out what the target lacks");

@@ -47,25 +47,6 @@ public sealed class FrontSetupTests
         shards.Front(1).Expect("SET b 2; KEYS *", "+OK ['a', 'b']");
     }
 
-    [Fact]
-    public void AShardThatIsHeldAtLevel5GivesAClearError()
-    {
-        using var shards = new ShardSet(2, static _ => ["--hold-cluster-level", "5", "--leader-wait", "500"]);
-        Assert.Equal(0, shards.Nodes[0].Terminate());
-        shards.Restart(0, static word => word == "5" ? "0" : word);
-        var front = shards.Front(0);
-        front.Until("SET b 1", "+OK");
-        Assert.All(["SET a 1", "MGET a b", "KEYS *"], command => front.UntilMatch(command, "^-CLUSTERDOWN .*level 5.* needs 6"));
-
-        // The front knows the reason only if the other shard has answered within the short --leader-wait.
-        Assert.All(["PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"], command => RedisServers.Until(
-            () => Record.Exception(() => shards.Front(0, protocol: 3).ExpectMatch(command, "^-CLUSTERDOWN .*level 5")) is null, () => $"{command} names no level"));
-        _ = front.Call("INFO", "keyspace");
-        Assert.Equal(1, front.Count("balancer_uncounted_shards"));
-        shards.Front(1).ExpectMatch("PING; GET a", @"^\+PONG -CLUSTERDOWN .*level 6");
-        shards.Data(1).Expect("GET a", "nil");
-    }
-
     /// <summary>The writes keep each read waiting for a commit, so the shard often comes in between.</summary>
     [Fact]
     public async Task AReadOfSeveralSlotsGetsNoErrorWhenTheFirstShardComes()

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Commands.Types.Lists;
 using KvNode.Storage;
 using KvNode.Testing;
@@ -6,13 +5,13 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>Writes that cluster level 1 refuses by the size of their keys run from level 2 on.</summary>
+/// <summary>No write is refused by the size of its keys.</summary>
 public sealed class CollectionSizeTests(CollectionSizeTests.Filled filled) : IClassFixture<CollectionSizeTests.Filled>
 {
     private const int Members = 550_000;
     private const string Size = "550000";
 
-    /// <summary>Each has the commands and their last reply. Level 1 refuses the first command.</summary>
+    /// <summary>Each has the commands and their last reply.</summary>
     public static TheoryData<string, string> Cheap => new()
     {
         { $"SINTERSTORE t set{Size} set3", ":3" },
@@ -45,9 +44,6 @@ public sealed class CollectionSizeTests(CollectionSizeTests.Filled filled) : ICl
         using var client = filled.Node.Connect();
         var lines = commands.Split("; ");
         _ = client.Ask("DEL", "t");
-        filled.Node.Level = ClusterLevel.First;
-        Assert.StartsWith("-ERR ", client.Ask(lines[0].Split(' ')), StringComparison.Ordinal);
-        filled.Node.Level = ClusterLevel.Second;
         Assert.Equal(reply + "\r\n", lines.Select(line => client.Ask(line.Split(' '))).ToList()[^1]);
     }
 

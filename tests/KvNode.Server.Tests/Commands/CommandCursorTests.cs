@@ -137,7 +137,7 @@ public sealed class CommandCursorTests
             var (next, names) = Call(runner, $"{scan} {cursor}");
             seen.UnionWith(names);
             cursor = ulong.Parse(next, CultureInfo.InvariantCulture);
-            var answer = runner.Cursors.AnswerWithProgress(BitConverter.GetBytes(cursor));
+            var answer = runner.Cursors.Answer(BitConverter.GetBytes(cursor));
             runner.Cursors = new ScanCursors();
             _ = runner.Cursors.TryAdopt(cursor, answer);
             Add(1000 + (12 * calls), 12);

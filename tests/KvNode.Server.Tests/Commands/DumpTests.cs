@@ -168,24 +168,18 @@ public sealed class DumpTests
         });
     });
 
-    /// <summary>Short payloads that stand for much are refused: at level 1 before they enter the log.</summary>
+    /// <summary>Short payloads that stand for much are refused.</summary>
     [Fact]
     public void APayloadThatStandsForTooMuchIsRefused()
     {
-        using var node = new LoneNode { Level = 1 };
+        using var node = new LoneNode();
         using var client = node.Connect();
         byte[] run = [0xE0, 0xFF, 0x00];
         byte[] packed = [0x00, (byte)'a', .. Enumerable.Repeat(run, 600_000).SelectMany(static bytes => bytes)];
         var textBytes = 1 + (600_000 * 264);
         byte[] body = [0, 0xC3, .. Length(packed.Length), .. Length(textBytes), .. packed, 6, 0];
         byte[] payload = [.. body, .. BitConverter.GetBytes(RdbPayload.Checksum(body))];
-        var index = node.Store.AppliedIndex;
-        Assert.StartsWith(
-            "-ERR the values of these keys are too long together",
-            client.Ask(Wire.Encode(Wire.Bytes("RESTORE"), Wire.Bytes("k"), Wire.Bytes("0"), payload).Raw),
-            StringComparison.Ordinal);
-        Assert.Equal(index, node.Store.AppliedIndex);
-        node.Level = 2;
+
         Assert.Equal("+OK\r\n", client.Ask("CONFIG", "SET", "work-budget", "100"));
         Assert.StartsWith(
             "-ERR 'restore' needs more",

@@ -185,7 +185,7 @@ public sealed partial class InlineFormTests
             var spec = CommandTable.Default.Admit(args, reply, 1 << 20) ?? throw new InvalidOperationException(Wire.Text(reply.Written));
             view.BeginCommand();
             view.IsWriting = true;
-            var estimate = CommandCost.Estimate(spec, args, view, level);
+            var estimate = CommandCost.Estimate(spec, args, view);
 
             // The budget ends many of the commands that are undone, at any point.
             var mark = view.BeginBudget(isUndone ? 100 * line.Length : long.MaxValue / 2, long.MaxValue / 2);

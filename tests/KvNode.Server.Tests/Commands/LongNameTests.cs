@@ -42,13 +42,12 @@ public sealed class LongNameTests
 
     [Theory]
     [MemberData(nameof(Writes))]
-    public void TheFirstLevelRefusesThemAtTheGateAndInScripts(string command, string noun)
+    public void TheFirstLevelRefusesThemInScripts(string command, string noun)
     {
         using var node = new LoneNode { Level = ClusterLevel.First };
         using var client = node.Connect();
         var refusal = $"-ERR {noun} is longer than 65536 bytes\r\n";
         _ = client.Ask("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM");
-        Assert.Equal(refusal, client.Ask(Words(command, TooLong)));
         Assert.Equal(refusal, client.Ask(["EVAL", Script, "0", .. Words(command, TooLong)]));
         Assert.Equal(":0\r\n", client.Ask("EXISTS", "k"));
         Assert.DoesNotContain("ERR", client.Ask(Words(command, Longest)), StringComparison.Ordinal);

@@ -43,27 +43,18 @@ public sealed class SlowCommandTests
         });
     }
 
-    /// <summary>What the estimate does not allow is refused by the gate; each of these took minutes on every node.</summary>
+    /// <summary>Each of these would take minutes on every node.</summary>
     [Fact]
-    public void AtLevel1WritesOutOfProportionAreRefusedBeforeTheyEnterTheLog()
+    public void LongPatternsAreRefusedBeforeTheyEnterTheLog()
     {
-        using var node = new LoneNode { Level = 1 };
-        Fill(node);
+        using var node = new LoneNode();
         using var client = node.Connect();
-        var long1 = CommandFuzz.LongValueKeys[0];
         var index = node.Store.AppliedIndex;
-        Assert.Equal(
-            "-ERR the values of these keys are too long together: one write may go through 134217728 bytes\r\n",
-            client.Ask(["DELIF", "abb", .. Enumerable.Repeat(long1, 2000)]));
-        Assert.Equal("-ERR needle is longer than 65536 bytes\r\n", client.Ask("DELIF", new string('a', 65_537), long1));
+
+        Assert.Equal("-ERR needle is longer than 65536 bytes\r\n", client.Ask("DELIF", new string('a', 65_537), "k"));
         Assert.Equal("-ERR pattern is longer than 1024 bytes\r\n", client.Ask("PDEL", new string('?', 1025)));
         Assert.Equal("-ERR pattern is longer than 1024 bytes\r\n", client.Ask("KEYS", new string('?', 1025)));
-        Assert.Equal("-ERR a write has at most 262144 arguments\r\n", client.Ask(["DEL", .. Enumerable.Repeat("a", 262_144)]));
         Assert.Equal(index, node.Store.AppliedIndex);
-        _ = client.Ask([.. Enumerable.Repeat(Wire.Encode(Wire.Bytes("RPUSH"), Wire.Bytes("list"), new byte[8 << 20]).Raw, 17)]);
-        Assert.Equal("-ERR the values of these keys are too long together: one write may go through 134217728 bytes\r\n", client.Ask("LPOP", "list", "17"));
-        Assert.Equal(":0\r\n", client.Ask(["DELIF", "abb", .. Enumerable.Repeat(long1, 15)]));
-        Assert.Equal(":1\r\n", client.Ask(["DELIF", "aba", .. Enumerable.Repeat(long1, 15)]));
     }
 
     /// <summary>The thread that serves the clients, and the one that applies, only hand these on.</summary>

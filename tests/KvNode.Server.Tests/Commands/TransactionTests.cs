@@ -113,13 +113,12 @@ public sealed class TransactionTests : IDisposable
     [Fact]
     public void WhatAClientMayQueueIsBounded()
     {
-        _node.Level = 1;
         using var client = _node.Connect();
-        var many = Wire.Encode([Wire.Bytes("EXISTS"), .. Enumerable.Repeat(Wire.Bytes("k"), 500_000)]).Raw;
+        var many = Wire.Encode([Wire.Bytes("EXISTS"), .. Enumerable.Repeat(Wire.Bytes("k"), Limits.TransactionArgumentsMax / 32)]).Raw;
         Assert.Equal(
-            "+OK\r\n+QUEUED\r\n+QUEUED\r\n-ERR the transaction is longer than the allowed maximum\r\n+QUEUED\r\n" +
+            $"+OK\r\n{string.Concat(Enumerable.Repeat("+QUEUED\r\n", 31))}-ERR the transaction is longer than the allowed maximum\r\n+QUEUED\r\n" +
             "-EXECABORT Transaction discarded because of previous errors.\r\n+PONG\r\n",
-            client.Ask(Lines("MULTI"), many, many, many, Lines("SET k v", "EXEC", "PING")));
+            client.Ask([Lines("MULTI"), .. Enumerable.Repeat(many, 32), Lines("SET k v", "EXEC", "PING")]));
         Assert.Equal("$-1\r\n", client.Ask("GET", "k"));
     }
 
@@ -133,35 +132,6 @@ public sealed class TransactionTests : IDisposable
             "-ERR the watched keys are longer together than the allowed maximum\r\n+OK\r\n+OK\r\n",
             client.Ask([.. watches, Lines("UNWATCH", "WATCH k")]),
             StringComparison.Ordinal);
-    }
-
-    /// <summary>A few kilobytes of these would keep every node busy for minutes: each copies what the transaction itself has
-    /// written.</summary>
-    [Theory]
-    [InlineData("APPEND k x")]
-    [InlineData("PEXPIREAT k 1000000000000")]
-    [InlineData("SET k v GET;APPEND k x")]
-    public void AtLevel1ATransactionThatCostsTooMuchIsRefusedAsAWhole(string repeated)
-    {
-        _node.Level = 1;
-        using var client = _node.Connect();
-        var long1 = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[1_000_000]).Raw;
-        var commands = Enumerable.Repeat(repeated.Split(';'), 1000).SelectMany(static words => words).ToArray();
-        var answer = client.Ask(Lines("MULTI"), long1, Lines([.. commands, "EXEC"]));
-        Assert.Contains("-EXECABORT Transaction discarded because of: the values of these keys are too long together", answer, StringComparison.Ordinal);
-        Assert.Equal(":0\r\n", client.Ask("EXISTS", "k"));
-    }
-
-    /// <summary>The thread that applies the entries of all clients would write these replies.</summary>
-    [Fact]
-    public void AtLevel1LongReadsBesideAWriteAreRefused()
-    {
-        _node.Level = 1;
-        using var client = _node.Connect();
-        Assert.Equal(":10000\r\n", client.Ask(["ZADD", "z", .. Enumerable.Range(0, 20_000).Select(static number => $"{number}")]));
-        var reads = Enumerable.Repeat("ZRANGE z 0 -1", 100);
-        Assert.Contains("-EXECABORT", client.Ask(Lines(["MULTI", "SET k v", .. reads, "EXEC"])), StringComparison.Ordinal);
-        Assert.DoesNotContain("-EXECABORT", client.Ask(Lines(["MULTI", "SET k v", .. reads.Take(10), "EXEC"])), StringComparison.Ordinal);
     }
 
     /// <summary>Applications load their data so. None of these commands goes through what the others have written.</summary>

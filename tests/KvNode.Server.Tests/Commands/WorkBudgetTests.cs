@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Commands;
 using KvNode.Storage.Snapshots;
 using Xunit;
 
@@ -50,20 +49,6 @@ public sealed class WorkBudgetTests : IDisposable
     public void ATransactionWalksTheKeysTwice() =>
         Assert.EndsWith("*3\r\n*0\r\n*0\r\n+OK\r\n", Ask("MULTI", "KEYS a*", "KEYS b*", "SET a 1", "EXEC"), StringComparison.Ordinal);
 
-    [Theory]
-    [InlineData("MSETEX 1 a 1", "SET a IFDEQ")]
-    [InlineData("SET a 1 IFDEQ 0123456789abcdef", "SET a 1 IFEQ IFDEQ")]
-    [InlineData("DELEX a IFDNE 0123456789abcdef", "DIGEST a")]
-    [InlineData("BITOP ONE d a", "BITOP OR ONE ONE")]
-    [InlineData("ZUNIONSTORE d 1 z AGGREGATE COUNT", "ZUNIONSTORE d 2 AGGREGATE COUNT")]
-    [InlineData("GEOSEARCHSTORE d z BYPOLYGON 3 0 0 4 0 4 4", "GEOSEARCHSTORE d z FROMMEMBER BYPOLYGON BYRADIUS 1 m")]
-    public void Level1RefusesNewWritesAndOptionsByName(string newer, string similar)
-    {
-        _node.Level = ClusterLevel.First;
-        Assert.Contains("needs cluster level 2", Ask(newer), StringComparison.Ordinal);
-        Assert.NotEqual('-', Ask(similar)[0]);
-    }
-
     [Fact]
     public void CommandLogHasLargeRequestsAndReplies()
     {
@@ -75,17 +60,13 @@ public sealed class WorkBudgetTests : IDisposable
     }
 
     [Fact]
-    public void OnlyLevel1LimitsTheArgumentsOfWrites()
+    public void WritesAndTransactionsTakeManyArguments()
     {
         string[] delete = ["DEL", .. Numbers(300_000)];
         byte[][] transaction = [Lines("MULTI"), .. Enumerable.Repeat(Raw(delete[..250_000]), 5), Lines("EXEC")];
         _ = Ask("SET 299999 v");
         Assert.Equal(":1\r\n", _client.Ask(delete));
         Assert.EndsWith("*5\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n", _client.Ask(transaction), StringComparison.Ordinal);
-        _node.Level = ClusterLevel.First;
-        Assert.Equal("-ERR a write has at most 262144 arguments\r\n", _client.Ask(delete));
-        Assert.Contains("-ERR the transaction is longer", _client.Ask(transaction), StringComparison.Ordinal);
-        Assert.Contains("needs cluster level 2", Ask("CONFIG SET work-budget 1"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -89,12 +88,10 @@ public sealed class FeedCommandTests : IDisposable
     }
 
     [Fact]
-    public void ScriptsAndOlderClustersHaveNoFeeds()
+    public void ScriptsHaveNoFeeds()
     {
         Assert.All(["CREATE g p", "DROP f", "LIST f"], words =>
             Assert.StartsWith("-ERR This Redis command is not allowed from script", Ask($"EVAL redis.call(unpack(ARGV)) 0 FEED {words}"), StringComparison.Ordinal));
-        _node.Level = ClusterLevel.Second;
-        Assert.Contains("level", Ask("FEED CREATE g p:"), StringComparison.Ordinal);
     }
 
     private string Ask(string line) => _client.Ask(line.Split(' ')).Replace("\r\n", " ", StringComparison.Ordinal).TrimEnd();

@@ -138,13 +138,11 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void FormsThatRelease120RefusesWaitForLevel4()
+    public void AnIntermediateAuthorityAndACertificateForServersAreTaken()
     {
         var middle = Authority("middle", _root);
         using var tls = Load(Leaf(_root), _root.Pem);
-        Assert.True(Renew(tls, Leaf(middle), _root.Pem, level: 3));
-        Assert.False(Renew(tls, Leaf(middle), middle.Pem, level: 3));
-        Assert.False(Renew(tls, Leaf(middle, "serverAuth"), _root.Pem, level: 3));
+
         Assert.True(Renew(tls, Leaf(middle, "serverAuth"), middle.Pem));
     }
 
@@ -181,13 +179,12 @@ public sealed class CertificateTests : IDisposable
     }
 
     /// <returns>True: the node has taken the files.</returns>
-    private bool Renew(TlsMaterial tls, IssuedCertificate leaf, string authorities, int members = 2, int level = 4, int ageDays = 0)
+    private bool Renew(TlsMaterial tls, IssuedCertificate leaf, string authorities, int members = 2, int ageDays = 0)
     {
         var status = new NodeStatus
         {
             NodeId = 1,
             ClusterId = 1,
-            Level = level,
             Members = new RaftMember[members],
             Role = RaftRole.Follower,
             Term = 1,

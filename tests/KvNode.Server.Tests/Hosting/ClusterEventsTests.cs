@@ -50,10 +50,9 @@ public sealed class ClusterEventsTests
     }
 
     [Fact]
-    public void TheDiskOfAnEarlierReleaseHasNoTimeOfABackup()
+    public void TheDiskOfAMemberHasTheTimeOfItsBackup()
     {
         var disk = new MemberDisk(1, 2, 3) { LastBackupMs = 4 };
         Assert.Equal(disk, MemberDisk.Decode(disk.Encode()));
-        Assert.Equal(disk with { LastBackupMs = null }, MemberDisk.Decode(disk.Encode().AsSpan(0, 24)));
     }
 }

@@ -19,12 +19,11 @@ public sealed class ClusterSecretTests : IDisposable
     [InlineData("utf-8", "\uFEFF" + Secret)]
     [InlineData("utf-8", Secret + "\u00A0")]
     [InlineData("utf-16", "\uFEFF" + Secret + "\r\n")]
-    public void EachFormOfTheTextIsTheSameSecretAndItsLiteralBytesStillCount(string encoding, string text)
+    public void EachFormOfTheTextIsTheSameSecret(string encoding, string text)
     {
         var bytes = Encoding.GetEncoding(encoding).GetBytes(text);
         var security = Load(bytes);
-        Assert.Equal(Secret, Encoding.UTF8.GetString(security.Secrets.All[0]));
-        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8).ToArray(), security.Secrets.All[1]);
+        Assert.Equal(Secret, Encoding.UTF8.GetString(Assert.Single(security.Secrets.All)));
     }
 
     [Fact]
@@ -37,12 +36,11 @@ public sealed class ClusterSecretTests : IDisposable
     [Theory]
     [InlineData("utf-8", Secret + "\nanother secret of 26 bytes\n")]
     [InlineData("utf-16", "\uFEFF" + Secret + " \r\n\r\nanother secret of 26 bytes")]
-    public void TwoLinesAreTwoSecretsAndTogetherTheOneOfTheLastRelease(string encoding, string text)
+    public void TwoLinesAreTwoSecrets(string encoding, string text)
     {
         var bytes = Encoding.GetEncoding(encoding).GetBytes(text);
         var all = Load(bytes).Secrets.All;
         Assert.Equal([Secret, "another secret of 26 bytes"], all.Take(2).Select(Encoding.UTF8.GetString));
-        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8).ToArray(), all[^1]);
     }
 
     [Theory]
@@ -64,10 +62,10 @@ public sealed class ClusterSecretTests : IDisposable
     [Fact]
     public void TheFlagAndTheLineOfAFileGetTheSameCare()
     {
-        Assert.Equal((Secret, Secret + "\n"), Texts(_folder.Options("", "--cluster-secret", Secret + "\n")));
-        Assert.Equal((Secret, $"'{Secret}'"), Texts(_folder.Options($"cluster-secret '{Secret}'")));
-        Assert.Equal(("'" + Secret, ""), Texts(_folder.Options($"cluster-secret '{Secret}")));
-        Assert.Equal((Secret + "2", ""), Texts(_folder.Options($"cluster-secret '{Secret}'", "--cluster-secret", Secret + "2")));
+        Assert.Equal(Secret, SecretOf(_folder.Options("", "--cluster-secret", Secret + "\n")));
+        Assert.Equal(Secret, SecretOf(_folder.Options($"cluster-secret '{Secret}'")));
+        Assert.Equal("'" + Secret, SecretOf(_folder.Options($"cluster-secret '{Secret}")));
+        Assert.Equal(Secret + "2", SecretOf(_folder.Options($"cluster-secret '{Secret}'", "--cluster-secret", Secret + "2")));
     }
 
     [Fact]
@@ -78,11 +76,7 @@ public sealed class ClusterSecretTests : IDisposable
         Assert.Contains("line end", Assert.Single(options.Warnings), StringComparison.Ordinal);
     }
 
-    private static (string Secret, string Literal) Texts(NodeOptions options)
-    {
-        var all = options.Security.Load().Secrets.All;
-        return (Encoding.UTF8.GetString(all[0]), all.Count > 1 ? Encoding.UTF8.GetString(all[1]) : "");
-    }
+    private static string SecretOf(NodeOptions options) => Encoding.UTF8.GetString(Assert.Single(options.Security.Load().Secrets.All));
 
     private TransportSecurity Load(byte[] bytes)
     {

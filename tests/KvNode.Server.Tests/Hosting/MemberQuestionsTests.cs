@@ -23,7 +23,6 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
     /// <summary>ON THE WIRE: members of all releases send these. A line never changes once its release is out.</summary>
     private static readonly Frozen[] Questions =
     [
-        new(ScanCursors.Question, "", "1.0.0", 8, 8),
         new(Archiver.Question, "archive", "1.1.0", 0, 0),
         new(ReadLog.Report, "u", "1.1.0", 0, Any, Step: 8),
         new(MemberDisk.Question, "d", "1.1.0", 0, 0),
@@ -34,7 +33,7 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(MemberRoom.Question, "move", "1.2.0", 8, 8),
         new(MemberProgress.Question, "applied", "1.2.0", 0, 0),
         new(UploadRequest.Question, "archive.upload", "1.3.0", 8, 8),
-        new(ScanCursors.ProgressQuestion, "scan progress", "1.3.0", 8, 8),
+        new(ScanCursors.Question, "scan progress", "1.3.0", 8, 8),
         new(LeaderLinks.Question, "unlinked", "1.3.0", 8, 8),
         new(MemberClients.Question, "connections", "1.3.0", 17, Any),
         new(MemberCopies.Question, "copies", "1.3.0", 16, 16),
@@ -50,7 +49,6 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
         new(MemberHealth.SnapshotQuestion, "repair", "1.4.0", 8, 8),
         new(HashedRanges.KeysQuestion, "scrub keys", "1.4.0", 16, 16),
         new(Scrubber.Question, "scrub pass", "1.4.0", 16, 16),
-        new(StepAnswer.Question, "scrub step", "1.4.0", 8, 8),
         new(SyncControl.Question, "sync job", "1.5.0", 16, 16),
         new(UsersNote.Question, "copy of users", "1.5.0", 8, 8),
         new(StoreSource.Question, "store source", "1.5.0", 8, 8),
@@ -99,19 +97,6 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
     public void NumbersAreLittleEndianAndInOrder() =>
         Assert.Equal([.. "copies"u8, 2, 1, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0], MemberCopies.Question.EncodeNumbers(0x0102, 3));
 
-    /// <summary>The first byte of a cursor is the lowest of a counter, so it can be that of any name.</summary>
-    [Fact]
-    public async Task ACursorThatBeginsLikeAnotherQuestionReachesScan()
-    {
-        var table = await StartAsync();
-        foreach (var start in new[] { "u", "s", "d", "move", "home", "copies", "archive", "applied", "unlinked" })
-        {
-            var question = Wire.Bytes(start.PadRight(sizeof(ulong), '\0'));
-            _node!.Cursors.Adopt(BitConverter.ToUInt64(question), "key"u8, default);
-            Assert.Equal([.. question, .. "key"u8], table.Answer(question));
-        }
-    }
-
     [Theory]
     [InlineData("")]
     [InlineData("disk")]
@@ -124,8 +109,6 @@ public sealed class MemberQuestionsTests : IAsyncDisposable
 
     [Theory]
     [InlineData("home", 0, 0, "'home' of 1.4.0")]
-    [InlineData("8letters", 0, 0, "'' of 1.0.0")]
-    [InlineData("load", 0, 1, "'' of 1.0.0")]
     [InlineData("uptime-ms", 0, 0, "'u' of 1.1.0")]
     [InlineData("used-space", 2, 3, "'u' of 1.1.0")]
     [InlineData("subscribers of", 0, 0, "'subscribers ' of 1.3.0")]

@@ -1,4 +1,3 @@
-using KvNode.Commands.Types;
 using KvNode.Raft.Tests.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Health;
@@ -36,7 +35,7 @@ public sealed class ScrubTests
     [InlineData("abba-", "123 145", "Disputed")]
     public void OnlyAMajorityOfAllVotersOverrulesAMember(string digests, string voters, string verdict) => Assert.Equal(verdict, Vote(digests, "12345", voters));
 
-    /// <param name="sources">A digit for each member; 0: unknown, as that of release 1.4.0.</param>
+    /// <param name="sources">A digit for each member; 0: unknown.</param>
     [Theory]
     [InlineData("abb", "122", "123", "Disputed")]
     [InlineData("aab", "113", "123", "Disputed")]
@@ -65,23 +64,6 @@ public sealed class ScrubTests
         Assert.Equal(StoreSource.Unknown, SourceAt(installed: 7));
 
         ulong SourceAt(ulong installed) => new StoreSource(directory.Path).Of(installed, self: 1);
-    }
-
-    [Theory]
-    [InlineData(1, "Hashed")]
-    [InlineData(2, "Absent")]
-    public void TheLastReleaseGetsNoDigestOfACopyAndGivesNoSource(ulong source, string state)
-    {
-        using var directory = new TempDirectory("ranges");
-        using var store = Store.Open(directory.Path, new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static _ => { } });
-        var ranges = new HashedRanges(store);
-        _ = ranges.Hash(store.OpenView(), [], index: 7, source);
-        var argument = BitConverter.GetBytes(7UL);
-        Assert.Equal(state, StepAnswer.Decode(ranges.AnswerStep(argument, self: 1)).State.ToString());
-
-        var answer = ranges.AnswerVote(argument);
-        Assert.Equal((StepState.Hashed, source), (StepAnswer.Decode(answer).State, StepAnswer.Decode(answer).Source));
-        Assert.Equal(StepAnswer.Decode(answer) with { Source = StoreSource.Unknown }, StepAnswer.Decode(answer.AsSpan(0, 17)));
     }
 
     /// <param name="up">The other members that answer. Member 1 is damaged.</param>

@@ -90,14 +90,6 @@ public sealed class ReferenceTests : IDisposable
         Assert.Empty(Writes.Where(row => row.Level == level && !rows.Contains(row)).Select(static row => row.Name));
     }
 
-    [Fact]
-    public void TheSecondLogHasEveryWriteThatGotAnOption()
-    {
-        var rows = Succeeded(ClusterLevel.Second)
-            .Select(static command => RowOf(command, out var args) is { } row && row.Level1.LacksOption?.Invoke(args) == true ? row : null).ToHashSet();
-        Assert.Empty(Writes.Where(row => row.Level1.LacksOption is not null && !rows.Contains(row)).Select(static row => row.Name));
-    }
-
     [Theory]
     [InlineData("write", "COPY")]
     [InlineData("write", "EVAL")]

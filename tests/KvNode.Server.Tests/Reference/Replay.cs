@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
@@ -199,7 +200,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         _replies.SetLength(0);
         var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch?.AddWrite(this, write);
-        ApplyEntry(batch?.Close() ?? default, batch);
+        ApplyEntry(OldPayloads.AtLevel(batch?.Close() ?? default, ClusterLevel.First), batch);
     }
 
     private void ApplyEntry(ReadOnlyMemory<byte> payload, CommandBatch? batch)

@@ -87,7 +87,7 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
 
             // A command for all keys is rare, or there would hardly be any.
             if (CommandTable.Default.Admit(args, refusal, valueBytesMax: 1 << 20) is WriteCommand row
-                && row.Level <= level && (level >= ClusterLevel.Second || row.Level1.LacksOption?.Invoke(args) != true)
+                && row.Level <= level
                 && (!row.Flags.HasFlag(CommandFlags.AnyKey) || row.KeyRules.CountAt != 0 || random.Next(20) == 0))
             {
                 writes.Add((random.Next(4) == 0 ? random.Next(3) : 0, raw));
@@ -101,7 +101,7 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
     {
         for (var i = 0; i < _nodes.Length; i++)
         {
-            await StartAsync(i, ClusterLevel.First, port: 0);
+            await StartAsync(i, ClusterLevel.Sixth, port: 0);
             await _nodes[i].SeesAsync(voters: i + 1);
         }
 

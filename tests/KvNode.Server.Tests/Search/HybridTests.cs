@@ -154,21 +154,6 @@ public sealed class HybridTests : IDisposable
         string Ask(params string[] lines) => client.Ask(Array.ConvertAll(lines, static line => CopyNode.Encode(Words(line)))).Replace("\r\n", " ", StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData("GET k", true, false)]
-    [InlineData("SET k 1", true, true)]
-    [InlineData("SET k 1", false, true)]
-    public void NoEntryOfLevelThreeHasTheCommand(string other, bool isFirst, bool isRefused)
-    {
-        const string Query = "FT.HYBRID i SEARCH red VSIM @v AA";
-        using var node = new LoneNode { Level = ClusterLevel.Third };
-        using var client = node.Connect();
-        string[] lines = isFirst ? ["MULTI", Query, "GET k", other, "EXEC"] : ["MULTI", other, Query, "EXEC"];
-        var replies = client.Ask(Array.ConvertAll(lines, static line => CopyNode.Encode(Words(line))));
-        Assert.Matches(isRefused ? "'ft.hybrid' needs cluster level 4.*\n-EXECABORT" : "no such index", replies);
-        Assert.Equal(0, node.Entries);
-    }
-
     [Fact]
     public void ARuleAgainstTheCommandChangesNoEntryOfLevelThree()
     {

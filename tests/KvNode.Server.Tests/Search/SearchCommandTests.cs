@@ -297,12 +297,10 @@ public sealed class SearchCommandTests : IDisposable
     }
 
     [Fact]
-    public void ScriptsAndOlderClustersHaveNoSearch()
+    public void ScriptsHaveNoSearch()
     {
         Assert.All(["FT.SEARCH i *", "FT.AGGREGATE i *", "FT.INFO i", "FT._LIST", "FT.CURSOR DEL i 1", "FT.DROPINDEX i"], line =>
             Assert.StartsWith("-ERR This Redis command is not allowed from script", Ask($"EVAL redis.call(unpack(ARGV)) 0 {line}"), StringComparison.Ordinal));
-        _node.Level = ClusterLevel.Second;
-        Assert.Matches(@"^-ERR .*level 3.* \[i\]$", Ask("FT.CREATE j SCHEMA t TAG ; FT._LIST"));
     }
 
     private long OpenCursor(string options = "") => (long)Call($"FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 1 {options}")[0]![1]!;

@@ -72,12 +72,9 @@ public sealed class DiskReserveTests : IDisposable
         Assert.Equal(level >= ClusterLevel.Sixth, _log.Exists(static entry => EntryHeader.MarksVerdicts(entry.Payload.Span)));
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.Fifth)]
-    [InlineData(ClusterLevel.Sixth)]
-    public void AWorkerWritesAgainstWhatItTookBeforeTheReserveBegan(int level)
+    [Fact]
+    public void AWorkerWritesAgainstWhatItTookBeforeTheReserveBegan()
     {
-        _node.Level = level;
         _ = _worker.Ask(Lines("BRPOP q 0", "BRPOP q 0"));
         _node.Reserve = ReserveUse.Little;
         Assert.Equal(Refused, _other.Ask("SET", "a", "b"));

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
@@ -25,7 +24,7 @@ public sealed class FullCacheTests : IAsyncLifetime
 
     private static readonly string Value = new('x', 300);
 
-    private readonly PortNode _node = new(CommandTable.Default, level: ClusterLevel.OfThisProgram);
+    private readonly PortNode _node = new(CommandTable.Default);
     private Listener? _listener;
     private SessionServices? _services;
     private RespClient? _client;

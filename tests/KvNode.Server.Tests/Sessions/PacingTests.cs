@@ -143,18 +143,15 @@ public sealed class PacingTests : IDisposable
     }
 
     [Theory]
-    [InlineData(ClusterLevel.Third, "COPY k c REPLACE")]
-    [InlineData(ClusterLevel.Third, "MULTI;BITOP NOT c k;EXEC")]
-    [InlineData(ClusterLevel.Fourth, "COPY k c REPLACE")]
-    [InlineData(ClusterLevel.Fourth, "MULTI;BITOP NOT c k;EXEC")]
-    public void CopiesOfAnotherNodesValueGetSmallEntries(int level, string copy)
+    [InlineData("COPY k c REPLACE")]
+    [InlineData("MULTI;BITOP NOT c k;EXEC")]
+    public void CopiesOfAnotherNodesValueGetSmallEntries(string copy)
     {
-        _node.Level = level;
         _node.AfterEntry = null;
         _ = _client.Ask(Repeat(copy, 30));
         _node.Miss("SETRANGE a 4000000 x", "BITOP NOT k a");
         Assert.DoesNotContain("-", _client.Ask(Repeat(copy, 30)), StringComparison.Ordinal);
-        Assert.InRange(Entries.WorkPeak, 4_000_000, (level < ClusterLevel.Fourth ? 8 : 2) * Entries.StepWorkPeak);
+        Assert.InRange(Entries.WorkPeak, 4_000_000, 2 * Entries.StepWorkPeak);
     }
 
     [Fact]
@@ -177,15 +174,6 @@ public sealed class PacingTests : IDisposable
         Assert.Equal(Counting(20), Connect().Ask(Repeat($"{Script} n 1", 20)));
         Assert.InRange(_headers.Where(static header => header.RepeatsWrites).Sum(static header => header.Count), Entries.PostponedWrites, 20);
         Assert.InRange(Entries.PostponedWrites, 1, 20);
-    }
-
-    [Fact]
-    public void BelowLevel4NoWriteIsPostponed()
-    {
-        _node.Level = ClusterLevel.Third;
-        Assert.Equal(Counting(50), Connect().Ask(Repeat($"{Script} n 1", 50)));
-        Assert.Equal(0, Entries.PostponedWrites);
-        Assert.InRange(_node.MostWrites, 1, 6);
     }
 
     [Fact]

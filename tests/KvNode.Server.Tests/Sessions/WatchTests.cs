@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Server.Execution;
 using Xunit;
 
@@ -24,16 +23,12 @@ public sealed class WatchTests
         using var node = new LoneNode();
         using var client = node.Connect();
         using var other = node.Connect();
-        foreach (var level in (int[])[ClusterLevel.Third, ClusterLevel.Fourth])
+        foreach (var transaction in (string[])[Write, Read, Write])
         {
-            node.Level = level;
-            foreach (var transaction in (string[])[Write, Read, Write])
-            {
-                Assert.Equal("+OK +OK", client.Run("FLUSHALL|WATCH j k"));
-                _ = other.Run(changes);
-                node.PresentMs = node.TimeMs += 100;
-                Assert.Equal(Aborted, client.Run(transaction));
-            }
+            Assert.Equal("+OK +OK", client.Run("FLUSHALL|WATCH j k"));
+            _ = other.Run(changes);
+            node.PresentMs = node.TimeMs += 100;
+            Assert.Equal(Aborted, client.Run(transaction));
         }
     }
 

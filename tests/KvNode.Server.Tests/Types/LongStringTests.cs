@@ -42,7 +42,11 @@ public sealed class LongStringTests
             var (expected, found) = (model.Run(words, ClusterLevel.First, isUndone), first.Run(words, level, isUndone));
             Assert.True(expected.Reply == found.Reply, $"the reply to {form} at step {step}");
             AssertSame(found, second.Run(words, level, isUndone), $"{form} at step {step} on two nodes");
-            AssertSame(level == ClusterLevel.First ? expected : found with { Level1Estimate = expected.Level1Estimate }, found, $"{form} at step {step} at level 1");
+            if (level == ClusterLevel.First)
+            {
+                AssertSame(expected, found, $"{form} at step {step} at level 1");
+            }
+
             Replay(replica, found.Changes);
             Disturb(first, random);
             Disturb(second, random);
@@ -116,7 +120,6 @@ public sealed class LongStringTests
         byte[] commands = [.. Enumerable.Range(0, 100).SelectMany(static i => CommandArgs.Encode([.. $"SETBIT k {i * 100_000} 1".Split(' ').Select(Wire.Bytes)]))];
         using var view = node.Store.OpenView();
         Assert.InRange(TransactionCost.Estimate(CommandTable.Default, commands, view), 1, CommandLimits.PromptCostMax);
-        Assert.True(TransactionCost.Estimate(CommandTable.Default, commands, view, level: ClusterLevel.First) > CommandLimits.WriteCostMax);
     }
 
     /// <summary>The runner also compares each reply with the one in pieces.</summary>

@@ -1,7 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
-using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types;
@@ -16,7 +15,7 @@ namespace KvNode.Server.Tests;
 
 /// <summary>All that one command shows to the world.</summary>
 /// <param name="Changes">The commands that replicas get.</param>
-internal readonly record struct StringOutcome(string Reply, string Changes, long Work, long WrittenBytes, long Level1Estimate);
+internal readonly record struct StringOutcome(string Reply, string Changes, long Work, long WrittenBytes);
 
 /// <summary>A store that runs commands as a node applies them, and that can change the forms of its strings by a snapshot.</summary>
 internal sealed class StringNode : IDisposable
@@ -61,7 +60,6 @@ internal sealed class StringNode : IDisposable
         var args = new CommandArgs(raw, ranges);
         using var reply = new RespWriter();
         var spec = CommandTable.Default.Admit(args, reply, int.MaxValue)!;
-        var estimate = CommandCost.Estimate(spec, args, view, ClusterLevel.First);
         _changes.Reset();
         view.BeginCommand();
         view.Meter.Start(level >= ClusterLevel.Fourth ? long.MaxValue / 2 : long.MaxValue);
@@ -84,7 +82,7 @@ internal sealed class StringNode : IDisposable
         }
 
         _changes.Close();
-        return new StringOutcome(Wire.Text(reply.Written), Wire.Text(_changes.Written), view.Meter.Work, view.Meter.WrittenBytes, estimate);
+        return new StringOutcome(Wire.Text(reply.Written), Wire.Text(_changes.Written), view.Meter.Work, view.Meter.WrittenBytes);
     }
 
     public void Wait(long milliseconds) => _clockMs += milliseconds;

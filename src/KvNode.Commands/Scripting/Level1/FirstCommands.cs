@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Scripting.Level1;
@@ -11,7 +12,7 @@ internal static class FirstCommands
 
     /// <summary>The error for XREAD and XREADGROUP with BLOCK; empty for all others. With CLAIM the command itself answers a syntax error.</summary>
     public static ReadOnlySpan<byte> RefuseBlock(CommandSpec spec, CommandArgs args) =>
-        spec.Wait?.TryReadTime(args, out _) == true && spec.KeyRules.StreamsWordFrom > 0 && spec.Level1.LacksOption?.Invoke(args) != true
+        spec.Wait?.TryReadTime(args, out _) == true && spec.KeyRules.StreamsWordFrom > 0 && !(spec.Name == "XREADGROUP" && StreamReadRequest.HasClaim(args))
         ? (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8]
         : default;
 }

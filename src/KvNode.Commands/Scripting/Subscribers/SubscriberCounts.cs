@@ -17,7 +17,6 @@ internal sealed class SubscriberCounts : IFeature
     private readonly Dictionary<byte[], Pattern> _patterns = new(KeyComparer.Instance);
     private volatile Registration[] _registrations = [];
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private IFeatureHost? _host;
 
     public static CommandSpec[] NodeCommands { get; } =
     [
@@ -31,9 +30,6 @@ internal sealed class SubscriberCounts : IFeature
 
     /// <summary>Completes at the next change of <see cref="Registrations"/>. Any thread.</summary>
     public Task Changed => Volatile.Read(ref _changed).Task;
-
-    /// <summary>The cluster is below the level at which members report. No script of the log may ask.</summary>
-    public bool IsOff => _host?.Level < ClusterLevel.Fourth;
 
     /// <param name="next">The registration after this report.</param>
     /// <param name="topics">By <see cref="Topic.Key"/>.</param>
@@ -92,8 +88,6 @@ internal sealed class SubscriberCounts : IFeature
         view.Meter.Compute(steps);
         return receivers;
     }
-
-    public void Start(IFeatureHost host, TimeProvider time) => _host = host;
 
     public void Load(KeyspaceView view)
     {

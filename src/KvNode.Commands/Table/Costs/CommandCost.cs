@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Table.Costs;
 
 /// <summary>Estimates the cost of a command before it runs, without the copying of its own bytes. Every node must apply a write that is in the
-/// log, and again at every start. So a costly write shares its entry with few others, and cluster level 1 refuses one that costs too much.</summary>
+/// log, and again at every start. So a costly write shares its entry with few others.</summary>
 /// <remarks>The unit is a byte of a stored value that is looked at: at worst 5 ns. The estimate knows the state as this node has it: writes in
 /// flight may still change it, by no more bytes than are in flight.</remarks>
 internal static class CommandCost
@@ -42,10 +42,6 @@ internal static class CommandCost
         return spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0 ? WorkBound.ShortValues : WorkBound.None;
     }
 
-    /// <summary>It makes a value from other keys, which stay: so each such command can need their time and memory again.</summary>
-    public static bool CopiesKeys(CommandSpec spec) => spec is WriteCommand && (spec.KeyRules.TargetWordFrom > 0
-        || spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.ReadOnly) || (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite) && !spec.Cost.LeavesItems));
-
     /// <summary>The size of the largest value among the command's keys.</summary>
     public static long OfLargestKey(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
@@ -58,12 +54,12 @@ internal static class CommandCost
         return size;
     }
 
-    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
+    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
         var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.PipelinedCostMax : 0);
-        var work = level < ClusterLevel.Second ? spec.Level1.Work ?? spec.Cost.Work : spec.Cost.Work ?? spec.Cost.OptionWork?.Work;
-        if (level >= ClusterLevel.Second && spec.Cost.Parts is { } parts)
+        var work = spec.Cost.Work ?? spec.Cost.OptionWork?.Work;
+        if (spec.Cost.Parts is { } parts)
         {
             _ = view.TryGet(args[1], out var text, out _);
             return cost + StringParts.Estimate(parts, args, text);
@@ -104,11 +100,11 @@ internal static class CommandCost
 
     /// <summary>The same as <see cref="Estimate"/> for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
     /// more than any write may.</summary>
-    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
+    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         try
         {
-            var cost = Estimate(spec, args, view, level);
+            var cost = Estimate(spec, args, view);
             if (spec is ReadCommand read)
             {
                 cost += read.ReplyWork?.Invoke(args, view) ?? 0;

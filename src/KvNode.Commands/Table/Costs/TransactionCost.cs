@@ -44,13 +44,12 @@ internal struct TransactionCost
     /// <param name="commands">As the log has them, without the transaction's header.</param>
     /// <param name="view">With the database of the first command selected.</param>
     /// <param name="most">The estimate ends when it is beyond.</param>
-    public static long Estimate(
-        CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax, int level = ClusterLevel.OfThisProgram)
+    public static long Estimate(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax)
     {
         view.IsEstimatingStep = true;
         try
         {
-            return Sum(table, commands, view, most, level);
+            return Sum(table, commands, view, most);
         }
         catch (IOException e) when (view.Survives(e))
         {
@@ -62,7 +61,7 @@ internal struct TransactionCost
         }
     }
 
-    private static long Sum(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most, int level)
+    private static long Sum(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most)
     {
         var grown = new Dictionary<int, Grown>();
         var ranges = new ArgRange[16];
@@ -84,8 +83,8 @@ internal struct TransactionCost
             }
             else
             {
-                var ofStored = CommandCost.EstimateAtOnce(spec!, args, view, level);
-                cost += ofStored + OfGrown(spec!, args, view, grown, ofStored, level);
+                var ofStored = CommandCost.EstimateAtOnce(spec!, args, view);
+                cost += ofStored + OfGrown(spec!, args, view, grown, ofStored);
             }
         }
 
@@ -93,8 +92,7 @@ internal struct TransactionCost
     }
 
     /// <summary>Estimates what a command does with the transaction's own earlier writes to its keys: the view does not show them.</summary>
-    private static long OfGrown(
-        CommandSpec spec, CommandArgs args, KeyspaceView view, Dictionary<int, Grown> grown, long ofStored, int level)
+    private static long OfGrown(CommandSpec spec, CommandArgs args, KeyspaceView view, Dictionary<int, Grown> grown, long ofStored)
     {
         var keys = spec.Keys;
         var last = keys.Last < 0 ? args.Count + keys.Last : keys.Last;
@@ -106,7 +104,7 @@ internal struct TransactionCost
             var name = NameOf(view, args[i]);
             if (readsValues && grown.TryGetValue(name, out var key))
             {
-                text += IsOfItems(spec) || (spec.Cost.Parts is not null && level >= ClusterLevel.Second) ? 0 : key.Text;
+                text += IsOfItems(spec) || spec.Cost.Parts is not null ? 0 : key.Text;
                 items += IsOfText(spec) ? 0 : ItemsPassed(spec, args, ref key);
                 if (i > keys.First || !Replaces(spec))
                 {

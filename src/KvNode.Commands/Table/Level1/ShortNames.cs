@@ -3,7 +3,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Level1;
 
-/// <summary>At cluster level 1 a member, a field, and the name of a group or a consumer have at most 64 KiB. Older nodes store no longer one.</summary>
+/// <summary>At cluster level 1 a member, a field, and the name of a group or a consumer have at most 64 KiB.</summary>
 internal static class ShortNames
 {
     /// <summary>PERSISTED: it decides what entries of level 1 do.</summary>
@@ -12,13 +12,10 @@ internal static class ShortNames
     /// <summary>The longest name that an entry of this level may store.</summary>
     public static int BytesMaxAt(int level) => level < ClusterLevel.Second ? BytesMax : StoreLimits.MemberBytesMax;
 
-    /// <summary>A shorter command fits at every level.</summary>
-    public static bool MayRefuse(CommandArgs args) => args.Raw.Length > BytesMax;
-
     /// <summary>False after the error: the command names a member or a field that this level does not store.</summary>
     /// <param name="args">They have passed <see cref="CommandTable.Fits"/>.</param>
     public static bool Fit(CommandSpec spec, CommandArgs args, int level, RespWriter reply) =>
-        level >= ClusterLevel.Second || !MayRefuse(args) || spec.Name switch
+        level >= ClusterLevel.Second || args.Raw.Length <= BytesMax || spec.Name switch
         {
             "HSET" or "HMSET" => EachFits(args, args.Count - 2, first: 2, step: 2, "field"u8, reply),
             "HSETNX" or "HINCRBY" or "HINCRBYFLOAT" => EachFits(args, args.Count - 1, first: 2, step: 1, "field"u8, reply),

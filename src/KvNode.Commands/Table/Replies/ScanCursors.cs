@@ -25,11 +25,8 @@ internal sealed class ScanCursors(ulong? first = null)
 
     private ulong _counter = first ?? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    /// <summary>Asks where the walk of a cursor goes on. The cursor alone is the question, so no other one may have 8 bytes.</summary>
-    public static MemberQuestion Question { get; } = new("", ArgumentShape.Numbers(1), firstRelease: "1.0.0");
-
-    /// <summary>Asks for the walk's <see cref="ScanProgress"/> too.</summary>
-    public static MemberQuestion ProgressQuestion { get; } = new("scan progress", ArgumentShape.Numbers(1), firstRelease: "1.3.0");
+    /// <summary>Asks where the walk of a cursor goes on, and for its <see cref="ScanProgress"/>.</summary>
+    public static MemberQuestion Question { get; } = new("scan progress", ArgumentShape.Numbers(1), firstRelease: "1.3.0");
 
     /// <summary>The id of the node that gives them out.</summary>
     public ulong Node { get; set; }
@@ -88,29 +85,24 @@ internal sealed class ScanCursors(ulong? first = null)
     public static bool IsOf(ulong cursor, ulong node) => ((cursor >> CounterBits) & NodeMask) == (node & NodeMask);
 
     /// <summary>The question to the node that gave out a cursor.</summary>
-    /// <param name="withProgress">A node of release 1.2.0 answers this question with nothing.</param>
-    public static byte[] Ask(ulong cursor, bool withProgress = false) => (withProgress ? ProgressQuestion : Question).EncodeNumbers(cursor);
+    public static byte[] Ask(ulong cursor) => Question.EncodeNumbers(cursor);
 
-    /// <summary>Answers another node. ON THE WIRE: the question, and the key or field at which the walk goes on. An unknown cursor gets nothing.</summary>
-    public byte[] Answer(ReadOnlySpan<byte> cursor) => TryFind(MemberQuestion.NumberIn(cursor), out var next) ? [.. Question.Encode(cursor), .. next] : [];
-
-    /// <summary>As <see cref="Answer"/>, with the progress between the question and the key.</summary>
-    public byte[] AnswerWithProgress(ReadOnlySpan<byte> cursor) =>
-        TryFind(MemberQuestion.NumberIn(cursor), out var next, out var progress) ? [.. ProgressQuestion.Encode(cursor), .. progress.Encode(), .. next] : [];
+    /// <summary>Answers another node. ON THE WIRE: the question, the progress, and the key or field at which the walk goes on. An unknown cursor gets nothing.</summary>
+    public byte[] Answer(ReadOnlySpan<byte> cursor) =>
+        TryFind(MemberQuestion.NumberIn(cursor), out var next, out var progress) ? [.. Question.Encode(cursor), .. progress.Encode(), .. next] : [];
 
     /// <summary>Takes such an answer. The cursor is then known here too.</summary>
     /// <returns>False when the other node does not know the cursor either.</returns>
     public bool TryAdopt(ulong cursor, ReadOnlySpan<byte> answer)
     {
-        var withProgress = answer.StartsWith(ProgressQuestion.Name);
-        var question = Ask(cursor, withProgress);
-        var nextAt = question.Length + (withProgress ? ScanProgress.Bytes : 0);
+        var question = Ask(cursor);
+        var nextAt = question.Length + ScanProgress.Bytes;
         if (answer.Length < nextAt || !answer.StartsWith(question))
         {
             return false;
         }
 
-        Adopt(cursor, answer[nextAt..], withProgress ? ScanProgress.Read(answer[question.Length..]) : default);
+        Adopt(cursor, answer[nextAt..], ScanProgress.Read(answer[question.Length..]));
         return true;
     }
 

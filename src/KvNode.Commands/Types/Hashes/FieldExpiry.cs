@@ -128,7 +128,7 @@ internal sealed class FieldExpiry : IFeature
         // The store is closed after Stop has returned.
         lock (_lock)
         {
-            if (_timer is null || !host.IsLeader || host.State.IsClockHeld || host.Level < ClusterLevel.Second)
+            if (_timer is null || !host.IsLeader || host.State.IsClockHeld)
             {
                 return null;
             }

@@ -63,11 +63,7 @@ internal static class SortedSetAlgebraCommands
                 Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
                 Records = (args, keyAt, db) => SetRecords.WarmSources(operation, args, db, first: 3, keyAt == 1 ? SetCost.KeysAt(args, countAt: 2) : 0),
             },
-            Level1 = new()
-            {
-                Work = WholeSets.OfStore,
-                LacksOption = operation == SetOperation.Difference ? null : static args => args.HasWord(3 + SetCost.KeysAt(args, countAt: 2), "COUNT"u8),
-            },
+            Level1 = new() { Work = WholeSets.OfStore },
             Event = KeyEvent.Plain(name),
         };
 

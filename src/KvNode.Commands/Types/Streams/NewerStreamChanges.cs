@@ -19,18 +19,16 @@ internal static class NewerStreamChanges
         && (args[1].SequenceEqual(ReleaseScript)
             || (args[1].SequenceEqual(TryScript) && (args[4].SequenceEqual("XCFGSET"u8) || args[4].SequenceEqual("XIDMPRECORD"u8))));
 
-    /// <summary>The command that such a script runs in a cluster of this level; null: none.</summary>
-    public static byte[]? CommandOf(CommandArgs script, int level)
+    /// <summary>The command that such a script runs.</summary>
+    public static byte[] CommandOf(CommandArgs script)
     {
         var words = script.CopyFrom(3);
         if (script[1].SequenceEqual(TryScript))
         {
-            return level < ClusterLevel.Second ? null : CommandArgs.Encode([words[1], words[0], .. words[2..]]);
+            return CommandArgs.Encode([words[1], words[0], .. words[2..]]);
         }
 
-        return CommandArgs.Encode(level < ClusterLevel.Second
-            ? [[.. "XCLAIM"u8], words[0], words[1], [], [.. "0"u8], words[2], [.. "TIME"u8], [.. "0"u8], [.. "RETRYCOUNT"u8], words[3], [.. "FORCE"u8], [.. "JUSTID"u8]]
-            : [[.. "XNACK"u8], words[0], words[1], [.. "FAIL"u8], [.. "IDS"u8], [.. "1"u8], words[2], [.. "RETRYCOUNT"u8], words[3], [.. "FORCE"u8]]);
+        return CommandArgs.Encode([[.. "XNACK"u8], words[0], words[1], [.. "FAIL"u8], [.. "IDS"u8], [.. "1"u8], words[2], [.. "RETRYCOUNT"u8], words[3], [.. "FORCE"u8]]);
     }
 
     /// <summary>An entry is pending without a consumer.</summary>

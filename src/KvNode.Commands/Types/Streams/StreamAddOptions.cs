@@ -53,17 +53,6 @@ internal struct StreamAddOptions
     public static bool MayTrimMany(CommandArgs args) =>
         !IsId(args[2]) && !(args.Count > 5 && args[3] is [(byte)'~'] && IsId(args[5]) && args[2] is [(byte)'M' or (byte)'m', ..]);
 
-    public static bool AreOfSecondLevel(CommandArgs args, bool isAdd)
-    {
-        if (IsId(args[2]))
-        {
-            return false;
-        }
-
-        using var nobody = new RespWriter();
-        return TryRead(args, nobody, isAdd, ClusterLevel.Second, out var options) && (options.Mode != ReferenceMode.None || options.ProducerAt > 0);
-    }
-
     /// <summary>Reads the options; false after the error.</summary>
     public static bool TryRead(CommandArgs args, RespWriter reply, bool isAdd, int level, out StreamAddOptions options)
     {

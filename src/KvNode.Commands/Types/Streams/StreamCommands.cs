@@ -36,7 +36,6 @@ internal static class StreamCommands
             KeyRules = new() { Notes = "UPDATE instead of INSERT because of the optional trimming feature" },
             Tips = ["nondeterministic_output"],
             Cost = new() { OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)), Records = StreamRecords.OfAdd(isAdd: true) },
-            Level1 = new() { LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: true) },
             Event = NotifyAdd,
         },
         new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
@@ -75,11 +74,7 @@ internal static class StreamCommands
                 Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
                 Records = StreamRecords.OfAdd(isAdd: false),
             },
-            Level1 = new()
-            {
-                Work = StreamEstimates.OfTrim,
-                LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: false),
-            },
+            Level1 = new() { Work = StreamEstimates.OfTrim },
             Event = KeyEvent.Plain("xtrim"),
             Space = SpaceUse.Frees,
         },

@@ -34,7 +34,7 @@ internal static class StreamReadCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyRules = new() { StreamsWordFrom = 4 },
             Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimateDeliveries, Records = GroupRecords.OfDeliveries },
-            Level1 = new() { Work = StreamEstimates.OfDeliveries, LacksOption = StreamReadRequest.HasClaim },
+            Level1 = new() { Work = StreamEstimates.OfDeliveries },
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,
             Space = SpaceUse.Takes,

@@ -20,11 +20,7 @@ internal static class CompareCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
             Budget = BudgetRule.Never,
             Check = ConditionFits,
-            Level1 = new()
-            {
-                Check = FirstConditionFits,
-                LacksOption = static args => TryReadCondition(args, out var condition) && condition.IsOfDigest,
-            },
+            Level1 = new() { Check = FirstConditionFits },
             Event = KeyEvent.Deleted,
             KeyRules = new()
             {

@@ -25,11 +25,7 @@ internal static class StringSetCommands
                 AccessWith = static (args, level) => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3, level) ? null : KeyAccess.Overwrite | KeyAccess.Update,
             },
             Check = OptionsFit,
-            Level1 = new()
-            {
-                Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)),
-                LacksOption = HasDigest,
-            },
+            Level1 = new() { Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)) },
             Cost = new()
             {
                 ReturnsString = static args => args.Count > 3 && args.HasWord(3, "GET"u8),

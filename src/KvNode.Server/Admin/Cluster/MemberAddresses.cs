@@ -9,7 +9,7 @@ namespace KvNode.Server.Admin;
 /// priority and durability. Flags decide them, so they are in no log.</summary>
 /// <remarks><para>A node asks each other one on a new connection, and then once a second. A member that does not answer keeps its last addresses.
 /// A node that has never heard them takes them from a third member. Any thread.</para>
-/// <para>ON THE WIRE, in UTF-8. Releases 1.0.0 and 1.1.0 answer nothing, and have no such addresses.
+/// <para>ON THE WIRE, in UTF-8.
 /// <code>
 /// answer = line ...                        the answering node's is the first
 /// line   = id blank announced blank sentinel [blank priority blank zone [blank durability]] LF
@@ -59,7 +59,7 @@ internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
 
     public int PriorityOf(ulong member, NodeStatus status) => ToldBy(member, status).Priority;
 
-    /// <summary>Empty: that is not known. Releases up to 1.3.0 do not tell it.</summary>
+    /// <summary>Empty: that is not known.</summary>
     public string DurabilityOf(ulong member, NodeStatus status) => ToldBy(member, status).Durability;
 
     /// <summary>A zone with several voters, without which the others are no majority; null: there is none.</summary>

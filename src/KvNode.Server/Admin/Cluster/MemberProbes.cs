@@ -78,7 +78,7 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
 
         public Durations RoundTrips { get; } = new();
 
-        /// <summary>From its last answer. Release 1.0.0 tells none.</summary>
+        /// <summary>From its last answer.</summary>
         public MemberDisk? Disk { get; private set; }
 
         public async Task AskAsync(IConsensusEngine engine, ulong member)

@@ -114,7 +114,7 @@ internal static class MemberClients
 
             if (answer is not { Length: >= sizeof(long) })
             {
-                var reason = answer is null ? "does not answer" : "runs a release that cannot answer";
+                var reason = answer is null ? "does not answer" : "is not ready";
                 return new Part { Problem = $"member {member.Address} {reason}" };
             }
 

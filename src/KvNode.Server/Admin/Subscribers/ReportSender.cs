@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Commands;
 using KvNode.Commands.Scripting.Subscribers;
 using KvNode.Commands.Table.Features;
 using KvNode.Raft;
@@ -22,7 +21,7 @@ internal sealed class ReportSender(IFeatureHost host, IConsensusEngine engine)
 
     /// <summary>This node can bring a write into the log and apply it, as far as it knows.</summary>
     public bool CanSend => !_isStopped
-        && engine.Status is { LeaderId: not 0, Level: >= ClusterLevel.Fourth, Refusal: null, IsRemoved: false, IsLeftBehind: false, IsLoading: false };
+        && engine.Status is { LeaderId: not 0, Refusal: null, IsRemoved: false, IsLeftBehind: false, IsLoading: false };
 
     /// <summary>Repeats a command until this node has applied it.</summary>
     /// <returns>False: the log takes no writes now. The command may still be applied.</returns>

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting.Subscribers;
 using KvNode.Raft;
@@ -34,7 +33,7 @@ internal sealed class SubscriberReporter(INodeControl host, IConsensusEngine eng
             _ = WakeLaterAsync();
         }
 
-        return (isRegistered && isLogged) || engine.ClusterLevel < ClusterLevel.Fourth;
+        return isRegistered && isLogged;
     }
 
     public void Expect(AnnouncedTopics topics) => _ledger.Expect(topics);

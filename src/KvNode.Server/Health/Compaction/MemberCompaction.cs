@@ -11,7 +11,7 @@ internal readonly record struct MemberCompaction(TurnState State, ulong AppliedI
 
     public static MemberQuestion Question { get; } = new("compaction", ArgumentShape.None, firstRelease: "1.4.0");
 
-    /// <summary>An earlier release gives the empty answer. It never compacts by itself, and may need any entry. A newer program may add fields.</summary>
+    /// <summary>A member that starts or repairs its store gives the empty answer, and may need any entry. A newer program may add fields.</summary>
     public static MemberCompaction Decode(ReadOnlySpan<byte> answer) =>
         answer.Length < Bytes ? default : new MemberCompaction((TurnState)answer[0], BinaryPrimitives.ReadUInt64LittleEndian(answer[1..]));
 

@@ -13,11 +13,9 @@ internal readonly record struct MemberHealth(HealthState State, bool CanSend, Tu
     /// <summary>Asks for a snapshot, and gets 1 if it will come. Its argument is the asker's id.</summary>
     public static MemberQuestion SnapshotQuestion { get; } = new("repair", ArgumentShape.Numbers(1), firstRelease: "1.4.0");
 
-    /// <summary>An earlier release gives the empty answer. It serves, and cannot send a snapshot for a repair.</summary>
     public static MemberHealth Decode(ReadOnlySpan<byte> answer) => answer switch
     {
         [var state, var canSend, var turn, var fallback, ..] => new((HealthState)state, canSend == 1, (TurnState)turn, (FallbackState)fallback),
-        [var state, var canSend, var turn] => new((HealthState)state, canSend == 1, (TurnState)turn, FallbackState.None),
         _ => default,
     };
 
@@ -40,6 +38,6 @@ internal readonly record struct MemberHealth(HealthState State, bool CanSend, Tu
         }
     }
 
-    /// <summary>ON THE WIRE: one byte for each. Release 1.4.0 lacks the last one.</summary>
+    /// <summary>ON THE WIRE: one byte for each.</summary>
     public byte[] Encode() => [(byte)State, CanSend ? (byte)1 : (byte)0, (byte)Turn, (byte)Fallback];
 }

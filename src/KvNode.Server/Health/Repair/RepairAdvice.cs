@@ -22,7 +22,7 @@ internal sealed class RepairAdvice(NodeOptions options)
 
         if (Find(static other => other is { State: HealthState.Ok }) is { } sound)
         {
-            return $"{sound} has a sound store, but it is still starting, or is older than version 1.4.0";
+            return $"{sound} has a sound store, but it is still starting";
         }
 
         if (Find(static other => other is { State: HealthState.Damaged }) is { } damaged)

@@ -57,14 +57,6 @@ internal sealed class HashedRanges(Store store)
 
     public byte[] AnswerVote(ReadOnlySpan<byte> argument) => Find(MemberQuestion.NumberIn(argument)).Encode();
 
-    /// <summary>A member of release 1.4.0 would count a copy as a vote, so it gets no digest of one.</summary>
-    public byte[] AnswerStep(ReadOnlySpan<byte> argument, ulong self)
-    {
-        var answer = Find(MemberQuestion.NumberIn(argument));
-        var isOfCopy = answer.State == StepState.Hashed && answer.Source != self;
-        return (isOfCopy ? default : answer).Encode();
-    }
-
     /// <returns>A 1 and the next bytes of the list, which are none at its end. Empty: a newer range has taken its place.</returns>
     public byte[] AnswerKeys(ReadOnlySpan<byte> argument)
     {

@@ -11,7 +11,6 @@ internal sealed class Scrub
 #pragma warning restore CA1001
 {
     private readonly CancellationTokenSource _stopping = new();
-    private readonly IConsensusEngine _engine;
     private readonly Rounds _rounds;
 
     /// <param name="share"><c>--scrub-share</c>.</param>
@@ -19,7 +18,6 @@ internal sealed class Scrub
     public Scrub(
         IConsensusEngine engine, Store store, ScrubPasses passes, StoreHealth health, StoreSource source, IScrubOutcomes outcomes, int share, Action<Exception> fail, ILogger log)
     {
-        _engine = engine;
         Ranges = new HashedRanges(store);
         Steps = new ScrubSteps(engine, store, Ranges, passes, health, source, outcomes, fail, log);
         Scrubber = new Scrubber(engine, Steps, passes, share, _stopping.Token);
@@ -31,9 +29,6 @@ internal sealed class Scrub
     public ScrubSteps Steps { get; }
 
     public Scrubber Scrubber { get; }
-
-    /// <inheritdoc cref="HashedRanges.AnswerStep"/>
-    public byte[] AnswerStep(ReadOnlySpan<byte> argument) => Ranges.AnswerStep(argument, _engine.Status.NodeId);
 
     /// <inheritdoc cref="Rounds.Poll"/>
     public void Poll(NodeStatus status) => _rounds.Poll(status);

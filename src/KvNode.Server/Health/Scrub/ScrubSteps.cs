@@ -165,8 +165,7 @@ internal sealed class ScrubSteps(
         var clock = Stopwatch.StartNew();
         for (var poll = FirstPoll; ; poll = poll < PollMax ? 2 * poll : poll)
         {
-            var bytes = await engine.AskHostAsync(member, StepAnswer.VoteQuestion.EncodeNumbers(index));
-            var answer = StepAnswer.Decode(bytes is [] ? await engine.AskHostAsync(member, StepAnswer.Question.EncodeNumbers(index)) : bytes);
+            var answer = StepAnswer.Decode(await engine.AskHostAsync(member, StepAnswer.VoteQuestion.EncodeNumbers(index)));
             var patience = answer.State switch
             {
                 StepState.Behind => Limits.ScrubLagMax,

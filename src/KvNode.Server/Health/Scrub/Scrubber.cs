@@ -1,12 +1,11 @@
-using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Health;
 
-/// <summary>The job that begins the passes of the scrub and sets their pace. From cluster level 5 on the leader does that for all members, with one
-/// <see cref="ScrubEntry"/> for each range, and a follower that needs a pass asks it. A single node, and a member below that level, has nobody to
+/// <summary>The job that begins the passes of the scrub and sets their pace. The leader does that for all members, with one
+/// <see cref="ScrubEntry"/> for each range, and a follower that needs a pass asks it. A single node has nobody to
 /// compare with, so it takes its steps alone and only verifies its checksums.</summary>
 /// <remarks>One round runs at a time. Any thread may <see cref="Answer"/>.</remarks>
 /// <param name="ownShare"><c>--scrub-share</c>.</param>
@@ -75,7 +74,7 @@ internal sealed class Scrubber(IConsensusEngine engine, ScrubSteps steps, ScrubP
         }
     }
 
-    private static bool IsCompared(NodeStatus status) => status.Members.Count > 1 && status.Level >= ClusterLevel.Fifth;
+    private static bool IsCompared(NodeStatus status) => status.Members.Count > 1;
 
     private static bool SetsPace(NodeStatus status) => !IsCompared(status) || status.Role == RaftRole.Leader;
 

@@ -16,7 +16,7 @@ internal enum StepState : byte
 
 /// <summary>A member's result for one step of the scrub. The results are in no log: each member asks the others, and judges only itself.</summary>
 /// <param name="Time">How long the member has worked on it. The slowest member sets the pace.</param>
-/// <param name="Source">See <see cref="StoreSource"/>. Release 1.4.0 does not know it.</param>
+/// <param name="Source">See <see cref="StoreSource"/>.</param>
 internal readonly record struct StepAnswer(StepState State, ulong Digest = 0, TimeSpan Time = default, ulong Source = StoreSource.Unknown)
 {
     private const int SourceAt = 1 + sizeof(ulong) + sizeof(long);
@@ -25,19 +25,16 @@ internal readonly record struct StepAnswer(StepState State, ulong Digest = 0, Ti
     /// <summary>Its argument is the index of the step's entry.</summary>
     public static MemberQuestion VoteQuestion { get; } = new("scrub vote", ArgumentShape.Numbers(1), firstRelease: "1.5.0");
 
-    /// <summary>The same from or for a member of release 1.4.0, which counts each digest as a vote.</summary>
-    public static MemberQuestion Question { get; } = new("scrub step", ArgumentShape.Numbers(1), firstRelease: "1.4.0");
-
     /// <summary>A member that does not answer is <see cref="StepState.Absent"/>.</summary>
     public static StepAnswer Decode(ReadOnlySpan<byte> answer)
     {
-        if (answer.Length < SourceAt)
+        if (answer.Length < Bytes)
         {
             return default;
         }
 
         var time = new TimeSpan(BinaryPrimitives.ReadInt64LittleEndian(answer[9..]));
-        var source = answer.Length < Bytes ? StoreSource.Unknown : BinaryPrimitives.ReadUInt64LittleEndian(answer[SourceAt..]);
+        var source = BinaryPrimitives.ReadUInt64LittleEndian(answer[SourceAt..]);
         return new StepAnswer((StepState)answer[0], BinaryPrimitives.ReadUInt64LittleEndian(answer[1..]), time, source);
     }
 

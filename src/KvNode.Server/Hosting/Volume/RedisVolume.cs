@@ -281,7 +281,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     /// <summary>The settings on which the loaded values depend. The node sets the others when it starts.</summary>
     private ClusterSettings FirstSettings(int level)
     {
-        var settings = (KeptSettings ?? ClusterSettings.Default) with { HasRedisOrder = level >= ClusterLevel.Fourth };
+        var settings = (KeptSettings ?? ClusterSettings.Default) with { HasRedisOrder = true };
         var rows = ClusterSettings.Rows.Where(static row => row.Name is ClusterSettings.DatabasesName or ClusterSettings.CollectionOrderName).Concat(ModuleSettings.Rows);
         foreach (var row in rows.Where(row => row.Level <= level))
         {

@@ -5,7 +5,7 @@ const SLOW_SHOWN = 5;
 const nowOf = info => info.server_time_usec / 1000 || Date.now();
 const ago = (info, unixMs) => `${span(Math.max(1000, nowOf(info) - unixMs))} ago`;
 
-// A backup lies on the disk of the member that was asked for it. A silent member, or one of an earlier release, may have one that nobody knows of.
+// A backup lies on the disk of the member that was asked for it. A silent member may have one that nobody knows of.
 function diskBackupFact(info, members) {
     const [newest] = members.filter(member => member.last_backup_time > 0).sort((first, second) => second.last_backup_time - first.last_backup_time);
     if (newest) {

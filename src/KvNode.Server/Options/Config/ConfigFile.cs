@@ -121,10 +121,6 @@ internal sealed class ConfigFile
     public NodeOptions Complete(NodeOptions options, Func<string, bool> isSet)
     {
         options = _listening.Complete(_redis.Complete(options), isSet("--tls-require-client-cert"));
-        if (_lines.Last("cluster-secret") is { } secret && _values.GetValueOrDefault("--cluster-secret").Text == options.Security.Secret)
-        {
-            options = options with { Security = options.Security with { LiteralSecret = secret.Literal } };
-        }
 
         if (_arguments.NamesRedis && PasswordOfDefault(options.Security) is { } password)
         {

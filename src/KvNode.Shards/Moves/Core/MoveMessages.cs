@@ -56,13 +56,13 @@ internal sealed record TargetAnswer(ImportStatus Status, long Offset = 0, string
     /// <summary>The answers to OPEN and CLOSING have them.</summary>
     public ShardTraits? Traits { get; init; }
 
-    /// <summary>In the answer to a PIECE: the target serves clients, so the source's walk should rest. Releases before 1.5.0 neither say nor read it.</summary>
+    /// <summary>In the answer to a PIECE: the target serves clients, so the source's walk should rest.</summary>
     public bool IsBusy { get; init; }
 }
 
 /// <summary>The facts in which two shards must agree before keys may move.</summary>
 /// <param name="Digest">Of users and functions.</param>
-/// <param name="Inventory">A line for each of them, whose last word is a hash. Release 1.1.0 sends none.</param>
+/// <param name="Inventory">A line for each of them, whose last word is a hash.</param>
 internal readonly record struct ShardTraits(long ClockMs, int Level, string Digest, string Inventory = "")
 {
     /// <summary>Says why this shard must not give slots to the target; null: it may.</summary>

@@ -103,7 +103,7 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
     }
 }
 
-/// <summary>ON THE WIRE. Release 1.2.0 takes each value but 0 for <see cref="Stuck"/>.</summary>
+/// <summary>ON THE WIRE.</summary>
 internal enum Fullness
 {
     None = 0,

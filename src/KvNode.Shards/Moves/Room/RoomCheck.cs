@@ -59,11 +59,6 @@ internal static class RoomCheck
                     [ShardWords.Of(MoveWords.Room), ShardWords.Of((ulong)bytes)], stop, RoomLimits.FlushWaitMilliseconds + ShardLimits.MoveAnswerMilliseconds);
                 return ShardWords.In(reply) is [var refusal] ? MoveWords.Text(refusal) : null;
             }
-            catch (ShardErrorException e) when (e.Code == "ERR")
-            {
-                // Release 1.1.0 does not know the question.
-                return null;
-            }
             catch (IOException)
             {
                 await Task.Delay(AskAgain, time, stop);

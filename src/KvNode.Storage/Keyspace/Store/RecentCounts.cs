@@ -43,7 +43,7 @@ public sealed class RecentCounts(StoreReadView view)
             keys = HasLiveValue(layers.Top) || (layers.Flushing is not null && HasLiveValue(layers.Flushing)) ? 1 : 0;
         }
 
-        // The sync of earlier releases concludes from "expires=0" that no key can expire, and the sample may miss a rare TTL.
+        // A client may conclude from "expires=0" that no key can expire, and the sample may miss a rare TTL.
         var hasNewTimes = layers.Top.Expiries.EarliestMs != long.MaxValue || layers.Flushing?.Expiries.EarliestMs < long.MaxValue;
         var expiring = Math.Max(Math.Max(last.Expiring, buffered.Expiring), hasNewTimes ? 1 : 0);
         return new KeyCounts(keys, Math.Min(expiring, keys));

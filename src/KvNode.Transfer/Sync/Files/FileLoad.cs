@@ -321,8 +321,8 @@ internal sealed class FileLoad : IDisposable
     {
         var view = _store.BeginBatch();
         view.UsesSecondLevelForms = true;
-        view.UsesFourthLevelForms = _order.Level >= ClusterLevel.Fourth;
-        view.UsesFifthLevelForms = _order.Level >= ClusterLevel.Fifth;
+        view.UsesFourthLevelForms = true;
+        view.UsesFifthLevelForms = true;
         view.IsWriting = true;
         _bufferedEnd = view.BufferedBytes + TransferLimits.SourceEntryBytes;
         _positionEnd = position + TransferLimits.SourceEntryBytes;

@@ -152,17 +152,13 @@ internal sealed class SyncRoutes(IFeatureHost host, SyncControl control, IHttpRe
     /// <returns>False after another answer than 200 has been sent.</returns>
     private async Task<bool> ConfirmAsync(List<SyncInput> inputs)
     {
-        switch (await control.WaitAsync(inputs.Select(static input => input.Address)))
+        if (await control.WaitAsync(inputs.Select(static input => input.Address)))
         {
-            case OrderOutcome.Pending:
-                await request.RefuseAsync(HttpStatusCode.GatewayTimeout, "the order stands, but a job may still copy: its source, its target or the leader does not answer");
-                return false;
-            case OrderOutcome.Unknown:
-                await request.AnswerAsync("text/plain", "the order stands, but the leader's release cannot confirm its effect\n"u8.ToArray(), HttpStatusCode.Accepted);
-                return false;
-            default:
-                return true;
+            return true;
         }
+
+        await request.RefuseAsync(HttpStatusCode.GatewayTimeout, "the order stands, but a job may still copy: its source, its target or the leader does not answer");
+        return false;
     }
 
     /// <summary>The cluster's own link replaces all its keys in any case.</summary>

@@ -131,15 +131,8 @@ internal sealed class ScanSync(SyncOptions options, string directory, SyncProgre
             return;
         }
 
-        var text = $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush or --delete-extra";
-        if (source.Ask(key: null, "INFO").Field("kvnode_version") is null || source.Sum("persistence", KeyChanges) is not null)
-        {
-            refusals.Add("concurrent writes", text);
-        }
-        else
-        {
-            // KvNode before 1.3.0 counts log entries, and it has some without any writer.
-            progress.Say(text);
-        }
+        refusals.Add(
+            "concurrent writes",
+            $"the source has counted {writes} changes during the copy, and the target may lack them; stop the writers, and copy again with --flush or --delete-extra");
     }
 }

@@ -42,13 +42,7 @@ internal static class GeoSearchCommands
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
             Cost = new() { LeavesItems = true, Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore), Records = RecordsOf(GeoForm.SearchAndStore) },
-            Level1 = new()
-            {
-                Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First),
-
-                // A member can have any name.
-                LacksOption = static args => args.HasWord(3, "BYPOLYGON"u8) && !args.HasWord(3, "FROMMEMBER"u8),
-            },
+            Level1 = new() { Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First) },
             Event = KeyEvent.Plain("geosearchstore"),
         },
     ];

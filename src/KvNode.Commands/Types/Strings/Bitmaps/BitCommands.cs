@@ -67,7 +67,6 @@ internal static class BitCommands
             Since = "2.6.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
-            Level1 = new() { LacksOption = BitOperation.IsOfSecondLevel },
             Event = KeyEvent.Plain("set"),
         },
     ];

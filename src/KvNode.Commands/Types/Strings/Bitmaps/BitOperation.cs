@@ -30,8 +30,6 @@ internal static class BitOperation
         One,
     }
 
-    public static bool IsOfSecondLevel(CommandArgs args) => KindOf(args[1]) > Kind.Not;
-
     public static void Run(ref WriteContext cx)
     {
         var kind = KindOf(cx.Args[1]);
