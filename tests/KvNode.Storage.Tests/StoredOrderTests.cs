@@ -14,7 +14,11 @@ public sealed class StoredOrderTests
         var head = new byte[64];
         var length = ValueHead.Write(head, new KeyInfo((ValueKind)1, Revision: 5, ExpireAtMs: 0), id: 7, count: 3, metadata: default, members.ToOrder());
         Assert.Equal("41" + "0000000000000005" + "0000000000000007" + "0000000000000003" + "0004" + "72020001", Convert.ToHexString(head, 0, length));
-        Assert.StartsWith("72010000FF", Convert.ToHexString(StoredOrder.Write(new byte[StoredOrder.BytesMax], [.. Enumerable.Range(0, 257).Reverse()])), StringComparison.Ordinal);
+        Assert.StartsWith("72FFFE", Descending(256), StringComparison.Ordinal);
+        Assert.StartsWith("72010000FF", Descending(257), StringComparison.Ordinal);
+
+        static string Descending(int count) =>
+            Convert.ToHexString(StoredOrder.Write(new byte[StoredOrder.BytesMax], [.. Enumerable.Range(0, count).Reverse().Select(static rank => (ushort)rank)]));
     }
 
     [Theory]

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Text;
 
 namespace KvNode.Storage;
 
@@ -28,21 +30,18 @@ public static class StoredOrder
     internal static int RankAt(ReadOnlySpan<byte> order, int place) =>
         order.Length <= 1 + NarrowMembersMax ? order[1 + place] : BinaryPrimitives.ReadUInt16BigEndian(order[(1 + (place * sizeof(ushort)))..]);
 
-    internal static ReadOnlySpan<byte> Write(Span<byte> target, scoped ReadOnlySpan<int> ranks)
+    internal static ReadOnlySpan<byte> Write(Span<byte> target, scoped ReadOnlySpan<ushort> ranks)
     {
         ByRanks.CopyTo(target);
-        var length = ByRanks.Length;
-        foreach (var rank in ranks)
+        var rest = target[ByRanks.Length..];
+        if (ranks.Length <= NarrowMembersMax)
         {
-            if (ranks.Length > NarrowMembersMax)
-            {
-                target[length++] = (byte)(rank >> 8);
-            }
-
-            target[length++] = (byte)rank;
+            // Latin-1 keeps the low byte of each character, and the encoder uses vector instructions.
+            return target[..(ByRanks.Length + Encoding.Latin1.GetBytes(MemoryMarshal.Cast<ushort, char>(ranks), rest))];
         }
 
-        return target[..length];
+        BinaryPrimitives.ReverseEndianness(ranks, MemoryMarshal.Cast<byte, ushort>(rest));
+        return target[..(ByRanks.Length + (ranks.Length * sizeof(ushort)))];
     }
 
     /// <summary>It gives each of so many members one place.</summary>

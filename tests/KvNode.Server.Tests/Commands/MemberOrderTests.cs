@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Shards.Copy;
 using KvNode.Storage;
 using KvNode.Testing;
@@ -52,6 +53,42 @@ public sealed class MemberOrderTests : IDisposable
         Assert.Equal("b d c", Read(node, "HKEYS h"));
         _ = node.Run("HSET h a 2");
         Assert.Equal("b d c a", Read(node, "HKEYS h"));
+    }
+
+    [Fact]
+    public void AChangeOfAMemberWalksNoHashThatWasChangedLately()
+    {
+        using var node = Open("node");
+        var names = Enumerable.Range(0, 400).Select(static i => $"field:{i * 7919 % 1000}").ToList();
+        _ = node.Run(On, $"HSET h {string.Join(" 1 ", names)} 1");
+        var view = node.Store.BeginBatch();
+        var steps = view.Layers.Steps;
+        for (var i = 0; i < 3; i++)
+        {
+            view.BeginCommand();
+            using var hash = view.Hash("h"u8);
+            Assert.True(hash.Remove(Wire.Bytes(names[i * 100])));
+            Assert.True(hash.Set(Wire.Bytes($"field:{i}x"), "1"u8));
+            names.RemoveAt(i * 100);
+            names.Add($"field:{i}x");
+        }
+
+        Assert.Equal(steps, view.Layers.Steps);
+        node.Store.Publish(node.Store.AppliedIndex + 1, term: 1, node.ClockMs);
+        Assert.Equal(string.Join(' ', names), Read(node, "HKEYS h"));
+    }
+
+    /// <summary>The undone script leaves the same ranks as before, with another name.</summary>
+    [Fact]
+    public void AnUndoneChangeLeavesNoNameBehind()
+    {
+        using var node = Open("node");
+        var value = new string('v', 60);
+        var names = Enumerable.Range(10, 20).Select(static i => $"m{i}").ToList();
+        _ = node.Run(On, "CONFIG SET script-steps 1000000", $"HSET h {string.Join($" {value} ", names)} {value}");
+        Assert.Contains("steps", node.Run("EVAL redis.call('HDEL','h','m29');redis.call('HSET','h','z','1');while(1)do\tend 0"), StringComparison.Ordinal);
+        _ = node.Run("HSET h x 1", "HSET h a 1");
+        Assert.Equal(string.Join(' ', names) + " x a", Read(node, "HKEYS h"));
     }
 
     [Fact]

@@ -4,7 +4,8 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Common;
 
 /// <summary>Keeps the <see cref="Collection.Order"/> of a hash or a set true while a command changes it. The type calls it before each change of a member.</summary>
-/// <remarks>An order consists of ranks, so the first member that comes, goes or moves makes it read all names. A set of integers needs none.</remarks>
+/// <remarks>An order consists of ranks, so the first member that comes, goes or moves needs all names. The store keeps them from one command to the next.
+/// A set of integers needs none.</remarks>
 internal struct OrderDraft
 {
     // Null: the collection's order still fits its members.
@@ -62,10 +63,15 @@ internal struct OrderDraft
         {
             items.Order = _names.ToOrder();
             items.Meter.Write(items.Order.Length, count: 0);
+            items.Save();
+            items.KeepNames(_names);
+        }
+        else
+        {
+            items.Save();
+            _names?.Dispose();
         }
 
-        items.Save();
-        _names?.Dispose();
         _names = null;
     }
 
@@ -76,9 +82,10 @@ internal struct OrderDraft
         if (_names is null)
         {
             // A walk is charged only within a budget, and this one must count for the load of a plain write too.
+            // Nodes differ in the names that they have kept, so each pays for the walk.
             items.Meter.Visit(0, items.HasTimes ? items.Times.Members : items.Items);
             using var paused = items.Meter.Pause();
-            _names = items.ListMembers(withValues: false);
+            _names = items.TakeNames();
         }
 
         return _names;

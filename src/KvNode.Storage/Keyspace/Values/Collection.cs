@@ -427,6 +427,22 @@ public ref struct Collection
         return listed;
     }
 
+    /// <summary>The same without values, for a writer who will change the members. The list of <see cref="KeepNames"/> spares the walk.</summary>
+    public readonly ListedMembers TakeNames() => (_id == 0 ? null : Writer().Layers.Top.Notes.Names.Take(_id, Order)) ?? ListMembers(withValues: false);
+
+    /// <summary>Takes over the list that has given the saved collection its <see cref="Order"/>, for the next writer.</summary>
+    public readonly void KeepNames(ListedMembers names)
+    {
+        if (_id == 0 || names.IsWornOut)
+        {
+            names.Dispose();
+            return;
+        }
+
+        var writer = Writer();
+        writer.Layers.Top.Notes.Names.Keep(_id, names, writer.Sequence);
+    }
+
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>
     /// <param name="count">Items of this kind.</param>
     public readonly ItemOrder OrderOf(byte kind, long count) =>

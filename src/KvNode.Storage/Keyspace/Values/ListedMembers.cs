@@ -1,4 +1,6 @@
 using System.Buffers.Text;
+using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
@@ -12,10 +14,15 @@ public sealed class ListedMembers : IDisposable
 
     // Invariant: the names of the members ascend. Each place holds the rank of a member.
     private readonly List<Member> _members = [];
-    private readonly List<int> _places = [];
+    private readonly List<ushort> _places = [];
+
+    // By rank. It stays empty until a member gets a time.
+    private readonly List<long> _times = [];
     private readonly List<byte> _bytes = [];
     private readonly List<Int128> _sortKeys = [];
     private readonly byte[] _order = new byte[StoredOrder.BytesMax];
+    private int _orderBytes;
+    private int _removedBytes;
     private ItemCursor? _cursor;
 
     private ListedMembers()
@@ -26,6 +33,16 @@ public sealed class ListedMembers : IDisposable
 
     /// <summary>Redis would keep the members as integers, in ascending order.</summary>
     public bool IsByNumber { get; set; }
+
+    /// <summary>About the memory that the list holds.</summary>
+    internal int HeldBytes => _order.Length + _bytes.Capacity + (_members.Capacity * Unsafe.SizeOf<Member>()) + (_places.Capacity * sizeof(ushort))
+        + (_times.Capacity * sizeof(long)) + (_sortKeys.Capacity * Unsafe.SizeOf<Int128>());
+
+    /// <summary>Most of its bytes belong to removed members.</summary>
+    internal bool IsWornOut => 2 * _removedBytes > _bytes.Count;
+
+    /// <summary>The last result of <see cref="ToOrder"/>.</summary>
+    internal ReadOnlySpan<byte> LastOrder => _order.AsSpan(0, _orderBytes);
 
     /// <summary>An empty list.</summary>
     public static ListedMembers Rent()
@@ -44,7 +61,7 @@ public sealed class ListedMembers : IDisposable
     }
 
     /// <returns>0: the member has no time.</returns>
-    public long TimeAt(int place) => _members[_places[place]].TimeMs;
+    public long TimeAt(int place) => _times.Count == 0 ? 0 : _times[_places[place]];
 
     /// <summary>Gives the last place to a member whose name is greater than all others.</summary>
     public void Append(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) => Insert(_members.Count, name, value);
@@ -63,8 +80,14 @@ public sealed class ListedMembers : IDisposable
     {
         if (TryFind(name, out var rank))
         {
+            _removedBytes += _members[rank].NameBytes + _members[rank].ValueBytes;
             _members.RemoveAt(rank);
-            _ = _places.Remove(rank);
+            if (_times.Count > 0)
+            {
+                _times.RemoveAt(rank);
+            }
+
+            _ = _places.Remove((ushort)rank);
             ShiftRanks(rank, -1);
         }
     }
@@ -72,9 +95,9 @@ public sealed class ListedMembers : IDisposable
     /// <summary>Gives the first or the last place to a member, if it has one.</summary>
     public void Move(ReadOnlySpan<byte> name, bool toFront)
     {
-        if (TryFind(name, out var rank) && _places.Remove(rank))
+        if (TryFind(name, out var rank) && _places.Remove((ushort)rank))
         {
-            _places.Insert(toFront ? 0 : Count, rank);
+            _places.Insert(toFront ? 0 : Count, (ushort)rank);
         }
     }
 
@@ -92,12 +115,16 @@ public sealed class ListedMembers : IDisposable
 
         for (var place = 0; place < Count; place++)
         {
-            _places[place] = StoredOrder.RankAt(order, place);
+            _places[place] = (ushort)StoredOrder.RankAt(order, place);
         }
     }
 
     /// <summary>The <see cref="StoredOrder"/> of the present places.</summary>
-    public ReadOnlySpan<byte> ToOrder() => StoredOrder.Write(_order, CollectionsMarshal.AsSpan(_places));
+    public ReadOnlySpan<byte> ToOrder()
+    {
+        _orderBytes = StoredOrder.Write(_order, CollectionsMarshal.AsSpan(_places)).Length;
+        return LastOrder;
+    }
 
     /// <summary>Sorts the first members, which are integers.</summary>
     public void SortByNumber(int count) => Sort(count, static (list, place) => Utf8Parser.TryParse(list.NameAt(place), out long number, out _) ? number : 0);
@@ -110,10 +137,18 @@ public sealed class ListedMembers : IDisposable
 
     public void SetTime(ReadOnlySpan<byte> name, long timeMs)
     {
-        if (TryFind(name, out var rank))
+        if (!TryFind(name, out var rank))
         {
-            _members[rank] = _members[rank] with { TimeMs = timeMs };
+            return;
         }
+
+        if (_times.Count == 0)
+        {
+            CollectionsMarshal.SetCount(_times, _members.Count);
+            CollectionsMarshal.AsSpan(_times).Clear();
+        }
+
+        _times[rank] = timeMs;
     }
 
     /// <summary>Opens a walk over the places. The cursor disposes the list.</summary>
@@ -123,7 +158,9 @@ public sealed class ListedMembers : IDisposable
     {
         _members.Clear();
         _places.Clear();
+        _times.Clear();
         _bytes.Clear();
+        _removedBytes = 0;
         IsByNumber = false;
         s_spare = this;
     }
@@ -132,17 +169,31 @@ public sealed class ListedMembers : IDisposable
 
     private void Insert(int rank, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
-        _members.Insert(rank, new Member(_bytes.Count, name.Length, value.Length, TimeMs: 0));
-        _places.Add(rank);
+        _members.Insert(rank, new Member(_bytes.Count, name.Length, value.Length));
+        if (_times.Count > 0)
+        {
+            _times.Insert(rank, 0);
+        }
+
+        _places.Add((ushort)rank);
         _bytes.AddRange(name);
         _bytes.AddRange(value);
     }
 
     private void ShiftRanks(int first, int change)
     {
-        foreach (ref var rank in CollectionsMarshal.AsSpan(_places))
+        var ranks = CollectionsMarshal.AsSpan(_places);
+        var vectors = MemoryMarshal.Cast<ushort, Vector<ushort>>(ranks);
+        var firsts = new Vector<ushort>((ushort)first);
+        var changes = new Vector<ushort>(unchecked((ushort)change));
+        foreach (ref var vector in vectors)
         {
-            rank += rank >= first ? change : 0;
+            vector += Vector.GreaterThanOrEqual(vector, firsts) & changes;
+        }
+
+        foreach (ref var rank in ranks[(vectors.Length * Vector<ushort>.Count)..])
+        {
+            rank = (ushort)(rank >= first ? rank + change : rank);
         }
     }
 
@@ -178,5 +229,5 @@ public sealed class ListedMembers : IDisposable
         CollectionsMarshal.AsSpan(_sortKeys).Sort(CollectionsMarshal.AsSpan(_places)[..count]);
     }
 
-    private readonly record struct Member(int At, int NameBytes, int ValueBytes, long TimeMs);
+    private readonly record struct Member(int At, int NameBytes, int ValueBytes);
 }
