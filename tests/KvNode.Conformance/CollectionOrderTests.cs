@@ -25,7 +25,7 @@ public sealed class CollectionOrderTests : IDisposable
     public CollectionOrderTests()
     {
         _redis = _servers.Start(Oracle.Redis8, "--databases", "32");
-        _node = NodeProcess.Start(_directory.Sub("data"), "--collection-order", "redis", "--databases", "32");
+        _node = NodeProcess.Start(_directory.Sub("data"), "--databases", "32");
         _theirs = _redis.Connect(Patience);
         _ours = _node.Connect(Patience);
     }

@@ -48,7 +48,7 @@ public sealed partial class ReadmeTests
         var table = new StringBuilder("| setting | default | meaning |\n| --- | --- | --- |\n");
         foreach (var row in ClusterSettings.Rows)
         {
-            AppendRow(table, $"`{row.Name}`", $"`{row.TextOf(ClusterSettings.Default)}`", row.Meaning);
+            AppendRow(table, $"`{row.Name}`", $"`{row.TextOf(ClusterSettings.OfNewCluster)}`", row.Meaning);
         }
 
         ExpectTable("docs/reference/configuration.md", "settings of the cluster", table);

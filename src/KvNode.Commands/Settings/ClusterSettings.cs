@@ -21,6 +21,9 @@ internal sealed record ClusterSettings
 
     public static ClusterSettings Default { get; } = new();
 
+    /// <summary>A new cluster stores these when it begins.</summary>
+    public static ClusterSettings OfNewCluster { get; } = new() { HasRedisOrder = true };
+
     private static ClusterSetting LatencyTracking { get; } = ClusterSetting.YesOrNo(
         "latency-tracking", "Whether nodes record command latencies for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
         static settings => settings.TracksLatency ? "yes" : "no", static (settings, value) => settings with { TracksLatency = value == "yes" });
@@ -275,6 +278,9 @@ internal sealed record ClusterSettings
 
     /// <summary><c>collection-order redis</c>.</summary>
     public bool HasRedisOrder { get; init; }
+
+    /// <summary>Nobody has changed <see cref="OfNewCluster"/>.</summary>
+    public bool AreOfNewCluster => ToText().AsSpan().SequenceEqual(OfNewCluster.ToText());
 
     public string SearchLanguage { get; private init; } = "english";
 

@@ -102,7 +102,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         get
         {
             using var view = store.OpenView();
-            return view.Revision > 0;
+
+            // Each new cluster begins with a write of its order.
+            return view.Revision > 1 || (view.Revision == 1 && !ClusterSettings.In(view).AreOfNewCluster);
         }
     }
 

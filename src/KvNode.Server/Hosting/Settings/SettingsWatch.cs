@@ -14,11 +14,16 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Gives the cluster each of the <see cref="WantedSettings"/> that is new, changed or gone since the node's last start, and logs those that differ.</summary>
 /// <remarks>A restart with the same settings must not undo a CONFIG SET, a REPLICAOF NO ONE or another member's change. A node that joins
-/// changes nothing. A founder gives the cluster those that still have their defaults.</remarks>
+/// changes nothing. A founder gives the cluster those that still have their defaults.
+/// <para>A node that begins a cluster also gives it <c>collection-order redis</c>. The default in the log stays <c>bytes</c>, so older clusters keep theirs.</para></remarks>
 internal sealed class SettingsWatch : IAsyncDisposable
 {
     private const string Source = "replicaof";
     private const string Password = "requirepass";
+    private const string Order = ClusterSettings.CollectionOrderName;
+
+    // The note of the order until a new cluster has stored one. The first start may fail before that.
+    private const string Unchosen = "unchosen";
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
@@ -43,6 +48,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
         _notes = new SettingNotes(options.DataDirectory, isNew);
         if (isNew)
         {
+            if (!options.HasJoin)
+            {
+                _notes.Set(Order, Unchosen, isOfFile: false);
+            }
+
             Note(_ => options.HasJoin);
         }
     }
@@ -60,7 +70,8 @@ internal sealed class SettingsWatch : IAsyncDisposable
         var settings = ClusterSettings.Of(_store);
         WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
         WarnIfOverridden("tcp-keepalive", _options.KeepAliveSeconds, CommandLimits.KeepAliveSeconds, settings.KeepAliveSeconds);
-        if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0)
+        var mayFound = (_options.JoinList.Length > 0 && engine.Status.ClusterId == 0) || engine.IsFounding;
+        if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0 && !mayFound)
         {
             return;
         }
@@ -158,7 +169,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
                     _ = _firstStored.TrySetResult();
                 }
 
-                if (isFirst)
+                if (isFirst && waiting.Exists(IsOfOperator))
                 {
                     Log.SettingsWait(_log, string.Join(", ", waiting), failure ?? "not all members have a version that knows them");
                 }
@@ -184,6 +195,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
             _notes.Remove(name);
         }
 
+        _notes.Set(Order, Unchosen, isOfFile: false);
         return ClusterSettings.Default;
     }
 
@@ -198,9 +210,10 @@ internal sealed class SettingsWatch : IAsyncDisposable
         var due = changes.FindAll(change => change.Row.Level <= level);
         var failure = due.Count == 0 ? null
             : await RunAsync(proposer, ["CONFIG", "SET", .. due.SelectMany(static change => (string[])[change.Row.Name, change.Text])]);
-        if (due.Count > 0 && failure is null)
+        var taken = due.Select(static change => change.Row.Name).Where(IsOfOperator).ToList();
+        if (taken.Count > 0 && failure is null)
         {
-            Log.SettingsTaken(_log, string.Join(", ", due.Select(static change => change.Row.Name)));
+            Log.SettingsTaken(_log, string.Join(", ", taken));
         }
 
         var waiting = (failure is null ? changes.Except(due) : changes).Select(static change => change.Row.Name).ToList();
@@ -220,6 +233,12 @@ internal sealed class SettingsWatch : IAsyncDisposable
         {
             // A shard refuses most changes, and that must not keep the node from starting. It warns of the difference.
             return present;
+        }
+
+        if (!IsOfOperator(row.Name))
+        {
+            // Programs depend on the order, so a removed line changes nothing. A founder that comes late finds keys, or the order of other shards.
+            return _notes.Has(Order, Unchosen) && !_store.HasKeys() && SlotTable.Of(_store) is null ? row.TextOf(ClusterSettings.OfNewCluster) : present;
         }
 
         if (row.Name == Password)
@@ -254,6 +273,9 @@ internal sealed class SettingsWatch : IAsyncDisposable
         Note(name => name == Source && failure is null);
         return failure;
     }
+
+    /// <summary>False for the order, unless a flag or a line names it.</summary>
+    private bool IsOfOperator(string name) => name != Order || _wanted.Values.ContainsKey(Order);
 
     private bool IsOfFile(string name) => _wanted.OfFiles?.Contains(name) == true;
 
