@@ -85,6 +85,46 @@ async function databases(page) {
   await expect(page, ['GET there', '(nil)']);
 }
 
+// Pastes a text through the clipboard, runs it, and returns the replies of its lines.
+async function paste(page, text, count) {
+  await type(page, 'CLEAR');
+  await page.evaluate((copied) => navigator.clipboard.writeText(copied), text);
+  await page.keyboard.press('Control+V');
+  await page.keyboard.press('Enter');
+  await lastEntry(page).locator('pre').waitFor();
+  const shown = await page.locator('#transcript pre').allTextContents();
+  assert.equal(shown.length, count, `${text} answers ${shown}`);
+  return shown;
+}
+
+async function pastedLines(page) {
+  await send('MSET', 'tmp:1', 'a', 'keep:1', 'b');
+  assert.deepEqual(await paste(page, 'DEL tmp:1\nGET keep:1', 2), ['(integer) 1', '"b"']);
+  assert.deepEqual(await paste(page, 'ECHO 1\r\n\r\n  ECHO 2\rECHO 3\r\n', 3), ['"1"', '"2"', '"3"']);
+  assert.match((await paste(page, 'SET note "first\nDEL keep:1\nlast"', 3))[1], /Not run: another line has a wrong quote/);
+  assert.match((await paste(page, 'SELECT 99\nDEL keep:1', 2))[1], /Not run: the SELECT before it has failed/);
+  assert.match((await paste(page, 'MULTI\nDEL keep:1\nDISCARD', 3))[1], /Not run: the MULTI before it has failed/);
+  assert.deepEqual(await paste(page, 'SELECT 2\nDEL keep:1\nSELECT 0\nGET keep:1', 4), ['OK', '(integer) 0', 'OK', '"b"']);
+}
+
+async function waitingLines(page) {
+  const databasesOf = async (key) => {
+    const counts = await Promise.all([0, 2, 3].map(async (number) => (await (await fetch(new URL(`${number}/EXISTS/${key}`, process.env.HTTP_URL))).json()).EXISTS));
+    return [0, 2, 3].filter((_, i) => counts[i] === 1);
+  };
+  await page.getByLabel('Database').selectOption('');
+  for (const line of ['CLEAR', 'WAIT 5 0', 'SET first 1', 'SELECT 3', 'SET selected 1']) {
+    await type(page, line);
+  }
+  await page.getByLabel('Database').selectOption('2');
+  await type(page, 'SET chosen 1');
+  await page.getByRole('button', { name: 'Stop waiting' }).click();
+  await lastEntry(page).locator('pre').waitFor();
+  assert.deepEqual([await databasesOf('first'), await databasesOf('selected'), await databasesOf('chosen')], [[0], [3], [2]]);
+  assert.deepEqual(await page.locator('.typed').allTextContents(), ['> WAIT 5 0', '> SET first 1', '> SELECT 3', '[3]> SET selected 1', '[2]> SET chosen 1']);
+  assert.equal(await page.locator('#prompt').textContent(), '[2]>');
+}
+
 async function history(page) {
   await expect(page, ['ECHO 1', '"1"'], ['ECHO 2', '"2"'], ['ECHO 2', '"2"']);
   const input = page.getByLabel('Command', { exact: true });
@@ -102,8 +142,8 @@ async function rights(_, open) {
 }
 
 withBrowser(async (open) => {
-  const page = await open({ expectsRefusals: true });
-  for (const part of [quoting, replies, waits, databases, history, rights]) {
+  const page = await open({ expectsRefusals: true, permissions: ['clipboard-read', 'clipboard-write'] });
+  for (const part of [quoting, replies, waits, databases, pastedLines, waitingLines, history, rights]) {
     await part(page, open);
   }
   await page.setViewportSize({ width: 320, height: 720 });

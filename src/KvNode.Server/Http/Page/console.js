@@ -1,6 +1,7 @@
 // The console. Each line is one request with the user's own rights. Only a typed line runs: no link can fill the console.
 
 const ENTRIES_MAX = 100;
+const INPUT_ROWS_MAX = 8;
 
 const SUBSCRIBING = new Set(["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR"]);
 
@@ -15,6 +16,12 @@ let recalled = 0;
 
 // Commands run one after the other, in the order in which they were typed.
 let lastCommand = Promise.resolve();
+
+// The database and the shard of the last line. A line that waits keeps its target when the person chooses another one in the page.
+// Lines that follow each other share one target, so that a SELECT holds for the lines that wait behind it.
+let lastTarget = null;
+
+const isChosen = target => target?.database === place.database && target.isOwnShard === place.isOwnShard;
 
 // Returns why the console does not send a command, or "". The words are texts in upper case.
 function objectionTo([name, ...words]) {
@@ -48,32 +55,36 @@ function hasBlockOption(words) {
     return false;
 }
 
-// A request names its database, so SELECT only changes the page's choice. PING shows whether the node admits the user there.
-async function select(words, signal) {
+// A request names its database, so SELECT only changes the target of later lines. PING shows whether the node admits the user there.
+async function select(words, target, signal) {
     if (words.length !== 2 || !/^\d{1,9}$/.test(words[1])) {
         return new Error("ERR SELECT takes the number of a database");
     }
     const database = `${Number(words[1])}`;
-    const reply = await postPath(database, ["PING"], { signal, headers: reachesAllShards() ? ALL_SHARDS : {} });
+    const reply = await postPath(database, ["PING"], { signal, headers: reachesAllShards(target) ? ALL_SHARDS : {} });
     if (reply?.isOfSelect) {
         return reply;
     }
-    chooseDatabase(database);
+    const isShown = target === lastTarget && isChosen(target);
+    target.database = database;
+    if (isShown) {
+        chooseDatabase(database);
+    }
     return "OK";
 }
 
-async function replyTo(words, upper, signal) {
+async function replyTo(words, upper, target, signal) {
     const objection = objectionTo(upper);
     if (objection) {
         return new Error(objection);
     }
     if (upper[0] === "SELECT") {
-        return select(upper, signal);
+        return select(upper, target, signal);
     }
 
     // All shards together appear as one Redis, which has no CLUSTER.
-    const headers = reachesAllShards() && upper[0] !== "CLUSTER" ? ALL_SHARDS : {};
-    const reply = await postPath(place.database, [decode(words[0]), ...words.slice(1)], { signal, headers });
+    const headers = reachesAllShards(target) && upper[0] !== "CLUSTER" ? ALL_SHARDS : {};
+    const reply = await postPath(target.database, [decode(words[0]), ...words.slice(1)], { signal, headers });
     if (reply instanceof Error && OF_ONE_SHARD.test(reply.message)) {
         return new Error(reply.message.replace(OF_ONE_SHARD, 'would cover one shard only. Choose "This shard" above'));
     }
@@ -83,21 +94,28 @@ async function replyTo(words, upper, signal) {
     return reply;
 }
 
-async function runLine(line, entry) {
-    entry.firstChild.prepend(`${promptText()} `);
+// The lines of one text share `text`. Its refusal, if it has one, keeps the rest of them from running.
+async function runLine(line, entry, target, text) {
+    entry.firstChild.prepend(`${promptText(target)} `);
     const words = splitWords(line);
-    if (words === null) {
-        return showPages(entry, "the reply", replyPages(entry, "", new Error("Invalid argument(s): a quote is not closed, or no space follows it")));
+    if (words === null || text.refusal) {
+        const reason = words === null ? "Invalid argument(s): a quote is not closed, or no space follows it" : `Not run: ${text.refusal}.`;
+        return showPages(entry, "the reply", replyPages(entry, "", new Error(reason)));
     }
     const upper = words.map(word => decode(word).toUpperCase());
     const request = new AbortController();
     const waiting = entry.appendChild(make("p", [soft("Waiting … "), make("button", "Stop waiting", { onclick: () => request.abort() })], { className: "waiting" }));
     showLastEntry();
-    const reply = await replyTo(words, upper, request.signal).catch(failure => {
+    const reply = await replyTo(words, upper, target, request.signal).catch(failure => {
         const reason = request.signal.aborted ? "you stopped waiting" : failure.message;
         return new Error(`No reply: ${reason}. The command may have run.`);
     });
     waiting.remove();
+
+    // The rest would run in a wrong database, or outside its transaction.
+    if (reply instanceof Error && (upper[0] === "SELECT" || upper[0] === "MULTI")) {
+        text.refusal = `the ${upper[0]} before it has failed`;
+    }
     return showPages(entry, "the reply", replyPages(entry, upper.slice(0, 2).join(" "), reply));
 }
 
@@ -106,7 +124,16 @@ function showLastEntry() {
     element("transcript").scrollTop = element("transcript").lastChild?.offsetTop ?? 0;
 }
 
-function enter(line) {
+// A quote that spans lines would turn the inside of a value into commands.
+function enterText(lines) {
+    if (!isChosen(lastTarget)) {
+        lastTarget = { database: place.database, isOwnShard: place.isOwnShard };
+    }
+    const text = { refusal: lines.some(line => splitWords(line) === null) ? "another line has a wrong quote" : "" };
+    lines.forEach(line => enter(line, lastTarget, text));
+}
+
+function enter(line, target, text) {
     const transcript = element("transcript");
     if (line.trim().toUpperCase() === "CLEAR") {
         transcript.replaceChildren();
@@ -116,7 +143,7 @@ function enter(line) {
     if (transcript.childElementCount > ENTRIES_MAX) {
         transcript.firstChild.remove();
     }
-    lastCommand = lastCommand.then(() => runLine(line, entry)).then(showLastEntry, reportError);
+    lastCommand = lastCommand.then(() => runLine(line, entry, target, text)).then(showLastEntry, reportError);
 }
 
 function remember(line) {
@@ -127,25 +154,49 @@ function remember(line) {
     recalled = typedLines.length - 1;
 }
 
-element("command").addEventListener("keydown", event => {
+function fitInput() {
+    element("command").rows = Math.min(element("command").value.split("\n").length, INPUT_ROWS_MAX);
+}
+
+function showInput(text) {
+    element("command").value = text;
+    fitInput();
+}
+
+// Within a text of several lines, the arrows move the caret.
+function recall(event) {
+    const { value, selectionStart } = event.currentTarget;
     const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-    if (step === undefined || typedLines[recalled + step] === undefined) {
+    const passed = step < 0 ? value.slice(0, selectionStart) : value.slice(selectionStart);
+    if (step === undefined || passed.includes("\n") || typedLines[recalled + step] === undefined) {
         return;
     }
     event.preventDefault();
     if (recalled === typedLines.length - 1) {
-        typedLines[recalled] = event.currentTarget.value;
+        typedLines[recalled] = value;
     }
     recalled += step;
-    event.currentTarget.value = typedLines[recalled];
+    showInput(typedLines[recalled]);
+}
+
+element("command").addEventListener("input", fitInput);
+
+// The input is a text area, because a browser joins the lines that are pasted into a plain one.
+element("command").addEventListener("keydown", event => {
+    if (event.key === "Enter" && !event.shiftKey && !event.isComposing) {
+        event.preventDefault();
+        element("console").requestSubmit();
+    } else {
+        recall(event);
+    }
 });
 
 element("console").addEventListener("submit", event => {
     event.preventDefault();
-    const line = element("command").value;
-    element("command").value = "";
-    if (line.trim() !== "") {
-        remember(line);
-        enter(line);
+    const lines = element("command").value.split("\n").filter(line => line.trim() !== "");
+    showInput("");
+    if (lines.length > 0) {
+        remember(lines.join("\n"));
+        enterText(lines);
     }
 });

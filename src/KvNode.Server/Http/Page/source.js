@@ -3,7 +3,7 @@
 // An option stays, because somebody may have chosen it.
 const knownDatabases = new Set();
 
-const reachesAllShards = () => isShard && !place.isOwnShard;
+const reachesAllShards = ({ isOwnShard } = place) => isShard && !isOwnShard;
 
 function noteDatabases(info) {
     Object.keys(info).filter(name => /^db\d+$/.test(name)).forEach(name => knownDatabases.add(name.slice(2)));
@@ -27,8 +27,8 @@ function showSource() {
     element("prompt").textContent = promptText();
 }
 
-function promptText() {
-    const source = phrases(place.database, isShard && place.isOwnShard && "this shard");
+function promptText({ database, isOwnShard } = place) {
+    const source = phrases(database, isShard && isOwnShard && "this shard");
     return source === "" ? ">" : `[${source}]>`;
 }
 
