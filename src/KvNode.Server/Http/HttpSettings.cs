@@ -31,11 +31,25 @@ internal sealed record HttpSettings
     /// <summary><c>strict</c>: errors have a status of their own.</summary>
     public bool IsStrict { get; init; }
 
+    /// <summary>The settings are from a file, so the node may replace a Webdis, whose clients rely on its bytes.</summary>
+    public bool IsOfFile { get; init; }
+
     /// <summary><c>origins</c>: web sites whose pages may use the node; <c>*</c> is all.</summary>
     public IReadOnlyList<string> Origins { get; init; } = [];
 
     /// <summary>Sentences for the log about settings of the file that do less than their writer may expect.</summary>
     public string[] Warnings { get; init; } = [];
+
+    /// <summary>The strings in the JSON of a request in Webdis's form.</summary>
+    public JsonStrings StringsOf(QueryOptions options)
+    {
+        if (options.IsBase64)
+        {
+            return JsonStrings.Base64;
+        }
+
+        return IsOfFile && !(options.IsStrict ?? IsStrict) ? JsonStrings.Webdis : JsonStrings.Whole;
+    }
 
     /// <summary>The path as it came, without the prefix. <see cref="HttpRequest.Path"/> is decoded already.</summary>
     public ReadOnlySpan<char> TargetOf(HttpContext context)

@@ -44,7 +44,7 @@ internal sealed class HttpSettingsFile
         {
             using var json = JsonDocument.Parse(JsonOf((read ?? TextFile.Read)(path, Limits.SettingsFileBytesMax)), Lenient);
             var file = new HttpSettingsFile();
-            settings = file.Read(json.RootElement) with { Warnings = [.. file._warnings.Select(warning => $"{path}: {warning}")] };
+            settings = file.Read(json.RootElement) with { IsOfFile = true, Warnings = [.. file._warnings.Select(warning => $"{path}: {warning}")] };
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

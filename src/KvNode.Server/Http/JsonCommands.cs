@@ -72,6 +72,7 @@ internal sealed class JsonCommands(HttpSettings settings)
     /// <param name="text">The commands as RESP. It then takes the answer.</param>
     private static async Task RunAsync(HttpContext context, HttpCaller caller, RespWriter text, int count, bool isTransaction, bool isList)
     {
+        var areReads = FindReads(text.Written, count);
         caller.Add(isTransaction ? "*1\r\n$5\r\nMULTI\r\n"u8 : text.Written);
         var replies = await caller.RunAsync(isTransaction ? 1 : count);
         if (isTransaction && replies.FirstSpan[0] != (byte)'-')
@@ -86,7 +87,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         text.Reset();
         var isBase64 = "base64".Equals(context.Request.Headers["Upstash-Encoding"], StringComparison.OrdinalIgnoreCase);
         var status = Write(
-            text, replies.IsSingleSegment ? replies.FirstSpan : replies.ToArray(), isTransaction, isList, isBase64 ? JsonStrings.Base64 : JsonStrings.Whole);
+            text, replies.IsSingleSegment ? replies.FirstSpan : replies.ToArray(), areReads, isTransaction, isList, isBase64 ? JsonStrings.Base64 : JsonStrings.Whole);
         context.Response.StatusCode = status;
         context.Response.ContentType = "application/json";
         caller.AnnounceClose(context.Response);
@@ -94,22 +95,36 @@ internal sealed class JsonCommands(HttpSettings settings)
         caller.Release();
     }
 
+    /// <returns>For each command, whether it only reads.</returns>
+    private static bool[] FindReads(ReadOnlySpan<byte> commands, int count)
+    {
+        var areReads = new bool[count];
+        for (var i = 0; i < count; i++)
+        {
+            var words = new ReplyReader(commands);
+            _ = words.ReadArray();
+            areReads[i] = JsonReply.IsRead(words.ReadText());
+            commands = commands[ReplyReader.LengthOfFirst(commands)..];
+        }
+
+        return areReads;
+    }
+
     /// <returns>The status.</returns>
-    private static int Write(RespWriter json, ReadOnlySpan<byte> replies, bool isTransaction, bool isList, JsonStrings strings)
+    private static int Write(RespWriter json, ReadOnlySpan<byte> replies, bool[] areReads, bool isTransaction, bool isList, JsonStrings strings)
     {
         var list = isTransaction ? AfterQueueing(ref replies) : isList;
         if (!list)
         {
-            JsonReply.WriteResult(json, replies, strings);
-            return replies[0] == (byte)'-' ? StatusCodes.Status400BadRequest : StatusCodes.Status200OK;
+            return JsonReply.TryWriteResult(json, replies, strings, areReads[0]) ? StatusCodes.Status200OK : StatusCodes.Status400BadRequest;
         }
 
         json.Raw("["u8);
-        for (var isFirst = true; !replies.IsEmpty; isFirst = false)
+        for (var i = 0; !replies.IsEmpty; i++)
         {
             var length = ReplyReader.LengthOfFirst(replies);
-            json.Raw(isFirst ? [] : ","u8);
-            JsonReply.WriteResult(json, replies[..length], strings);
+            json.Raw(i == 0 ? [] : ","u8);
+            _ = JsonReply.TryWriteResult(json, replies[..length], strings, areReads[i]);
             replies = replies[length..];
         }
 

@@ -1,4 +1,6 @@
 using System.Buffers.Text;
+using System.Text.Unicode;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
@@ -9,7 +11,7 @@ internal enum JsonStrings
     /// <summary>As Webdis writes them: a string ends at its first zero byte, and one that is not UTF-8 is left out.</summary>
     Webdis,
 
-    /// <summary>Whole. Bytes that are not UTF-8 get a mark in their place.</summary>
+    /// <summary>Whole. A reply with a string that is not UTF-8 becomes an error.</summary>
     Whole,
 
     /// <summary>In base64.</summary>
@@ -23,38 +25,82 @@ internal ref partial struct JsonReply(RespWriter json, ReadOnlySpan<byte> reply,
     private readonly JsonStrings _strings = strings;
     private ReplyReader _reply = new(reply);
 
+    // A string of the reply is not UTF-8, so the text that was written must not be sent.
+    private bool _isSpoiled;
+
+    private static ReadOnlySpan<byte> ErrorAfterRead =>
+        "\"ERR nothing was written: the reply is not UTF-8, so JSON cannot hold it. Ask for base64\""u8;
+
+    private static ReadOnlySpan<byte> ErrorAfterOther =>
+        "\"ERR the command has run, and its writes stay: the reply is not UTF-8, so JSON cannot hold it. The member base64 has it\""u8;
+
+    /// <summary>The command only reads, so its client can repeat it in another format.</summary>
+    public static bool IsRead(ReadOnlySpan<byte> word) => CommandTable.Default.TryFind(word, out var row) && row is ReadCommand or ChunkedCommand;
+
     /// <param name="word">The command's word.</param>
-    public static void Write(RespWriter json, ReadOnlySpan<byte> word, ReadOnlySpan<byte> reply, JsonStrings strings)
+    /// <returns>False: JSON cannot hold the reply, and an error stands in its place.</returns>
+    public static bool TryWrite(RespWriter json, ReadOnlySpan<byte> word, ReadOnlySpan<byte> reply, JsonStrings strings)
     {
         var writer = new JsonReply(json, reply, strings);
         json.Raw("{"u8);
         var start = json.Length;
         JsonText.Write(json, word);
         json.Raw(":"u8);
-        if (!writer.TryWriteShaped(word) && !writer.TryWriteValue(isTop: true))
+        var valueAt = json.Length;
+        var isWritten = writer.TryWriteShaped(word) || writer.TryWriteValue(isTop: true);
+        if (writer._isSpoiled)
+        {
+            json.Truncate(valueAt);
+            json.Raw("[false,"u8);
+            WriteUnfit(json, reply, IsRead(word), afterError: "]"u8);
+        }
+        else if (!isWritten)
         {
             json.Truncate(start);
         }
 
         json.Raw("}"u8);
+        return !writer._isSpoiled;
     }
 
     /// <summary>Writes <c>{"result":...}</c> or <c>{"error":"..."}</c>.</summary>
-    public static void WriteResult(RespWriter json, ReadOnlySpan<byte> reply, JsonStrings strings)
+    /// <param name="isRead">See <see cref="IsRead"/>.</param>
+    /// <returns>False: it is an error.</returns>
+    public static bool TryWriteResult(RespWriter json, ReadOnlySpan<byte> reply, JsonStrings strings, bool isRead)
     {
         var writer = new JsonReply(json, reply, strings);
         if (reply[0] == (byte)'-')
         {
             json.Raw("{\"error\":"u8);
             JsonText.Write(json, writer._reply.ReadText());
+            json.Raw("}"u8);
+            return false;
         }
-        else
+
+        var start = json.Length;
+        json.Raw("{\"result\":"u8);
+        _ = writer.TryWriteValue();
+        if (writer._isSpoiled)
         {
-            json.Raw("{\"result\":"u8);
-            _ = writer.TryWriteValue();
+            json.Truncate(start);
+            json.Raw("{\"error\":"u8);
+            WriteUnfit(json, reply, isRead, afterError: []);
         }
 
         json.Raw("}"u8);
+        return !writer._isSpoiled;
+    }
+
+    /// <summary>Writes the error for a reply that JSON cannot hold. The reply of a pop is the only copy of its value, so it follows in base64.</summary>
+    private static void WriteUnfit(RespWriter json, ReadOnlySpan<byte> reply, bool isRead, ReadOnlySpan<byte> afterError)
+    {
+        json.Raw(isRead ? ErrorAfterRead : ErrorAfterOther);
+        json.Raw(afterError);
+        if (!isRead)
+        {
+            json.Raw(",\"base64\":"u8);
+            _ = new JsonReply(json, reply, JsonStrings.Base64).TryWriteValue();
+        }
     }
 
     /// <returns>False: the value is a string that is left out, and nothing was written.</returns>
@@ -63,6 +109,7 @@ internal ref partial struct JsonReply(RespWriter json, ReadOnlySpan<byte> reply,
         switch (_reply.Read(out var text, out var count))
         {
             case (byte)'+' when isTop:
+                _isSpoiled = _strings != JsonStrings.Webdis && !Utf8.IsValid(text);
                 return WriteOutcome("[true,"u8, text);
             case (byte)'+' when text.SequenceEqual("OK"u8):
                 // Clients that want base64 expect this one as it is.
@@ -106,7 +153,7 @@ internal ref partial struct JsonReply(RespWriter json, ReadOnlySpan<byte> reply,
         _json.Raw("]"u8);
     }
 
-    private readonly bool TryWriteString(ReadOnlySpan<byte> text)
+    private bool TryWriteString(ReadOnlySpan<byte> text)
     {
         if (_strings == JsonStrings.Base64)
         {
@@ -123,10 +170,12 @@ internal ref partial struct JsonReply(RespWriter json, ReadOnlySpan<byte> reply,
         {
             var end = text.IndexOf((byte)0);
             text = end < 0 ? text : text[..end];
-            if (!System.Text.Unicode.Utf8.IsValid(text))
-            {
-                return false;
-            }
+        }
+
+        if (!Utf8.IsValid(text))
+        {
+            _isSpoiled = _strings == JsonStrings.Whole;
+            return false;
         }
 
         JsonText.Write(_json, text);

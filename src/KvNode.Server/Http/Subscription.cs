@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Unicode;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
@@ -98,15 +99,24 @@ internal static class Subscription
         // The words with commas between, as Upstash's clients read them.
         using var words = new RespWriter();
         _ = PlainReply.TryWrite(words, bytes, ","u8);
-        WriteEvent(text, words.Written);
+        if (Utf8.IsValid(words.Written) && !words.Written.Contains((byte)'\r'))
+        {
+            WriteEvent(text, words.Written);
+            return;
+        }
+
+        // A client would take a CR for an LF, and put a mark in the place of each byte that is not UTF-8.
+        text.Raw("event: error\ndata: error,ERR an event cannot hold a CR or bytes that are not UTF-8. Its data follows in base64,"u8);
+        text.Raw(Encoding.ASCII.GetBytes(Convert.ToBase64String(words.Written)));
+        text.Raw("\n\n"u8);
     }
 
-    /// <summary>CR, LF and CRLF each end a line of an event stream. So each line of the text is a data field of its own, and all are one event.</summary>
+    /// <summary>Each line of the text is a data field of its own, and all are one event.</summary>
     private static void WriteEvent(RespWriter text, ReadOnlySpan<byte> rest)
     {
         for (var isFirst = true; ; isFirst = false)
         {
-            var end = rest.IndexOfAny((byte)'\r', (byte)'\n');
+            var end = rest.IndexOf((byte)'\n');
             var line = end < 0 ? rest : rest[..end];
 
             // Upstash's client takes each line behind "data: " for an event. The space is optional for all others.
@@ -119,7 +129,7 @@ internal static class Subscription
                 return;
             }
 
-            rest = rest[(end + (rest[end..].StartsWith("\r\n"u8) ? 2 : 1))..];
+            rest = rest[(end + 1)..];
         }
     }
 

@@ -219,7 +219,7 @@ internal sealed class WebSocketRoutes
             }
             else
             {
-                JsonReply.Write(text, word, reply, routes._settings.IsStrict ? JsonStrings.Whole : JsonStrings.Webdis);
+                _ = JsonReply.TryWrite(text, word, reply, routes._settings.StringsOf(QueryOptions.None));
             }
 
             return isMessage;

@@ -7,13 +7,15 @@ namespace KvNode.Server.Http;
 
 /// <summary>The answer to one command, in the form that the request asked for.</summary>
 /// <param name="word">The command as it was typed.</param>
-/// <param name="isStrict">Errors have a status of their own, and strings are whole.</param>
-internal readonly struct WebdisAnswer(ReadOnlyMemory<byte> word, HttpFormat format, QueryOptions options, bool isStrict)
+internal readonly struct WebdisAnswer(ReadOnlyMemory<byte> word, HttpFormat format, QueryOptions options, HttpSettings settings)
 {
     /// <summary>For the name of the command and what stands around the text.</summary>
     private const int RoomBytes = 512;
 
     public string ContentType => options.ContentType ?? format.ContentType;
+
+    /// <summary>Errors have a status of their own.</summary>
+    private bool IsStrict => options.IsStrict ?? settings.IsStrict;
 
     /// <summary>Answers with a reply in RESP2.</summary>
     public ValueTask WriteAsync(HttpContext context, in ReadOnlySequence<byte> reply)
@@ -66,29 +68,29 @@ internal readonly struct WebdisAnswer(ReadOnlyMemory<byte> word, HttpFormat form
                 break;
             case ReplyForm.Plain when !PlainReply.TryWrite(body, reply, options.Separator):
                 return StatusCodes.Status404NotFound;
-            case ReplyForm.Json:
-                WriteJson(body, reply);
-                break;
+            case ReplyForm.Json when !TryWriteJson(body, reply) && IsStrict:
+                return StatusCodes.Status406NotAcceptable;
             default:
                 break;
         }
 
-        return isStrict ? StatusOf(reply) : StatusCodes.Status200OK;
+        return IsStrict ? StatusOf(reply) : StatusCodes.Status200OK;
     }
 
-    private void WriteJson(RespWriter body, ReadOnlySpan<byte> reply)
+    /// <inheritdoc cref="JsonReply.TryWrite" path="/returns"/>
+    private bool TryWriteJson(RespWriter body, ReadOnlySpan<byte> reply)
     {
-        var strings = options.IsBase64 ? JsonStrings.Base64 : isStrict ? JsonStrings.Whole : JsonStrings.Webdis;
+        var strings = settings.StringsOf(options);
         if (options.Callback is not { } callback)
         {
-            JsonReply.Write(body, word.Span, reply, strings);
-            return;
+            return JsonReply.TryWrite(body, word.Span, reply, strings);
         }
 
         body.Raw(callback);
         body.Raw("("u8);
-        JsonReply.Write(body, word.Span, reply, strings);
+        var isWritten = JsonReply.TryWrite(body, word.Span, reply, strings);
         body.Raw(");\n"u8);
+        return isWritten;
     }
 
     /// <summary>Sets the ETag.</summary>

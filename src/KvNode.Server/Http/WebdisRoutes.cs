@@ -112,7 +112,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         }
 
         var options = QueryOptions.Parse(context.Request.QueryString.Value);
-        var answer = new WebdisAnswer(path.Word, path.Format, options, options.IsStrict ?? settings.IsStrict);
+        var answer = new WebdisAnswer(path.Word, path.Format, options, settings);
         if (!await caller.TrySelectAsync(settings.Database, path.Database.Span))
         {
             // Released clients know one body for all causes, so the web UI reads the cause from a header.

@@ -9,12 +9,13 @@ internal sealed partial class HttpNode : IDisposable
 {
     private readonly TempDirectory _directory = new("http");
 
-    /// <param name="settings">Content of a <c>webdis.json</c>.</param>
-    public HttpNode(string settings = "{}", params string[] arguments)
+    /// <param name="settings">Content of a <c>webdis.json</c>; null: the node has none.</param>
+    public HttpNode(string? settings = "{}", params string[] arguments)
     {
         var file = _directory.Sub("webdis.json");
         File.WriteAllText(file, settings);
-        Node = NodeProcess.Start(_directory.Sub("data"), ["--http", "127.0.0.1:0", "--http-config", file, .. arguments]);
+        string[] config = settings is null ? [] : ["--http-config", file];
+        Node = NodeProcess.Start(_directory.Sub("data"), ["--http", "127.0.0.1:0", .. config, .. arguments]);
         Address = AddressOf(Node);
     }
 

@@ -24,8 +24,8 @@ public sealed class UsersTextTests(UsersTextTests.Fixture fixture) : IClassFixtu
     }
 
     [Theory]
-    [InlineData("a\r\revent: forged\rdata: b", "a\ndata: \ndata: event: forged\ndata: data: b")]
-    [InlineData("a\r\nb\n c\r", "a\ndata: b\ndata:  c\ndata: ")]
+    [InlineData("a\n\nevent: forged\ndata: b", "a\ndata: \ndata: event: forged\ndata: data: b")]
+    [InlineData("a\nb\n c\n", "a\ndata: b\ndata:  c\ndata: ")]
     [InlineData("a\nmessage,other,forged", "a\ndata:message,other,forged")]
     public void AMessageIsOneServerSentEvent(string message, string expected)
     {
