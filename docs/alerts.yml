@@ -23,6 +23,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes. INFO persistence has the reason."
 
+      # The second part is for a queue that reaches the limit only between two scrapes.
+      - alert: KvNodeHasReachedMaxmemory
+        expr: kvnode_maxmemory_reached == 1 or increase(kvnode_maxmemory_refusals_total[5m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes at {{ $labels.instance }} get -OOM. Raise maxmemory, or delete keys."
+
+      # A cache that can evict stays at its limit, and is no news.
+      - alert: KvNodeNearsMaxmemory
+        expr: kvnode_maxmemory_unevictable_bytes / (kvnode_maxmemory_bytes > 0) > 0.9
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Data that cannot be evicted fills more than 90 % of maxmemory at {{ $labels.instance }}. At 100 %, writes get -OOM."
+
       - alert: KvNodeMemberDoesNotAnswer
         expr: kvnode_raft_member_answers == 0
         for: 2m

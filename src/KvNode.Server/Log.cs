@@ -204,6 +204,17 @@ internal static partial class Log
     [LoggerMessage(2005, LogLevel.Error, "Some writes are refused, and smaller ones may still succeed: {Reason}")]
     public static partial void SomeWritesRefused(ILogger logger, string reason);
 
+    [LoggerMessage(2040, LogLevel.Warning,
+        "The data nears maxmemory: {Bytes} of {Limit} bytes cannot be evicted under the policy {Policy}. Raise maxmemory or delete keys, before writes get -OOM")]
+    public static partial void MaxMemoryNear(ILogger logger, long bytes, long limit, string policy);
+
+    [LoggerMessage(2041, LogLevel.Error,
+        "Writes get -OOM: the data has reached maxmemory of {Limit} bytes, and the policy {Policy} makes no room. Raise maxmemory, or delete keys")]
+    public static partial void MaxMemoryReached(ILogger logger, long limit, string policy);
+
+    [LoggerMessage(2042, LogLevel.Information, "Writes no longer get -OOM")]
+    public static partial void MaxMemoryLeft(ILogger logger);
+
     [LoggerMessage(2003, LogLevel.Information, "Snapshot {Id} written in {Milliseconds} ms")]
     public static partial void SnapshotWritten(ILogger logger, string id, long milliseconds);
 

@@ -128,6 +128,28 @@ tests:
           - { labels: '{alertname="KvNodeCannotLoseAVoter", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeReachesNoMajority", instance="outside"}', value: 1 }
 
+  # A full cache is no news, and neither are old refusals or a node without a limit.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_maxmemory_bytes{instance="well"}', values: 1000x20 }
+      - { series: 'kvnode_maxmemory_unevictable_bytes{instance="well"}', values: 900x20 }
+      - { series: 'kvnode_maxmemory_reached{instance="well"}', values: 0x20 }
+      - { series: 'kvnode_maxmemory_refusals_total{instance="well"}', values: 0x5 7x14 }
+      - { series: 'kvnode_maxmemory_bytes{instance="unlimited"}', values: 0x20 }
+      - { series: 'kvnode_maxmemory_unevictable_bytes{instance="unlimited"}', values: 0x20 }
+      - { series: 'kvnode_maxmemory_bytes{instance="near"}', values: 1000x20 }
+      - { series: 'kvnode_maxmemory_unevictable_bytes{instance="near"}', values: 901x20 }
+      - { series: 'kvnode_maxmemory_reached{instance="ill"}', values: 1x20 }
+      - { series: 'kvnode_maxmemory_reached{instance="queue"}', values: 0x20 }
+      - { series: 'kvnode_maxmemory_refusals_total{instance="queue"}', values: 0+3x20 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="KvNodeNearsMaxmemory", instance="near"}', value: 1 }
+          - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="queue"}', value: 1 }
+
   # An offset that stays is no news.
   - interval: 1m
     input_series:

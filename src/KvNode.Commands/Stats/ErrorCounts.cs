@@ -18,6 +18,11 @@ internal sealed class ErrorCounts
 
     public long Total => Interlocked.Read(ref _total);
 
+    /// <summary>The replies <c>-OOM</c>, which refuse a write beyond <c>maxmemory</c>.</summary>
+    public long OutOfMemory => Array.Find(Volatile.Read(ref _entries), static entry => entry.Code.AsSpan().SequenceEqual("OOM"u8)) is { } found
+        ? Interlocked.Read(ref found.Count)
+        : 0;
+
     /// <param name="text">The error without its <c>-</c>.</param>
     public void Count(ReadOnlySpan<byte> text)
     {

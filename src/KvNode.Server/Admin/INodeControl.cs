@@ -128,6 +128,9 @@ internal interface INodeControl : IFeatureHost
     /// <inheritdoc cref="Execution.SizeLimit.RoomBytes"/>
     long RoomBytes => long.MaxValue;
 
+    /// <inheritdoc cref="Execution.SizeLimit.UnevictableBytes"/>
+    long UnevictableBytes => 0;
+
     /// <summary>The full path of <c>--config</c>; empty for none.</summary>
     string ConfigFile => "";
 

@@ -67,6 +67,9 @@ internal sealed class SizeLimit
     /// <summary>A client may have writes of so many bytes in flight. Then it waits until they are counted.</summary>
     public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue : RoomOfClient(settings);
 
+    /// <summary>The data that the policy cannot evict. Writes are refused when this exceeds the limit.</summary>
+    public long UnevictableBytes => _stats.Settings is { MaxMemoryBytes: > 0 } settings ? Math.Max(0, Bytes - Evictor.EvictableBytes(_size, settings)) : 0;
+
     private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
 
     /// <summary>Takes expired keys out of the count, and evicts. Once a second; the caller need not wait.</summary>

@@ -122,6 +122,8 @@ internal sealed class NodeControl(
 
     public long RoomBytes => SizeLimit?.RoomBytes ?? long.MaxValue;
 
+    public long UnevictableBytes => SizeLimit?.UnevictableBytes ?? 0;
+
     public long DatasetBytes => store.Size.IsCounted ? store.Size.Bytes : store.LiveBytes;
 
     /// <summary>Transfer and Shards cannot name <see cref="INodeControl"/>, so they find these by their types.</summary>

@@ -124,6 +124,7 @@ internal sealed class ServingNode : Node
         var (options, engine, store, log) = (Parts.Options, Parts.Engine, Parts.Store, Parts.Logger);
         var (executor, stats, clients, news) = (Parts.Executor, Parts.Stats, Parts.Clients, Parts.News);
         var staleRoles = new StaleRoleWatch(clients);
+        var maxMemory = new MaxMemoryWatch(log);
         engine.LeaderChanged += _ => staleRoles.OnLeaderChanged();
         return
         [
@@ -134,6 +135,7 @@ internal sealed class ServingNode : Node
             // CONFIG SET applies the settings at once. A snapshot may bring others.
             _ => Parts.ApplySettings(),
             _ => CheckSize(),
+            _ => maxMemory.Poll(Control),
             _ => stats.KeyUses?.Maintain(store, options.Memory.KeyUsesBytes),
             _ => ReadReports.Send(engine, stats.KeyUses),
             _ => Parts.Features.Poll(Control),

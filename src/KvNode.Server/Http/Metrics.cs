@@ -56,6 +56,7 @@ internal static class Metrics
 
         WriteLog(text, node);
         WriteStore(text, node);
+        WriteMaxMemory(text, node);
         ScrubInfo.WriteMetrics(text, node);
         WriteBackups(text, node);
         if (node.IsClusterMode)
@@ -179,6 +180,14 @@ internal static class Metrics
         text.Counter("kvnode_store_guarded_flushes_total", "Flushes that were repeated because LMDB failed to split a page.", store.GuardedFlushes);
         text.Gauge("kvnode_store_buffer_size_bytes", "The size at which a write buffer is flushed.", store.BufferSizeBytes);
         text.Counter("kvnode_store_write_stall_seconds_total", "Time that writes have waited for flushes.", store.StallMicroseconds * Microsecond);
+    }
+
+    private static void WriteMaxMemory(MetricsText text, INodeControl node)
+    {
+        text.Gauge("kvnode_maxmemory_bytes", "The setting maxmemory; 0 is no limit.", node.Stats.Settings.MaxMemoryBytes);
+        text.Gauge("kvnode_maxmemory_unevictable_bytes", "The data that maxmemory-policy cannot evict; 0 without a limit.", node.UnevictableBytes);
+        text.Gauge("kvnode_maxmemory_reached", "1 while writes that need space get -OOM.", node.IsFull ? 1 : 0);
+        text.Counter("kvnode_maxmemory_refusals_total", "Replies that were -OOM.", node.Stats.Errors.OutOfMemory);
     }
 
     /// <summary>An age that is not known is left out, because 0 would look healthy.</summary>
