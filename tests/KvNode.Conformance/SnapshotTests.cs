@@ -174,7 +174,7 @@ public sealed class SnapshotTests : IDisposable
         Assert.Equal("+OK", client.Text("SET", "a", "1"));
         Assert.Equal(":1", client.Text("DEL", "a"));
         Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
-        Assert.Empty(Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", StateFile()]).Output);
+        Assert.Empty(ExportedCommands.OfData(Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", StateFile()]).Output));
     }
 
     /// <summary>Three writers, each MSETs its group of ten keys to one growing number.</summary>
@@ -249,7 +249,7 @@ public sealed class SnapshotTests : IDisposable
 
     private SortedDictionary<string, string> Parse(string state)
     {
-        var commands = Encoding.Latin1.GetString(Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", state]).Output);
+        var commands = Encoding.Latin1.GetString(ExportedCommands.OfData(Tool.RunOk(Repository.NodeBinary, ["--parse-snapshot", state]).Output));
         var found = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var lines = commands.Split("\r\n");
         for (var i = 0; i + 6 < lines.Length; i += 7)

@@ -43,7 +43,7 @@ public sealed class FunctionTests
         Assert.Equal(0, ParseSnapshot.Run(file, commands, TextWriter.Null));
         string[][] expected = [["FUNCTION", "LOAD", "REPLACE", Counter], ["SCRIPT", "LOAD", "return 1"]];
         Assert.Equal(
-            string.Concat(expected.Select(static words => Wire.Text(Wire.Encode([.. words.Select(Wire.Bytes)]).Raw))), Wire.Text(commands.ToArray()));
+            string.Concat(expected.Select(static words => Wire.Text(Wire.Encode([.. words.Select(Wire.Bytes)]).Raw))), Wire.Text(ExportedCommands.OfData(commands.ToArray())));
     }
 
     /// <summary>A node that has the library compiled, and one that has just started, must come to the same result.</summary>

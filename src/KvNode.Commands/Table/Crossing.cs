@@ -61,7 +61,7 @@ internal enum Crossing : byte
     /// <summary>As <see cref="Users"/>, for the settings of the cluster.</summary>
     Settings,
 
-    /// <summary>All shards run it.</summary>
+    /// <summary>All shards run it, as they do SCRIPT LOAD and RAISEREV.</summary>
     Scripts,
 
     /// <summary>It looks for scripts, which any shard may have.</summary>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
@@ -205,7 +206,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
 
     private Step Route(CommandSpec spec, CommandArgs args)
     {
-        var crossing = spec.Crossing;
+        var crossing = CrossingOf(spec, args);
         if (spec is TransactionCommand { Step: TransactionStep.Execute } && _transaction.TryAddTo(_pipeline, _isMuted))
         {
             return Step.Next;
@@ -228,6 +229,8 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
         _alone = new PendingCommand(spec, args.Raw.ToArray());
         return Step.Drain;
     }
+
+    private static Crossing CrossingOf(CommandSpec spec, CommandArgs args) => RevisionCommands.IsScript(spec, args) ? Crossing.Scripts : spec.Crossing;
 
     /// <summary>Shards would split the command. Without them it runs alone too, because the first one may come while it is on its way.</summary>
     private static bool WouldSplit(CommandSpec spec, in CallKeys keys) => keys.IsCrossSlot && CrossingRules.RefusalOfKeys(spec, keys) is null;
@@ -259,7 +262,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     {
         front.Output.IsMuted = _isMuted;
         front.Exchange.SetupError = null;
-        var crossing = command.Spec.Crossing;
+        var crossing = CrossingOf(command.Spec, command.Args);
         if (command.Spec.Name == "RESET")
         {
             _transaction.End();

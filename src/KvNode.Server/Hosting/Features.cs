@@ -33,7 +33,7 @@ internal static class Features
         Feature.Of<SearchFeature>(),
         Feature.Of<NewCluster>(),
         Feature.Of<ArchiveFeature>(),
-        Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
+        Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table, RevisionCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,
         Feature.Of(TransactionCommands.Table, PubSubCommands.Table) with { NodeCommands = BarrierCommand.OfNodes },

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using KvNode.Archive.Format;
 using KvNode.Commands;
+using KvNode.Commands.Keys;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Table.Values;
@@ -140,6 +141,13 @@ internal static class ParseSnapshot
         input.Position = start;
         using (var records = Open(kind, input))
         {
+            if (records is SnapshotReader { Header: var header })
+            {
+                // The target knows the present time, so the same file always gives the same output.
+                var jump = new RevisionJump(NowMs: 0, header.ClockMs, contents.ClockOffset);
+                output.Write(RevisionCommands.EncodeScript(Math.Max(header.Revision, jump.Bound)));
+            }
+
             // An index stands before the keys: database 0 is still selected, and it needs no backfill, which SKIPINITIALSCAN would leave out.
             contents.Indexes.ForEach(command => output.Write(command));
             Emit(records, stripPrefix, slots, contents, output);

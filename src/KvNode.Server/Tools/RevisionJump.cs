@@ -11,6 +11,9 @@ namespace KvNode.Server.Tools;
 /// <param name="Offset">Of the old cluster.</param>
 internal readonly record struct RevisionJump(long NowMs, long OldClusterMs, ClockOffset Offset = default)
 {
+    /// <summary>Later revisions are above this one.</summary>
+    public long Bound => NewCluster.RevisionBound(TimeMs);
+
     private long OldWallMs => Offset.ToWall(OldClusterMs);
 
     private long TimeMs => Math.Max(NowMs, Math.Max(OldClusterMs, OldWallMs));
@@ -26,7 +29,7 @@ internal readonly record struct RevisionJump(long NowMs, long OldClusterMs, Cloc
 
     public void Report(TextWriter output)
     {
-        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {Moment.Text(TimeMs)}");
+        output.WriteLine($"later revisions are above {Bound}, the bound for {Moment.Text(TimeMs)}");
         if (TimeMs > NewCluster.LastMs)
         {
             output.WriteLine($"WARNING: the bound ends at {Moment.Text(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");

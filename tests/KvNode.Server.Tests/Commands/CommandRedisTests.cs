@@ -62,7 +62,7 @@ public class CommandRedisTests
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "cluster|takeover", "cluster|detach",
         "feed", "feed|create", "feed|drop", "feed|help", "feed|list",
-        "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
+        "delif", "pdel", "delex", "getrev", "raiserev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
         "raft|snapshot", "raft|compact", "raft|scrub", "raft|follow", "raft|unfollow", "raft|mirror", "raft|dump", "raft|help", "sentinel",
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",

@@ -166,7 +166,7 @@ public sealed class FeedGuardTests : IDisposable
         using MemoryStream file = new(_node.Log.Node.Backup()), output = new();
         Assert.Equal(0, ParseSnapshot.Run(file, output, TextWriter.Null, slots: slots));
         var (commands, ranges, select) = (new List<byte[]>(), new ArgRange[16], CopyNode.Encode(["SELECT", "0"]));
-        for (ReadOnlySpan<byte> rest = output.ToArray(); CommandReader.TryParse(rest, ref ranges, out var args, out var length); rest = rest[length..])
+        for (ReadOnlySpan<byte> rest = ExportedCommands.OfData(output.ToArray()); CommandReader.TryParse(rest, ref ranges, out var args, out var length); rest = rest[length..])
         {
             if (args[0].SequenceEqual("SELECT"u8))
             {

@@ -224,7 +224,7 @@ public sealed class ParseSnapshotTests : IDisposable
         Assert.Equal(0, ParseSnapshot.RunFile(path, Stream.Null, output, error));
         Assert.Equal(0, ParseSnapshot.RunFile("-", new PipeStream(Own(("b", "2"))), output, error));
         Assert.Equal(0, ParseSnapshot.RunFile(_directory, Stream.Null, output, error));
-        Assert.Equal(Commands("a=1 b=2 a=1"), Encoding.Latin1.GetString(output.ToArray()));
+        Assert.Equal(Commands("a=1 b=2 a=1"), Encoding.Latin1.GetString(ExportedCommands.OfData(output.ToArray())));
 
         Assert.Equal(66, ParseSnapshot.RunFile(path + ".none", Stream.Null, output, error));
         Assert.Contains("state.bin.none", error.ToString());
@@ -306,7 +306,7 @@ public sealed class ParseSnapshotTests : IDisposable
         using var output = new MemoryStream();
         using var error = new StringWriter(CultureInfo.InvariantCulture);
         var code = ParseSnapshot.Run(input, output, error, dialect);
-        return (code, Encoding.Latin1.GetString(output.ToArray()), error.ToString());
+        return (code, Encoding.Latin1.GetString(ExportedCommands.OfData(output.ToArray())), error.ToString());
     }
 
     private static void AssertRefused(byte[] file, string message, SnapshotDialect dialect = SnapshotDialect.Auto)

@@ -13,6 +13,7 @@ using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Server.Tools;
 using KvNode.Storage.Snapshots;
+using KvNode.Testing;
 using KvNode.Transfer.Replicas;
 using Xunit;
 
@@ -250,6 +251,6 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         using var file = new MemoryStream(_node.Backup());
         using var commands = new MemoryStream();
         Assert.Equal(SlotTable.Of(_node.Store) is { HasSealed: true } ? 66 : 0, ParseSnapshot.Run(file, commands, TextWriter.Null));
-        return commands.ToArray();
+        return ExportedCommands.OfData(commands.ToArray());
     }
 }

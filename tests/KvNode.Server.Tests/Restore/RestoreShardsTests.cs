@@ -10,6 +10,7 @@ using KvNode.Server.Options;
 using KvNode.Server.Tools;
 using KvNode.Shards.Moves.Core;
 using KvNode.Shards.Records;
+using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 
@@ -121,7 +122,7 @@ public sealed class RestoreShardsTests : LetterArchive
         using var former = new MachineNode(options.DataDirectory);
         using MemoryStream backup = new(former.Backup()), commands = new();
         Assert.Equal(ExitCodes.Ok, ParseSnapshot.Run(backup, commands, TextWriter.Null, slots: SlotSet.Of(SlotNode.Slot, SlotNode.Slot)));
-        Assert.Equal(Command("SET {h} 1"), commands.ToArray());
+        Assert.Equal(Command("SET {h} 1"), ExportedCommands.OfData(commands.ToArray()));
     }
 
     [Fact]

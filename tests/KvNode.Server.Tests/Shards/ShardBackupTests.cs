@@ -39,7 +39,7 @@ public sealed class ShardBackupTests : IDisposable
         using var output = new MemoryStream();
         using var error = new StringWriter();
         Assert.Equal(exitCode, ParseSnapshot.RunFile(backup, Stream.Null, output, error, slots: slots is null ? null : SlotSet.Parse(slots)));
-        Assert.Equal(SlotNode.Lines([.. keys.Split(' ').Select(static key => $"SET {key} 1")]).SelectMany(static bytes => bytes), output.ToArray());
+        Assert.Equal(SlotNode.Lines([.. keys.Split(' ').Select(static key => $"SET {key} 1")]).SelectMany(static bytes => bytes), ExportedCommands.OfData(output.ToArray()));
         Assert.Equal(state is not null, error.ToString().Contains("is of a shard", StringComparison.Ordinal));
     }
 
