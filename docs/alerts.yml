@@ -105,6 +105,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has cut its damaged Raft log in the last day. Test its disk."
 
+      # A node that waits to be added has no cluster, and so no voters.
+      - alert: KvNodeUpgradeIsUnfinished
+        expr: kvnode_raft_cluster_level < kvnode_raft_program_level and kvnode_raft_voters > 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has stayed at level {{ $value }} for a day. Upgrade all members, and release the hold."
+
       - alert: KvNodeScrubIsLate
         expr: kvnode_uptime_seconds > 172800 and time() - kvnode_scrub_last_pass_timestamp_seconds > 172800
         labels: { severity: warning }

@@ -63,13 +63,13 @@
 #   OperatorDay.OperatorDayTests
 #                     three and five nodes: restored, lost and damaged volumes, and new addresses; the test follows the advice of the logs.
 #                     KVNODE_DAYS=200 runs so many seeds, whatever time they take. Soaks leaves it out
-#   LongTrialTests    distant nodes with TLS, a backup and the scrub: the upgrade from 1.4.0, growth to three shards and back, and faults of all kinds;
+#   LongTrialTests    distant nodes with TLS, a backup and the scrub: the upgrade from 1.5.0, growth to three shards and back, and faults of all kinds;
 #                     no write is lost, and memory, descriptors and files level off. It needs root and eight minutes at least, and is meant for 60.
 #                     It takes KVNODE_FAULTS too, and Soaks leaves it out
 #   EarlierProgramTests
-#                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
+#                     the last release, built from the git history, node by node to today's; older ones until a quorum is upgraded; takes its own time
 #   Containers.KubernetesTests
-#                     the chart: rollbacks, a lost majority, a restore from S3, the upgrade from 1.1.0; takes its own time
+#                     the chart: rollbacks, a lost majority, a restore from S3; takes its own time
 #   Model             tests/model/check.sh: the model of consensus with larger bounds; takes its own time
 #   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
@@ -146,25 +146,21 @@ for class in $classes; do
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
-            KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
-            KVNODE_RELEASE_1_2_0=$(tests/releases/build.sh 1.2.0)
-            KVNODE_RELEASE_1_3_0=$(tests/releases/build.sh 1.3.0)
             KVNODE_RELEASE_1_4_0=$(tests/releases/build.sh 1.4.0)
-            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0 KVNODE_RELEASE_1_2_0 KVNODE_RELEASE_1_3_0 KVNODE_RELEASE_1_4_0
+            KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_4_0 KVNODE_RELEASE_1_5_0
             ;;
         Model) tests/model/check.sh large || failed+=("$class"); continue ;;
         Image) tests/image.sh || failed+=("$class"); continue ;;
         Containers.KubernetesTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
             need_container_tools
-            KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
-            export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         SearchModelTests | LongTrialTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
-            KVNODE_RELEASE_1_4_0=$(tests/releases/build.sh 1.4.0)
-            export KVNODE_RELEASE_1_4_0
+            KVNODE_RELEASE_1_5_0=$(tests/releases/build.sh 1.5.0)
+            export KVNODE_RELEASE_1_5_0
             ;;
         ArqTests | BalancerTests | SearchApplicationTests) project=KvNode.Clients.Tests && tests/clients.sh && need_client_interpreters ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;

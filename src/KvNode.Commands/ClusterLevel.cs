@@ -36,8 +36,9 @@ internal static class ClusterLevel
     /// <summary>PERSISTED. The level of release 1.6.0. Below it, release 1.5.0 must be able to read all that a node stores.</summary>
     public const int Seventh = 7;
 
-    /// <summary>The lowest level at which an operator can hold a cluster. A new, restored or recovered cluster may begin at it.</summary>
-    public const int HoldMin = Third;
+    /// <summary>The lowest level at which this program serves: that of the last release. Nodes of a lower level cannot connect, no hold can be
+    /// lower, and a cluster of an earlier release rises to it before its first new write. Old log entries still replay at their own level.</summary>
+    public const int Minimum = Sixth;
 
     /// <summary>The end of an error that says that a shard's level is too low.</summary>
     public const string UpgradeAdvice = "upgrade its members, and end their holds";

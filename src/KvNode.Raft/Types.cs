@@ -123,6 +123,9 @@ public sealed record NodeStatus
     /// <summary>The level at which the operator has told this node to hold the cluster; 0: none.</summary>
     public int LevelHold { get; init; }
 
+    /// <summary>The node has not applied <see cref="Engine.RaftOptions.LevelMin"/> yet, so it takes no proposals. Its clients and jobs must wait.</summary>
+    public bool IsBelowLevelMin { get; init; }
+
     public required RaftRole Role { get; init; }
     public required ulong Term { get; init; }
 

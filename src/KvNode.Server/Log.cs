@@ -49,6 +49,16 @@ internal static partial class Log
         "--hold-cluster-level {Hold} comes too late: the cluster is at level {ClusterLevel}, and older binaries cannot run it. Remove the flag or its variable")]
     public static partial void LevelHoldPassed(ILogger logger, int hold, int clusterLevel);
 
+    [LoggerMessage(1018, LogLevel.Warning,
+        "This node serves no client yet: the cluster is at level {ClusterLevel}, and this release needs level {Minimum}. Stop the members that run an "
+        + "older release, and start them with this one. The cluster serves once a quorum runs it, and cannot go back then. See docs/upgrade.md")]
+    public static partial void BelowMinimumLevel(ILogger logger, int clusterLevel, int minimum);
+
+    [LoggerMessage(1019, LogLevel.Warning,
+        "The cluster has stayed at level {ClusterLevel} for {Hours} hours, although this binary has level {ProgramLevel}. It is held back by {Member}. "
+        + "Finish the upgrade: upgrade that member or remove it, and release all holds. Until then, writes lack the corrections of the new level")]
+    public static partial void LevelIsBehind(ILogger logger, int clusterLevel, int hours, int programLevel, string member);
+
     [LoggerMessage(3016, LogLevel.Error, "This is a defect of kvnode, please report it: the request {Request} of client {Client} failed")]
     public static partial void RequestFailed(ILogger logger, Exception exception, string request, string client);
 

@@ -150,6 +150,24 @@ tests:
           - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeHasReachedMaxmemory", instance="queue"}', value: 1 }
 
+  # An upgrade may take a day. A spare node has no cluster, whose level could rise.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_raft_cluster_level{instance="well"}', values: 7x20 6x1430 }
+      - { series: 'kvnode_raft_program_level{instance="well"}', values: 7x1450 }
+      - { series: 'kvnode_raft_voters{instance="well"}', values: 3x1450 }
+      - { series: 'kvnode_raft_cluster_level{instance="ill"}', values: 6x1450 }
+      - { series: 'kvnode_raft_program_level{instance="ill"}', values: 7x1450 }
+      - { series: 'kvnode_raft_voters{instance="ill"}', values: 3x1450 }
+      - { series: 'kvnode_raft_cluster_level{instance="spare"}', values: 1x1450 }
+      - { series: 'kvnode_raft_program_level{instance="spare"}', values: 7x1450 }
+      - { series: 'kvnode_raft_voters{instance="spare"}', values: 0x1450 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1450m
+        exp_samples:
+          - { labels: '{alertname="KvNodeUpgradeIsUnfinished", instance="ill"}', value: 1 }
+
   # An offset that stays is no news.
   - interval: 1m
     input_series:

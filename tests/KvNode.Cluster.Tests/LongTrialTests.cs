@@ -39,7 +39,7 @@ public sealed class LongTrialTests : IDisposable
 
     private void Run(Random random)
     {
-        _deployment.StartFirst(Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0"));
+        _deployment.StartFirst(Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0"));
         _application = new Application(_deployment, random);
         _faults = new Faults(_deployment.Sharded, random);
         var resharding = new Resharding(_deployment, _faults);

@@ -18,7 +18,7 @@ public sealed class SearchModelTests : IDisposable
 
     public SearchModelTests() => _client = new RetryingClient(_cluster);
 
-    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_4_0", "release 1.4.0");
+    private static string LastRelease => Tool.OfVariable("KVNODE_RELEASE_1_5_0", "release 1.5.0");
 
     public void Dispose()
     {
@@ -50,7 +50,7 @@ public sealed class SearchModelTests : IDisposable
         StartNodes(LastRelease, random);
         AddLanguages(random);
         UpgradeAllButTheFirst();
-        _ = UpgradeTheFirst();
+        UpgradeTheFirst();
         _cluster.Heal();
         RequireEqualNodes();
     });
@@ -63,16 +63,17 @@ public sealed class SearchModelTests : IDisposable
         var withoutHold = first.Arguments;
         first.Arguments = [.. withoutHold, "--hold-cluster-level", "3"];
         StartNodes(LastRelease, random);
-        UpgradeAllButTheFirst();
-
-        using var newer = new RetryingClient(() => [_cluster.Nodes[1]]);
-        var replies = newer.Pipeline([["MULTI"], ["SET", "k", 1], ["FT.HYBRID", "english", "SEARCH", "*", "VSIM", "@flat", "$q"], ["EXEC"]]);
-        Assert.Contains("needs cluster level 4", replies[2].Text, StringComparison.Ordinal);
+        foreach (var node in _cluster.Nodes)
+        {
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+            node.Program = Repository.NodeBinary;
+        }
 
         first.Arguments = withoutHold;
-        var leader = UpgradeTheFirst();
+        _cluster.Heal();
+        var leader = _cluster.WaitForLeader();
 
-        // No client writes, so these entries are the first of more than ten steps.
+        // No client writes, so these entries are among more than ten steps.
         KillAt(leader, leader.TryInfo()?.Applied + 2);
         ChangeAndCompare();
         _cluster.Heal();
@@ -107,8 +108,7 @@ public sealed class SearchModelTests : IDisposable
         }
     }
 
-    /// <returns>The leader, as soon as it has raised the cluster level.</returns>
-    private ClusterNode UpgradeTheFirst()
+    private void UpgradeTheFirst()
     {
         var first = _cluster.Nodes[0];
         Assert.Equal(ExitCodes.Success, first.Terminate());
@@ -116,7 +116,6 @@ public sealed class SearchModelTests : IDisposable
         first.Program = Repository.NodeBinary;
         first.Spawn();
         _cluster.WaitUntil(() => leader.TryInfo()?.Fields is { } info && info["raft_cluster_level"] == info["raft_program_level"], "the level does not rise");
-        return leader;
     }
 
     private void AddLanguages(Random random)

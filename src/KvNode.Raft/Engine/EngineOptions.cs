@@ -15,6 +15,7 @@ internal static class EngineOptions
         LogBytesMax = options.LogBytesMax,
         ReleasedIndex = options.ReleasedIndex,
         CacheBytesMax = options.UncommittedBytesMax / 2,
+        LevelMin = options.LevelMin,
         Memory = options.Memory,
         ApplyInline = options.ApplyInline,
         EntryBytesSoft = options.EntryBytesSoft,

@@ -53,6 +53,7 @@ public sealed partial class RaftEngine
                 Level = _driver?.Membership.Level ?? 1,
                 ProgramLevel = _options.Level,
                 LevelHold = _options.LevelHold,
+                IsBelowLevelMin = ClusterLevel < _options.LevelMin,
                 Role = role,
                 Term = view.Term,
                 LeaderAddress = over ? null : AddressOf(view.Leader),
@@ -61,7 +62,7 @@ public sealed partial class RaftEngine
                     : role == RaftRole.Leader ? TimeSpan.Zero
                     : TimeSpan.FromMicroseconds(Math.Max(0, Now() - view.LastContact) / 1000),
                 IsRemoved = IsRemoved,
-                Waiting = _seats?.Keeper.Waiting ?? _joiner?.Waiting,
+                Waiting = _seats?.Keeper.Waiting ?? _joiner?.Waiting ?? WaitForLevel,
                 CommitIndex = view.Commit,
                 AppliedIndex = _apply?.AppliedIndex ?? 0,
                 DurableIndex = _log?.DurableIndex ?? 0,
@@ -128,6 +129,11 @@ public sealed partial class RaftEngine
         return view.ServesAlone
             || (level == ReadLevel.LeaderLease && view.Commit <= AppliedIndex && Now() < view.LeaseEnd && view.Commit <= AppliedIndex);
     }
+
+    private string? WaitForLevel => _driver?.Membership is { } members && members.Level < _options.LevelMin && members.Contains(_identity!.NodeId)
+        ? $"the cluster is at level {members.Level}, and this release serves only from level {_options.LevelMin} on. "
+            + "The level rises when a quorum of the voters runs this release, and one of them leads"
+        : null;
 
     private bool IsLagging => _driver is { CatchUp.IsDone: false } or { Lag.IsLagging: true } || _overdueBarrier is { IsCompleted: false };
 

@@ -347,7 +347,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _persist = new PersistStage(log, PersistOptions.Of(_options, machine), OnPersisted);
         _oldLog = new OldLog(log, machine, apply, Note, Fail, _isStopping);
         var identity = _identity!;
-        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level));
+        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level) { LevelMin = _options.LevelMin });
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
             Note, Fail, TimeProvider.System, () => _log!.FirstIndex);

@@ -18,6 +18,10 @@ public sealed record RaftOptions
     /// </summary>
     public int Level { get; init; } = 1;
 
+    /// <summary>The node talks to no peer of a lower level, and makes no entry with proposals below it. As a leader it raises a lower cluster
+    /// to this level, without waiting for absent members.</summary>
+    public int LevelMin { get; init; } = 1;
+
     /// <summary>The node reports this level in place of <see cref="Level"/>, so that no leader raises the cluster's beyond it; 0: no hold.</summary>
     public int LevelHold { get; init; }
 

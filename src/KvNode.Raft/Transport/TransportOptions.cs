@@ -6,7 +6,11 @@ namespace KvNode.Raft.Transport;
 /// <param name="Incarnation">Larger at each start of the same node: at one address, a newer one's connections replace an older one's.</param>
 /// <param name="Address">The address at which others reach this node, as HOST:PORT.</param>
 /// <param name="Level">The cluster level of the node's program, 1 to 255.</param>
-public sealed record PeerIdentity(ulong ClusterId, ulong NodeId, ulong Incarnation, string Address, int Level = 1);
+public sealed record PeerIdentity(ulong ClusterId, ulong NodeId, ulong Incarnation, string Address, int Level = 1)
+{
+    /// <summary>The lowest <see cref="Level"/> that this node accepts of a peer. Not on the wire.</summary>
+    public int LevelMin { get; init; } = 1;
+}
 
 /// <summary>How a peer proves that it belongs. With neither part only peers on this machine's loopback are dealt with.</summary>
 public sealed record TransportSecurity

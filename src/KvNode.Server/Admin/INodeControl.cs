@@ -70,7 +70,7 @@ internal interface INodeControl : IFeatureHost
 
     Task<byte[]?> IFeatureHost.AskMemberAsync(ulong member, byte[] question) => Engine!.AskHostAsync(member, question).AsTask();
 
-    bool IFeatureHost.IsLeader => Status.Role == RaftRole.Leader;
+    bool IFeatureHost.IsLeader => Status is { Role: RaftRole.Leader, IsBelowLevelMin: false };
 
     string? IFeatureHost.LeaderAddress => Status.LeaderAddress;
 

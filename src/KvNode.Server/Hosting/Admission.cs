@@ -1,4 +1,5 @@
 using KvNode.Commands.Table.Features;
+using KvNode.Raft;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Hosting;
@@ -54,6 +55,9 @@ internal sealed class Admission
         await _parts.Users.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
         await _settings.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
         Startup.Begin(_parts.Users, _settings);
+
+        // A member that waits for the upgrade of the others has its users, so its operator can log in for INFO and SHUTDOWN.
+        _parts.Gate.KnowsUsers = _parts.Engine.Status.IsBelowLevelMin && _parts.Engine.CanReadLocally(ReadLevel.Local) && !_parts.Users.IsPending;
         _lostDisk.Begin(_parts.Listening.Task);
         _founding = EndFoundingAsync();
         _parts.Features.Start(host);

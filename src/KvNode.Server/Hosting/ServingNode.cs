@@ -148,6 +148,7 @@ internal sealed class ServingNode : Node
             new DurabilityWatch(news.Addresses, log).Poll,
             _ => executor.Channels.Others?.Notify(),
             new TroubleWatch(engine, store, stats, clients, log).Poll,
+            new LevelWatch(log, TimeProvider.System).Poll,
             _ => _admission.Rejoin.EndIfJoined(),
             _ => store.Reserve.Poll(),
             _compaction.Rounds.Poll,

@@ -4,8 +4,8 @@ using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Decides when the <see cref="Sessions.StartupGate"/> opens: once the node has had its cluster's state, and a new cluster has its first
-/// users and settings.</summary>
+/// <summary>Decides when the <see cref="Sessions.StartupGate"/> opens: once the node has had its cluster's state at the minimum level, and a new
+/// cluster has its first users and settings.</summary>
 internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
 {
     // ON THE WIRE. A node that has nothing to store gives the empty answer.
@@ -27,7 +27,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     /// <summary>Call it before the node listens.</summary>
     public void Begin(UserWatch users, SettingsWatch settings)
     {
-        if (engine.IsFounding || !engine.CanReadLocally(ReadLevel.Local) || users.IsPending)
+        if (engine.IsFounding || !engine.CanReadLocally(ReadLevel.Local) || users.IsPending || engine.Status.IsBelowLevelMin)
         {
             Opened = OpenAsync(users, settings);
         }
@@ -46,7 +46,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     {
         try
         {
-            while (!engine.CanReadLocally(ReadLevel.Local) || !IsMember(engine.Status))
+            while (!engine.CanReadLocally(ReadLevel.Local) || !IsMember(engine.Status) || engine.Status.IsBelowLevelMin)
             {
                 await Task.Delay(Pause, _stop.Token);
             }

@@ -7,7 +7,7 @@ using KvNode.Storage;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, of stalled or refused writes,
-/// of guarded flushes, and of a held cluster level.</summary>
+/// and of guarded flushes.</summary>
 internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats stats, ClientList clients, ILogger log)
 {
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
@@ -17,7 +17,6 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
     private long _evictedLogged;
     private long _guardedLogged;
     private EngineMetrics _measured;
-    private int _heldLevelLogged;
 
     /// <summary>Once a second.</summary>
     public void Poll(NodeStatus status)
@@ -26,7 +25,6 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         MeasureLog();
         WatchConnections();
         WatchRefusals(status.Refusal);
-        WatchLevelHold(status);
         if (storeStatus.GuardedFlushes > _guardedLogged)
         {
             _guardedLogged = storeStatus.GuardedFlushes;
@@ -36,26 +34,6 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         if (_stalls.TryWarn(Environment.TickCount64, storeStatus.StallMicroseconds, out var percent))
         {
             Log.WritesStalled(log, percent, StallWatch.WindowSeconds);
-        }
-    }
-
-    /// <summary>A node that was down may learn only from the leader that its hold comes too late.</summary>
-    private void WatchLevelHold(NodeStatus status)
-    {
-        var level = Math.Max(status.LevelHold, status.Level);
-        if (status.LevelHold == 0 || level == _heldLevelLogged)
-        {
-            return;
-        }
-
-        _heldLevelLogged = level;
-        if (level > status.LevelHold)
-        {
-            Log.LevelHoldPassed(log, status.LevelHold, level);
-        }
-        else
-        {
-            Log.LevelHeld(log, level, status.ProgramLevel);
         }
     }
 

@@ -104,6 +104,8 @@ internal static class Metrics
         text.Gauge("kvnode_raft_is_leader", "1 on the leader.", status.Role == RaftRole.Leader ? 1 : 0);
         text.Gauge("kvnode_raft_has_leader", "1 while this node knows a leader.", status.LeaderAddress is null ? 0 : 1);
         text.Gauge("kvnode_raft_term", "The term. Each election raises it.", status.Term);
+        text.Gauge("kvnode_raft_cluster_level", "The cluster level in force.", status.Level);
+        text.Gauge("kvnode_raft_program_level", "The cluster level of this node's binary.", status.ProgramLevel);
         text.Gauge("kvnode_raft_commit_index", "The last entry that cannot be lost.", status.CommitIndex);
         text.Gauge("kvnode_raft_applied_index", "The last entry that this node has applied.", status.AppliedIndex);
         text.Gauge("kvnode_raft_durable_index", "The last entry on this node's disk.", status.DurableIndex);

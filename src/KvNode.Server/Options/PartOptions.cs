@@ -37,6 +37,7 @@ internal static class PartOptions
         DataDirectory = options.DataDirectory,
         Address = options.Advertise,
         Level = ClusterLevel.OfThisProgram,
+        LevelMin = ClusterLevel.Minimum,
         LevelHold = options.LevelHold,
         Memory = new WriteMemory(options.Memory.WriteMiB),
         NewNodeId = options.NewNodeId,

@@ -107,10 +107,19 @@ internal static class ValueParsers
     }
 
     /// <summary>A level beyond this program's is refused, because a mistyped number would hold nothing.</summary>
-    public static string? LevelHold(string text, out int value) =>
-        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out value) && value is 0 or (>= ClusterLevel.HoldMin and <= ClusterLevel.OfThisProgram)
+    public static string? LevelHold(string text, out int value)
+    {
+        if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out value) || value > ClusterLevel.OfThisProgram)
+        {
+            return $"'{text}' is not a cluster level from {ClusterLevel.Minimum} to {ClusterLevel.OfThisProgram}, or 0 for no hold. INFO raft shows raft_cluster_level";
+        }
+
+        // A rise of the level cannot be undone, so the node must not ignore this hold.
+        return value is 0 or >= ClusterLevel.Minimum
             ? null
-            : $"'{text}' is not a cluster level from {ClusterLevel.HoldMin} to {ClusterLevel.OfThisProgram}, or 0 for no hold. INFO raft shows raft_cluster_level";
+            : $"this release cannot hold a cluster at level {value}, because it serves only from level {ClusterLevel.Minimum} on. Start the release that ran here "
+                + $"before, or give up the way back to it: set the hold to {ClusterLevel.Minimum} or remove it, at every node. See docs/upgrade.md";
+    }
 
     /// <summary>A whole number within bounds, both allowed.</summary>
     public static ValueParser<int> Number(Bounds bounds) => (string text, out int value) =>

@@ -169,7 +169,7 @@ internal static class RecoverTool
     {
         try
         {
-            return ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, ClusterLevel.HoldMin, jump.FirstWrite(isRestored: false));
+            return ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, ClusterLevel.Minimum, jump.FirstWrite(isRestored: false));
         }
         catch (LogCorruptException e) when (machine.Durable.Index > 0)
         {

@@ -11,9 +11,9 @@ public sealed class ChartTests
     [InlineData("members=0", "members")]
     [InlineData("members=10", "members")]
     [InlineData("replicas=5", "replicas")]
-    [InlineData("holdClusterLevel=2", "holdClusterLevel")]
+    [InlineData("holdClusterLevel=5", "holdClusterLevel")]
     [InlineData("holdClusterLevel=true", "holdClusterLevel")]
-    [InlineData("settings.hold-cluster-level=3", "the chart sets this flag")]
+    [InlineData("settings.hold-cluster-level=6", "the chart sets this flag")]
     [InlineData("memory=1gb", "memory")]
     [InlineData("auth.clusterSecret=short", "clusterSecret")]
     [InlineData("auth.existingSecret=a,auth.password=b", "remove auth.password")]
@@ -39,11 +39,9 @@ public sealed class ChartTests
         Assert.Contains(cause, result.Errors, StringComparison.Ordinal);
     }
 
-    /// <summary>An older image ignores the variable, and would refuse the flag. The values of an older chart lack the key.</summary>
+    /// <summary>The values of an older chart lack the key.</summary>
     [Theory]
-    [InlineData("3", 2)]
-    [InlineData("4", 2)]
-    [InlineData("5", 2)]
+    [InlineData("6", 2)]
     [InlineData("0", 0)]
     [InlineData("null", 0)]
     public void TheHoldIsAVariableOfEachShard(string level, int count)

@@ -201,35 +201,6 @@ public sealed partial class KubernetesTests
         Assert.Equal($"{writes + 1}", release.Cli(2, "DBSIZE"));
     }
 
-    /// <summary>The steps of CHANGELOG.md, on the example and the program of that release.</summary>
-    [Fact(Explicit = true)]
-    public void TheChartTakesOverTheExampleOfRelease110UnderLoad()
-    {
-        using var release = new Release();
-        var (apps, core) = ($"/apis/apps/v1/namespaces/{Release.Space}", release.Kubelet.Core);
-        release.Kubelet.Images["kvnode:1.1.0"] = Tool.OfVariable("KVNODE_RELEASE_1_1_0", "release 1.1.0");
-        SetPodSecurity(release, "baseline");
-        release.Api.Create($"{core}/secrets", "{ metadata: { name: kvnode }, stringData: { password: old-password, cluster-secret: 0123456789abcdef } }");
-        var example = Tool.RunOk("git", ["-C", Repository.Root, "show", "3571d27f:src/KvNode.Server/Packaging/container/kubernetes.yaml"]).Text.Split("\n---\n");
-        string[] paths = [$"{core}/services", $"{core}/services", $"/apis/policy/v1/namespaces/{Release.Space}/poddisruptionbudgets", $"{apps}/statefulsets"];
-        Assert.All(paths.Zip(example), pair => release.Api.Create(pair.First, pair.Second));
-        release.Until("three pods of 1.1.0 serve", () => release.Kubelet.EndpointsOf("kvnode-clients").Length == 3);
-
-        using var load = release.StartLoad();
-        _ = load.TakeLongestWait();
-        release.Api.Delete($"{apps}/statefulsets/kvnode?propagationPolicy=Orphan");
-        release.Until("the StatefulSet is gone", () => release.Api.List($"{apps}/statefulsets").Length == 0);
-        release.Install("auth.existingSecret=kvnode", "--take-ownership");
-        _ = release.ExpectVoters(3);
-        release.Until("the cluster has this program's level", () => release.Cli(0, "INFO", "raft").Split('\n').Any(static line => line.Trim() == "raft_level_held_back_by:"));
-        release.Note($"the longest wait of a client was {load.TakeLongestWait().TotalMilliseconds:F0} ms");
-        Assert.Equal(["kvnode-2", "kvnode-1", "kvnode-0"], release.Kubelet.History.Skip(3).Select(static pod => pod.Name));
-        release.Lose(0, withVolume: true);
-        _ = release.ExpectVoters(3);
-        release.Note($"{load.Stop()} writes were acknowledged");
-        load.ExpectAllWrites();
-    }
-
     private static void ExpectMastersBehindTheBalancer(Release release, int keys)
     {
         release.Until("the balancer has all pods", () => release.Kubelet.EndpointsOf("kvnode-balancer").Length == 3);

@@ -2,7 +2,7 @@
 members: 5
 image: { repository: registry.example/kvnode, tag: "1.2", pullPolicy: Always }
 imagePullSecrets: [{ name: registry }]
-holdClusterLevel: 3
+holdClusterLevel: 6
 volume: { size: 1Ti, storageClass: fast, whenScaled: Delete }
 memory: 4Gi
 resources: { limits: { cpu: 2 } }

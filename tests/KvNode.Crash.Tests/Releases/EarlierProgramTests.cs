@@ -8,22 +8,18 @@ namespace KvNode.Crash.Tests;
 /// <summary>Today's program beside those of earlier releases. tests/soak.sh builds them, and runs these tests.</summary>
 public sealed class EarlierProgramTests
 {
+    private const string Last = Seventh;
+
     // The recorded cluster has no keys in it.
     private const int ComparedDatabase = 9;
 
-    [Theory(Explicit = true)]
-    [InlineData(First)]
-    [InlineData(Second)]
-    [InlineData(Third)]
-    [InlineData(Fourth)]
-    [InlineData(Fifth)]
-    [InlineData(Sixth)]
-    public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite(string version)
+    [Fact(Explicit = true)]
+    public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite()
     {
-        using var release = new RecordedRelease(version);
-        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version)));
-        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version)));
-        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version)));
+        using var release = new RecordedRelease(Last);
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(Last)));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Last)));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(Last)));
         Write(first.Current, "none");
         using var load = new NumberedLoad(first, second, third);
         load.WaitForMore();
@@ -31,11 +27,6 @@ public sealed class EarlierProgramTests
         first.Current.Kill9();
         first.Replace(release.StartMember(1));
         Write(third.Current, "one");
-        if (version == First)
-        {
-            Waiting.Until(() => first.Current.ErrorText.Contains("runs release 0.1.0", StringComparison.Ordinal), "the new node does not say why it waits");
-        }
-
         Assert.Equal(ExitCodes.Success, second.Current.Terminate());
         second.Replace(release.StartMember(2));
         Write(first.Current, "two");
@@ -55,16 +46,50 @@ public sealed class EarlierProgramTests
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
     }
 
-    /// <summary>A move needs a target whose level is at least the source's.</summary>
+    /// <summary>The two programs do not talk, so only the side with a quorum serves.</summary>
     [Theory(Explicit = true)]
-    [InlineData(Third)]
-    [InlineData(Fourth)]
-    [InlineData(Fifth)]
+    [InlineData(Second)]
     [InlineData(Sixth)]
-    public void SlotsMoveFromAnEarlierShardToAnUpgradedOne(string version)
+    public void AnOlderClusterCanGoBackUntilAQuorumIsUpgraded(string version)
     {
         using var release = new RecordedRelease(version);
-        using var source = release.StartShard(1, ProgramOf(version));
+        var older = ProgramOf(version);
+        using var first = new NodeSlot(release.StartMember(1, older));
+        using var second = new NodeSlot(release.StartMember(2, older));
+        using var third = new NodeSlot(release.StartMember(3, older));
+        using var load = new NumberedLoad(first, second, third);
+        load.WaitForMore();
+
+        Upgrade(first, 1);
+        _ = first.Current.LogWith($"this release needs level {ClusterLevel.Minimum}. Stop that node");
+        _ = first.Current.LogWith("This node serves no client yet");
+        load.WaitForMore();
+        Assert.Equal(ExitCodes.Success, first.Current.Terminate());
+        first.Replace(release.StartMember(1, older));
+        Write(first.Current, "back");
+
+        Upgrade(first, 1);
+        Upgrade(second, 2);
+        Write(first.Current, "two");
+        load.WaitForMore();
+        Upgrade(third, 3);
+        WaitForTodaysLevel(first.Current, second.Current, third.Current);
+        load.AssertAllAt(third.Current);
+        RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
+
+        void Upgrade(NodeSlot slot, int number)
+        {
+            slot.Current.Kill9();
+            slot.Replace(release.StartMember(number));
+        }
+    }
+
+    /// <summary>A move needs a target whose level is at least the source's.</summary>
+    [Fact(Explicit = true)]
+    public void SlotsMoveFromAnEarlierShardToAnUpgradedOne()
+    {
+        using var release = new RecordedRelease(Last);
+        using var source = release.StartShard(1, ProgramOf(Last));
         using var target = release.StartShard(2);
         WaitForTodaysLevel(target);
         RecordedShardTests.FinishMove(source);
@@ -72,16 +97,12 @@ public sealed class EarlierProgramTests
     }
 
     /// <summary>The recorded move is under way all the time.</summary>
-    [Theory(Explicit = true)]
-    [InlineData(Third)]
-    [InlineData(Fourth)]
-    [InlineData(Fifth)]
-    [InlineData(Sixth)]
-    public void ShardsAreUpgradedUnderLoad(string version)
+    [Fact(Explicit = true)]
+    public void ShardsAreUpgradedUnderLoad()
     {
-        using var release = new RecordedRelease(version);
-        using var source = new NodeSlot(release.StartShard(1, ProgramOf(version)));
-        using var target = new NodeSlot(release.StartShard(2, ProgramOf(version)));
+        using var release = new RecordedRelease(Last);
+        using var source = new NodeSlot(release.StartShard(1, ProgramOf(Last)));
+        using var target = new NodeSlot(release.StartShard(2, ProgramOf(Last)));
         using var load = new NumberedLoad(source, target);
         foreach (var (shard, number) in ((NodeSlot, int)[])[(target, 2), (source, 1)])
         {
@@ -98,19 +119,15 @@ public sealed class EarlierProgramTests
     }
 
     /// <summary>Leaders of both versions write to one archive, the earlier one also after today's.</summary>
-    [Theory(Explicit = true)]
-    [InlineData(Third)]
-    [InlineData(Fourth)]
-    [InlineData(Fifth)]
-    [InlineData(Sixth)]
-    public void ArchiveHasEveryWriteOfAnUpgradeUnderLoad(string version)
+    [Fact(Explicit = true)]
+    public void ArchiveHasEveryWriteOfAnUpgradeUnderLoad()
     {
-        using var release = new RecordedRelease(version);
+        using var release = new RecordedRelease(Last);
         Directory.Delete(release["archive"], recursive: true);
         string[] flags = ["--backup-to", release["archive"]];
-        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version), flags));
-        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version), flags));
-        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version), flags));
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(Last), flags));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Last), flags));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(Last), flags));
         NodeSlot[] slots = [first, second, third];
         using var load = new NumberedLoad(slots);
         for (var i = 0; i < slots.Length; i++)
@@ -132,20 +149,15 @@ public sealed class EarlierProgramTests
     }
 
     /// <summary>A Redis gets the same commands for one database. In another one a cache is written all the time, and evicted.</summary>
-    [Theory(Explicit = true)]
-    [InlineData(Second)]
-    [InlineData(Third)]
-    [InlineData(Fourth)]
-    [InlineData(Fifth)]
-    [InlineData(Sixth)]
-    public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad(string version) => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
+    [Fact(Explicit = true)]
+    public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad() => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
     {
         string[] flags = ["--write-buffer", "2mb"];
         using var oracle = RedisProcess.Start(Oracle.Redis7);
-        using var release = new RecordedRelease(version);
-        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version), flags));
-        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version), flags));
-        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version), flags));
+        using var release = new RecordedRelease(Last);
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(Last), flags));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Last), flags));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(Last), flags));
         NodeSlot[] slots = [first, second, third];
         Write(first.Current, "none");
         using var redis = oracle.Connect(TimeSpan.FromSeconds(60));
@@ -157,17 +169,17 @@ public sealed class EarlierProgramTests
         {
             for (var i = 0; i < slots.Length; i++)
             {
-                Compare(slots[i].Current, redis, load, mayRefuse: version == Second);
+                Compare(slots[i].Current, redis, load);
                 slots[i].Current.Kill9();
                 slots[i].Replace(release.StartMember(i + 1, program: null, flags));
                 Write(slots[i].Current, $"{i + 1}");
-                Compare(slots[i].Current, redis, load, mayRefuse: version == Second);
+                Compare(slots[i].Current, redis, load);
             }
 
             WaitForTodaysLevel(first.Current, second.Current, third.Current);
-            Compare(first.Current, redis, load, mayRefuse: false);
+            Compare(first.Current, redis, load);
             Waiting.Until(() => slots.Sum(static slot => Info(slot.Current, "evicted_keys")) > 0, "no key is evicted", seconds: 300);
-            Compare(second.Current, redis, load, mayRefuse: false);
+            Compare(second.Current, redis, load);
         }
 
         using var client = first.Current.Connect(TimeSpan.FromSeconds(60));
@@ -182,21 +194,13 @@ public sealed class EarlierProgramTests
         }
     });
 
-    [Theory(Explicit = true)]
-    [InlineData(Fourth, ClusterLevel.Third)]
-    [InlineData(Fifth, ClusterLevel.Fourth)]
-    public void AHeldClusterGoesBackToTheReleaseOfItsLevel(string version, int level)
-    {
-        using var release = new RecordedRelease(version);
-        RollbackTests.GoBackUnderLoad(release, ProgramOf(version), level);
-    }
-
+    /// <summary>Below level 5 the log has no offset of the clock, so the stored time itself is ahead.</summary>
     [Fact(Explicit = true)]
-    public void AClockThatWasAheadUnderRelease130IsCorrectedOnceTheHoldIsReleased()
+    public void AClockThatWasAheadAtLevel4IsCorrected()
     {
         using var folder = new TempDirectory("clock");
         var released = new NodeOptions { DataDirectory = folder.Sub("data") };
-        var earlier = released with { Program = ProgramOf(Fifth) };
+        var earlier = released with { Program = ProgramOf(Last), Arguments = ["--hold-cluster-level", $"{ClusterLevel.Fourth}"] };
         var faults = new FaultControl(folder, released.DataDirectory);
         faults.Set("clock=+28800");
         using var slot = new NodeSlot(NodeProcess.Start(earlier with { Environment = faults.Environment }));
@@ -204,56 +208,11 @@ public sealed class EarlierProgramTests
         Assert.Equal(1, Ask(slot.Current, "EXPIRE", "lock", 3600).Integer);
         Assert.Equal(ExitCodes.Success, slot.Current.Terminate());
 
-        slot.Replace(NodeProcess.Start(released with { Arguments = ["--hold-cluster-level", $"{ClusterLevel.Fourth}"] }));
-        _ = slot.Current.LogWith("TIME follows them only from cluster level 5 on");
-        Write(slot.Current, "held");
-        slot.Current.Kill9();
-        slot.Replace(NodeProcess.Start(earlier));
-        Write(slot.Current, "back");
-        Assert.Equal(ExitCodes.Success, slot.Current.Terminate());
-
         slot.Replace(NodeProcess.Start(released));
         Waiting.Until(() => Info(slot.Current, "raft_clock_offset_ms") != 0, "the clock stays ahead", pauseMs: 50);
+        Write(slot.Current, "held");
         Assert.Equal(1, Ask(slot.Current, "EXPIREAT", "held", DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1800).Integer);
         Assert.Equal(2, Ask(slot.Current, "EXISTS", "lock", "held").Integer);
-    }
-
-    [Fact(Explicit = true)]
-    public void ALeaderOfRelease120GetsNoSubscribersAndIsNotLeftOutOfTheClientList()
-    {
-        using var release = new RecordedRelease(Fourth);
-        var port = Ports.Free();
-        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Fourth)));
-        using var third = release.StartMember(3, program: null, ["--balancer-addr", $"127.0.0.1:{port}", "--leader-wait", "60000"]);
-        release.AssertHasAll(third);
-        using var first = release.StartMember(1, program: null);
-        Lead(second.Current);
-        using var client = new RespClient(port, TimeSpan.FromSeconds(60));
-        using var subscriber = new RespClient(port, TimeSpan.FromSeconds(60));
-        _ = subscriber.Call("SUBSCRIBE", "news");
-        const string Publish = "return redis.call('PUBLISH', 'news', 'm')";
-        Assert.Equal(":0", client.Text("EVAL", Publish, 0));
-        Assert.Contains("not allowed from script", client.Text("EVAL_RO", "return redis.call('PUBSUB', 'NUMPAT')", 0), StringComparison.Ordinal);
-        Assert.InRange(client.Call("WAIT", 2, 100).Integer, 1, 2);
-        Waiting.Until(() => client.Text("CLIENT", "LIST").Contains("runs a release that cannot answer", StringComparison.Ordinal), "the list does not name the earlier member");
-
-        Assert.Equal(ExitCodes.Success, second.Current.Terminate());
-        second.Replace(release.StartMember(2, program: null));
-        Waiting.Until(() => Ask(third, "EVAL", Publish, 0).ToString() == ":1", "the subscriber does not count at the new level", pauseMs: 50);
-        Waiting.Until(() => !client.Call("CLIENT", "LIST").IsError, "the members do not answer");
-    }
-
-    [Theory(Explicit = true)]
-    [InlineData(First)]
-    [InlineData(Second)]
-    public void EarlierProgramRefusesConvertedFilesAndLeavesThemWhole(string version)
-    {
-        using var release = new RecordedRelease(First);
-        release.Start("killed").Dispose();
-        var refusal = Assert.Throws<NodeStartException>(() => NodeProcess.Start(release.Options("killed") with { Program = ProgramOf(version) }));
-        Assert.NotEqual(ExitCodes.Success, refusal.ExitCode);
-        using var node = release.Start("killed");
-        release.AssertHasAll(node);
     }
 
     [Fact(Explicit = true)]
@@ -292,8 +251,7 @@ public sealed class EarlierProgramTests
         Assert.Equal(ValueOf(Keys - 1), client.Call("GET", $"key:{Keys - 1:d7}").Text);
     }
 
-    /// <param name="mayRefuse">Cluster level 1 refuses long names, and writes with a high estimate.</param>
-    private static void Compare(NodeProcess node, RespClient redis, ThresholdLoad load, bool mayRefuse)
+    private static void Compare(NodeProcess node, RespClient redis, ThresholdLoad load)
     {
         using var client = node.Connect(TimeSpan.FromSeconds(60));
         Assert.Equal("+OK", client.Text("SELECT", ComparedDatabase));
@@ -308,8 +266,7 @@ public sealed class EarlierProgramTests
             }
 
             var found = ThresholdLoad.Call(client, command);
-            var isRefused = found.IsError && (found.Text.StartsWith("OOM", StringComparison.Ordinal)
-                || (mayRefuse && found.Text.StartsWith("ERR", StringComparison.Ordinal) && found.Text.Contains(" bytes", StringComparison.Ordinal)));
+            var isRefused = found.IsError && found.Text.StartsWith("OOM", StringComparison.Ordinal);
             Assert.Equal(isRefused ? $"{found}" : $"{ThresholdLoad.Call(redis, ThresholdLoad.ForRedis(command))}", $"{found}");
         }
     }

@@ -7,7 +7,7 @@ namespace KvNode.Crash.Tests;
 /// <summary><c>--hold-cluster-level</c> among nodes of today's program.</summary>
 public sealed class LevelHoldTests : IDisposable
 {
-    private const int Held = ClusterLevel.HoldMin;
+    private const int Held = ClusterLevel.Minimum;
     private const int Newest = ClusterLevel.OfThisProgram;
 
     private static readonly string[] Hold = ["--hold-cluster-level", $"{Held}"];
@@ -43,27 +43,19 @@ public sealed class LevelHoldTests : IDisposable
         Assert.Equal("value", Ask(node, "GET", "key").Text);
     }
 
-    [Theory]
-    [InlineData(
-        ClusterLevel.Fourth,
-        "FT.CREATE german PREFIX 1 new: LANGUAGE german SCHEMA name TEXT",
-        "FT.CREATE filtered PREFIX 1 new: FILTER @price>1 SCHEMA price NUMERIC",
-        "FT.CREATE vamana PREFIX 1 new: SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
-        "CONFIG SET collection-order redis",
-        "CONFIG SET search-default-language german")]
-    [InlineData(ClusterLevel.Fifth, "BF.RESERVE filter 0.01 100", "TS.CREATE series", "CONFIG SET redis-version 8.8")]
-    public void WritesOfALevelAreRefusedUntilTheHoldRisesToIt(int level, params string[] writes)
+    [Fact]
+    public void AHoldBelowTheMinimumEndsTheStartBeforeAFileChanges()
     {
-        var node = Start(0, "--hold-cluster-level", $"{level - 1}");
-        Assert.All(writes, write => Assert.Matches($"^-ERR .*level {level}", Run(write)));
-        node.Kill9();
+        using var release = new RecordedRelease(RecordedRelease.Sixth);
+        var before = release.Listing("killed");
+        var refusal = Assert.Throws<NodeStartException>(() => release.Start("killed", "--hold-cluster-level", $"{Held - 1}").Dispose());
+        Assert.Equal(ExitCodes.Usage, refusal.ExitCode);
+        Assert.Contains($"set the hold to {Held} or remove it", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(before, release.Listing("killed"));
 
-        node = Start(0, "--hold-cluster-level", $"{level}");
-        Waiting.Until(() => Info(node, "raft_cluster_level") >= level, "the level does not rise");
-        Assert.All(writes, write => Assert.Equal("+OK", Run(write)));
-        Assert.Equal(level, Info(node, "raft_cluster_level"));
-
-        string Run(string write) => Ask(node, [.. write.Split(' ')]).ToString();
+        using var node = release.Start("killed", Hold);
+        release.AssertHasAll(node);
+        Assert.Equal(Held, Info(node, "raft_cluster_level"));
     }
 
     [Fact]

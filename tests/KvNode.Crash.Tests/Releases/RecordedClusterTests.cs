@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Types;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
@@ -22,20 +23,31 @@ public sealed class RecordedClusterTests
         release.AssertSound("node1");
         release.AssertSound("node2");
         release.AssertSound("node3");
-        using (var alone = release.StartMember(1, flags: ["--consistency", "low"]))
+        using (var alone = release.StartMember(1, flags: ["--consistency", "low", "--leader-wait", "500"]))
         {
-            using var client = alone.Connect();
-            Assert.Equal("value-3", client.Call("GET", "user:3").Text);
-            Assert.True(client.Call("GET", "uncommitted").IsNull);
+            if (UpgradeSteps.Info(alone, "raft_cluster_level") < ClusterLevel.Minimum)
+            {
+                Assert.StartsWith("-LOADING", UpgradeSteps.Ask(alone, "GET", "user:3").ToString(), StringComparison.Ordinal);
+            }
+            else
+            {
+                Assert.Equal("value-3", UpgradeSteps.Ask(alone, "GET", "user:3").Text);
+                Assert.True(UpgradeSteps.Ask(alone, "GET", "uncommitted").IsNull);
+            }
+
             alone.Kill9();
         }
 
         using var second = release.StartMember(2);
         using var third = release.StartMember(3);
         release.AssertHasAll(third);
+
+        // The absent member keeps the cluster at the minimum, because it may come back with a hold.
+        Assert.Equal(ClusterLevel.Minimum, UpgradeSteps.Info(third, "raft_cluster_level"));
         using var first = release.StartMember(1);
         release.AssertHasAll(first);
         release.AssertHasAll(second);
+        UpgradeSteps.WaitForTodaysLevel(first, second, third);
         AssertOneState(first, second, third);
     }
 
@@ -56,23 +68,22 @@ public sealed class RecordedClusterTests
         AssertOneState(first, second, third);
     }
 
+    /// <summary>At level 5, the script gave the samples of a series to a user who may only write it.</summary>
     [Fact]
-    public void AFeedIsRefusedUntilTheLastMemberIsUpgraded()
+    public void AnAbsentMemberKeepsNoFaultOfItsLevelAlive()
     {
-        using var release = new RecordedRelease(Third);
+        using var release = new RecordedRelease(Sixth);
         using var second = release.StartMember(2);
         using var third = release.StartMember(3);
         release.AssertHasAll(third);
-        Assert.Contains("needs cluster level 3", Create(), StringComparison.Ordinal);
-        using var first = release.StartMember(1);
-        Waiting.Until(() => Create() == "+OK", "the upgraded cluster refuses the feed");
-        AssertOneState(first, second, third);
+        _ = third.LogWith($"the cluster level has risen from 5 to {ClusterLevel.Minimum}");
 
-        string Create()
-        {
-            using var client = third.Connect(TimeSpan.FromSeconds(60));
-            return client.Text("FEED", "CREATE", "feed of all keys", "");
-        }
+        using var client = third.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal(["+OK", "+OK"], [client.Text("TS.CREATE", "pay:a"), client.Text("TS.CREATE", "own:a")]);
+        Assert.Equal("+OK", client.Text("ACL", "SETUSER", "sensor", "on", ">secret", "%W~pay:*", "~own:*", "+@all"));
+        Assert.Equal("+OK", client.Text("AUTH", "sensor", "secret"));
+        const string Script = "return redis.call('TS.CREATERULE', 'pay:a', 'own:a', 'AGGREGATION', 'last', 1)";
+        Assert.Contains("No permissions to access a key", client.Text("EVAL", Script, 0), StringComparison.Ordinal);
     }
 
     /// <summary>Compares the backups of all nodes at one position: keys, revisions, clock and the engine's own state.</summary>

@@ -45,8 +45,9 @@ internal static class RollbackSamples
         ("TS.MADD back:series #01 1.5 back:series #02 2.5 back:series #50 -1\nTS.DEL back:series #02 #02", "TS.GET back:series"),
         ("HSET t:back# t 'common word back#'", "FT.SEARCH texts '\"word back#\"' NOCONTENT TIMEOUT 60000"),
         ("CONFIG SET redis-version 8.8", "CONFIG GET redis-version"),
-
-        // From level 6 on this range has more buckets. A replay of the log must store what the first run did.
+        ("CONFIG SET ts-chunk-size-bytes 128 ts-encoding uncompressed ts-duplicate-policy last", "CONFIG GET ts-chunk-size-bytes"),
+        ("CONFIG SET bf-error-rate 0.001 bf-initial-size 7 bf-expansion-factor 3\nBF.ADD back:default:# a", "BF.INFO back:default:#"),
+        ("CONFIG SET loose-keys cache:* spread-keys session:*", "CONFIG GET spread-keys"),
         ("TS.ADD back:gaps:# 10 1\nTS.ADD back:gaps:# 50 nan\n"
             + "EVAL \"redis.call('SET', KEYS[2], cjson.encode(redis.call('TS.RANGE', KEYS[1], '-', '+', 'AGGREGATION', 'count', 10, 'EMPTY')))\" 2 back:gaps:# back:buckets:#",
             "GET back:buckets:#"),
@@ -55,17 +56,5 @@ internal static class RollbackSamples
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>
     public static string[] OfNewestLevel { get; } =
     [
-        "CONFIG SET ts-retention-policy 1000",
-        "CONFIG SET ts-duplicate-policy last",
-        "CONFIG SET ts-compaction-policy avg:1h:30d",
-        "CONFIG SET ts-ignore-max-time-diff 2",
-        "CONFIG SET ts-ignore-max-val-diff 0.5",
-        "CONFIG SET ts-chunk-size-bytes 128",
-        "CONFIG SET ts-encoding uncompressed",
-        "CONFIG SET bf-error-rate 0.001",
-        "CONFIG SET bf-initial-size 7",
-        "CONFIG SET bf-expansion-factor 3",
-        "CONFIG SET loose-keys cache:*",
-        "CONFIG SET spread-keys session:*",
     ];
 }

@@ -10,8 +10,8 @@ namespace KvNode.Crash.Tests;
 /// <remarks>The tests begin with the release's recorded files, and write <see cref="RollbackSamples"/> in each round.</remarks>
 public sealed class RollbackTests : IDisposable
 {
-    private const string Version = Sixth;
-    private const int Level = ClusterLevel.Fifth;
+    private const string Version = Seventh;
+    private const int Level = ClusterLevel.Minimum;
 
     private static readonly string[] Hold = ["--hold-cluster-level", $"{Level}"];
 
@@ -80,26 +80,6 @@ public sealed class RollbackTests : IDisposable
 
         slot.Replace(NodeProcess.Start(held with { Program = _earlier }));
         Assert.Equal(["1", $"{deadline}"], Run(slot.Current, ["EXISTS lock", "EXPIRETIME other"]), StringComparer.Ordinal);
-    }
-
-    [Fact]
-    public void TheSettingsOfModulesWaitWhileTheEarlierProgramMayComeBack()
-    {
-        using var folder = new TempDirectory("modules");
-        File.WriteAllText(folder.Sub("redis.conf"), "ts-retention-policy 1000\nloadmodule redisbloom.so INITIAL_SIZE 7\n");
-        var released = new NodeOptions { DataDirectory = folder.Sub("data"), Arguments = ["--config", folder.Sub("redis.conf")] };
-        using var slot = new NodeSlot(NodeProcess.Start(released with { Arguments = [.. released.Arguments, .. Hold] }));
-        Assert.DoesNotContain(Run(slot.Current, ["CONFIG SET work-budget 7654", "TS.ADD held 1 1", "TS.ADD held 5000 1"]), IsError);
-        var samples = Run(slot.Current, ["TS.RANGE held - +"]);
-        Stop(slot.Current, isKilled: true);
-
-        slot.Replace(NodeProcess.Start(released with { Program = _earlier }));
-        Assert.Equal(samples, Run(slot.Current, ["TS.RANGE held - +"]), StringComparer.Ordinal);
-        Stop(slot.Current, isKilled: false);
-
-        slot.Replace(NodeProcess.Start(released));
-        Waiting.Until(() => Run(slot.Current, ["CONFIG GET ts-retention-policy"]).Single().Contains("1000", StringComparison.Ordinal), "the line has no effect", pauseMs: 50);
-        Assert.Equal(samples, Run(slot.Current, ["TS.RANGE held - +"]), StringComparer.Ordinal);
     }
 
     [Fact]
@@ -198,7 +178,6 @@ public sealed class RollbackTests : IDisposable
         }
     }
 
-    /// <summary>Today's program asks for the sources of stores and for votes, which the earlier one cannot answer. It also stores the source of a snapshot.</summary>
     [Fact]
     public void MembersOfBothProgramsScrubTogetherAfterASnapshot()
     {
@@ -246,7 +225,6 @@ public sealed class RollbackTests : IDisposable
         }
     }
 
-    /// <summary>Only today's program cuts a damaged log. Until the member has a new vote floor, its seats have a field that the earlier program lacks.</summary>
     [Fact]
     public void AMemberGoesBackAfterItHasHealedItsLog()
     {
@@ -266,9 +244,6 @@ public sealed class RollbackTests : IDisposable
         RecordedClusterTests.AssertOneState(first, second.Current, third);
     }
 
-    [Fact]
-    public void HeldClusterGoesBackUnderLoadAndLosesNoWrite() => GoBackUnderLoad(_release, _earlier, Level);
-
     /// <summary>Without the hold, the source would have a higher level than the target, and the move would fail.</summary>
     [Fact]
     public void HeldShardMovesSlotsToAnEarlierOneAndGoesBack()
@@ -286,13 +261,13 @@ public sealed class RollbackTests : IDisposable
     }
 
     /// <summary>Today's program runs the release's cluster with a hold. The release's program then takes each member over while it leads.</summary>
-    internal static void GoBackUnderLoad(RecordedRelease release, string earlier, int level)
+    [Fact]
+    public void HeldClusterGoesBackUnderLoadAndLosesNoWrite()
     {
-        string[] hold = ["--hold-cluster-level", $"{level}"];
-        using var second = new NodeSlot(release.StartMember(2, program: null, hold));
-        using var third = new NodeSlot(release.StartMember(3, program: null, hold));
-        release.AssertHasAll(second.Current);
-        using var first = new NodeSlot(release.StartMember(1, program: null, hold));
+        using var second = new NodeSlot(_release.StartMember(2, program: null, Hold));
+        using var third = new NodeSlot(_release.StartMember(3, program: null, Hold));
+        _release.AssertHasAll(second.Current);
+        using var first = new NodeSlot(_release.StartMember(1, program: null, Hold));
         NodeSlot[] slots = [first, second, third];
         using var load = new NumberedLoad(slots);
         using (new CacheLoad(slots, new Random(1)))
@@ -302,7 +277,7 @@ public sealed class RollbackTests : IDisposable
                 Lead(slot.Current);
                 load.WaitForMore();
                 Stop(slot.Current, isKilled: index != 1);
-                slot.Replace(release.StartMember(index + 1, earlier));
+                slot.Replace(_release.StartMember(index + 1, _earlier));
                 load.WaitForMore();
             }
         }

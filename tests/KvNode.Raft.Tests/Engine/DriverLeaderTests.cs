@@ -52,8 +52,8 @@ public sealed class DriverLeaderTests : IDisposable
 
     public void Dispose() => _log.Dispose();
 
-    private RaftDriver NewDriver(FollowerMode follower) => new(
-        new DriverOptions { ApplyInline = false, Follower = follower },
+    private RaftDriver NewDriver(FollowerMode follower, int levelMin = 1) => new(
+        new DriverOptions { ApplyInline = false, Follower = follower, LevelMin = levelMin },
         new DriverParts
         {
             Start = Start,
@@ -469,6 +469,25 @@ public sealed class DriverLeaderTests : IDisposable
             Says(new Message { Type = MessageType.HeartbeatResponse, From = 3, ReadRound = round, ClockMs = SteppedMs });
             Turn(20);
         }
+    }
+
+    /// <summary>No other member has told its level, and the third one is down.</summary>
+    [Fact]
+    public void ALeaderRaisesTheLevelToTheMinimumBeforeItsFirstWrite()
+    {
+        _driver = NewDriver(FollowerMode.Forward, levelMin: 6);
+        Win();
+        Assert.True(_mailbox.TryPropose(new TestBatch(7)));
+        for (var i = 0; i < 10; i++)
+        {
+            Turn(20);
+            Says(new Message { Type = MessageType.AppendResponse, From = 2, Entry = new EntryId(0, _core.Log.Last.Index), ReadRound = _round });
+        }
+
+        Assert.Equal(6, _driver.Membership.Level);
+        var entries = _core.Log.Slice(Position.Index + 1, _core.Log.Last.Index, long.MaxValue).ToArray();
+        var write = Assert.Single(entries, static entry => entry.Kind == EntryKind.Normal).Payload;
+        Assert.Equal(6, EntryStamp.Read(ref write).Level);
     }
 
     [Fact]

@@ -99,18 +99,33 @@ public sealed class PeerHandshakeTests
         Assert.Contains("versions 2 to 9", Assert.Single(called.Notices, static n => n.Kind == PeerNoticeKind.Refused).Detail, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task NodeWithoutAClusterLevelIsRefusedAndNamedInTheLog()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5)]
+    public async Task ACallerBelowTheMinimumLevelIsRefusedAndNamedInTheLog(byte level)
     {
-        using var called = new TestNode(1);
+        using var called = new TestNode(1, configure: AtLevelSix);
         var hello = Hello(cluster: 7, id: 2);
-        hello[15] = 0;
+        hello[15] = level;
         BinaryPrimitives.WriteUInt32LittleEndian(hello.AsSpan(^4..), Crc32C.Of(hello.AsSpan(..^4)));
         var answer = await TalkAsync(called, hello);
         Assert.Equal((byte)PeerRefusal.Version, answer[10]);
         AssertUntouched(called);
         var notice = Assert.Single(called.Notices, static n => n.Kind == PeerNoticeKind.Refused);
-        Assert.Contains("node 0000000000000002 runs release 0.1.0", notice.Detail, StringComparison.Ordinal);
+        Assert.Contains($"node 0000000000000002 has cluster level {level}, and this release needs level 6. Stop that node", notice.Detail, StringComparison.Ordinal);
+    }
+
+    /// <summary>The called program would accept the caller, because it knows no minimum.</summary>
+    [Fact]
+    public async Task ACallToANodeBelowTheMinimumLevelEndsWithTheStep()
+    {
+        using var caller = new TestNode(2, configure: AtLevelSix);
+        using var older = new TestNode(1);
+        Assert.Contains("node 0000000000000001 has cluster level 1", await CallAsync(caller, older, expected: 1), StringComparison.Ordinal);
+        AssertUntouched(older);
+
+        using var equal = new TestNode(1, configure: AtLevelSix);
+        Assert.Null(await CallAsync(caller, equal, expected: 1));
     }
 
     [Fact]
@@ -324,6 +339,8 @@ public sealed class PeerHandshakeTests
             return 0; // Closed with bytes unread.
         }
     }
+
+    private static TransportOptions AtLevelSix(TransportOptions options) => options with { Identity = options.Identity with { Level = 6, LevelMin = 6 } };
 
     private static void AssertUntouched(TestNode node)
     {

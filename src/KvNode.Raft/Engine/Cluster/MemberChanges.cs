@@ -160,6 +160,11 @@ internal sealed class MemberChanges(DriverOptions options, RaftCore core, OwnClu
             return false;
         }
 
+        if (cluster.IsBelowLevelMin)
+        {
+            return core.ProposeChange(RiseToMinimum(), out _, out _) == ProposeResult.Accepted;
+        }
+
         // The lowest comes first. Otherwise the level could rise just before a member's hold or downgrade is noted.
         NodeChange? lowest = null;
         foreach (var (node, level) in _levels)
@@ -182,6 +187,23 @@ internal sealed class MemberChanges(DriverOptions options, RaftCore core, OwnClu
 
     private bool TryPropose(NodeChange change) =>
         core.ProposeChange(new ConfigurationChange(ChangeTransition.Auto, [change]), out _, out _) == ProposeResult.Accepted;
+
+    /// <summary>One change that gives each lower member the minimum level, also a member that is down. Otherwise one absent member would keep the
+    /// cluster at a level whose faults this program has mended. That is safe, because the member can connect again only with a program of that
+    /// level. The level rises no further here, so a hold at the minimum still counts when its member returns.</summary>
+    private ConfigurationChange RiseToMinimum()
+    {
+        List<NodeChange> changes = [];
+        foreach (var (node, level) in cluster.Membership.Levels)
+        {
+            if (level < options.LevelMin)
+            {
+                changes.Add(new NodeChange(MembershipChangeKind.NoteLevel, node, "", options.LevelMin));
+            }
+        }
+
+        return new ConfigurationChange(ChangeTransition.Auto, changes);
+    }
 
     private bool IsNews(ulong node, int level)
     {

@@ -48,6 +48,9 @@ internal sealed record DriverOptions
     /// <summary>Log kept for followers that are far behind; beyond it they get a snapshot.</summary>
     public long LogBytesMax { get; init; } = 1 << 30;
 
+    /// <inheritdoc cref="RaftOptions.LevelMin"/>
+    public int LevelMin { get; init; } = 1;
+
     /// <inheritdoc cref="RaftOptions.Memory"/>
     public WriteMemory Memory { get; init; }
 

@@ -8,9 +8,10 @@ namespace KvNode.Raft.Engine;
 /// the configuration too, but only the thread with the turn may look there. Other threads read this copy, for example to answer a client that
 /// asks for the members. The transport gets its peers from here, so a removed node calls nobody, whatever entries it still applies.
 /// </summary>
-/// <remarks>Within a turn, except for <see cref="Membership"/> and <see cref="IsAlone"/>.</remarks>
+/// <remarks>Within a turn, except for <see cref="Membership"/>, <see cref="IsAlone"/> and <see cref="IsBelowLevelMin"/>.</remarks>
 /// <param name="addressOf">See <see cref="DriverParts.AddressOf"/>.</param>
-internal sealed class OwnCluster(RaftCore core, IPeerTransport links, Func<ulong, Membership, string?> addressOf)
+/// <param name="levelMin">See <see cref="RaftOptions.LevelMin"/>.</param>
+internal sealed class OwnCluster(RaftCore core, IPeerTransport links, Func<ulong, Membership, string?> addressOf, int levelMin)
 {
     private volatile Membership _membership = core.Membership;
     private volatile bool _isAlone;
@@ -22,6 +23,9 @@ internal sealed class OwnCluster(RaftCore core, IPeerTransport links, Func<ulong
 
     /// <summary>This node is the whole cluster.</summary>
     public bool IsAlone => _isAlone;
+
+    /// <summary>The cluster is still at the level of an earlier release, or this node has not applied that much of its log.</summary>
+    public bool IsBelowLevelMin => _membership.Level < levelMin;
 
     /// <summary>This node is the whole cluster, and has applied all that former members may have acknowledged.</summary>
     public bool IsAloneAndCaughtUp => _isAlone && core.Applied >= _aloneFrom;

@@ -65,7 +65,7 @@ internal sealed class RaftDriver
         Lag = new LagWatch(options);
         Commits = new CommitWatch(options, pending);
         _time = new TurnTime(options, View, now);
-        _cluster = new OwnCluster(_core, _links, parts.AddressOf);
+        _cluster = new OwnCluster(_core, _links, parts.AddressOf, options.LevelMin);
         _clock = new ClusterTime(_core, _cluster, _time, View, _arena, _persist, parts.Apply, machine, parts.ClockMs, parts.Now, parts.Warn);
         _applier = new ApplyScheduler(options, parts.Apply, machine, _mailbox, pending);
         _retention = new LogRetention(options, _core, _cluster, _time, View, parts.Log, _arena, _persist, machine, _links, parts.Snapshots);
@@ -332,7 +332,11 @@ internal sealed class RaftDriver
         PublishPeers();
         View.Pairs = _core.PairCounts;
         _clock.Correct();
-        _clock.MoveIdleLog();
+        if (!_cluster.IsBelowLevelMin)
+        {
+            _clock.MoveIdleLog();
+        }
+
         DrainIf(_changes.TryNoteLevel());
         DrainIf(_changes.TryNoteMemories());
         _reads.Retry();
@@ -383,6 +387,11 @@ internal sealed class RaftDriver
     /// <summary>Leader: makes entries of the proposals that wait, for as long as the core takes them.</summary>
     private void ProposeEntries()
     {
+        if (_cluster.IsBelowLevelMin)
+        {
+            return;
+        }
+
         _clock.ProposeStep();
         while (!_clock.HoldsWrites && !_retention.HoldsWrites && _writes.TryGather())
         {
@@ -625,19 +634,23 @@ internal sealed class RaftDriver
 
     private void Configure()
     {
-        var before = Membership.Addresses;
+        var before = Membership;
         _memories.Update(_core.Membership);
         _cluster.Update();
         foreach (var member in Membership.Addresses.Keys)
         {
             // A new member may have been connected for long, and then it has none of the large payloads.
-            if (!before.ContainsKey(member))
+            if (!before.Contains(member))
             {
                 _largeWrites.Resend(member);
             }
         }
 
         _changes.ForgetPromotions();
+        if (Membership.Level > before.Level && before.Contains(_core.NodeId))
+        {
+            _parts.Inform($"the cluster level has risen from {before.Level} to {Membership.Level}, so releases of a lower level cannot run this cluster any more");
+        }
     }
 
     private void OnConnected(ulong peer, int level)

@@ -58,6 +58,12 @@ internal sealed class ProposalIntake(
     /// might never have room again: only a sealed proposal can be given up, or be passed by the reads behind it.</summary>
     public bool MaySeal()
     {
+        if (core.IsLeader && cluster.IsBelowLevelMin)
+        {
+            // A proposal takes its form from the level at which it is sealed. Only a single node with a full disk cannot raise the level.
+            return RefusalNow() is not null;
+        }
+
         if (core.IsLeader)
         {
             // Followers that commit by offers can keep the window full all the time. So this node's clients get a follower's share.
@@ -78,6 +84,12 @@ internal sealed class ProposalIntake(
         if (options.Follower != FollowerMode.Forward || catchUp.IsLoading(time.Now))
         {
             return true;
+        }
+
+        if (cluster.IsBelowLevelMin)
+        {
+            // A leader of the last release does not raise the level for an absent member.
+            return _queuedSince != 0 && time.Now - _queuedSince > options.LeaderWaitNs;
         }
 
         return catchUp.IsDone && (pending.IsCommitLate || (writes.HasRoom && pending.Bytes <= options.ForwardBytesMax));
@@ -116,7 +128,7 @@ internal sealed class ProposalIntake(
             return new ProposalOutcome(ProposalStatus.NotLeader, cluster.AddressOf(core.Leader));
         }
 
-        return catchUp.IsLoading(time.Now) ? new ProposalOutcome(ProposalStatus.Behind) : null;
+        return catchUp.IsLoading(time.Now) || cluster.IsBelowLevelMin ? new ProposalOutcome(ProposalStatus.Behind) : null;
     }
 
     /// <summary>Gives a sealed proposal its place among this node's: from here on they stay in order.</summary>

@@ -26,7 +26,7 @@ internal enum PeerRefusal : byte
 {
     None = 0,
 
-    /// <summary>No version that both speak.</summary>
+    /// <summary>No version that both speak, or a cluster level below the minimum.</summary>
     Version = 1,
 
     /// <summary>Another cluster's node.</summary>
@@ -181,6 +181,14 @@ internal static class PeerHandshake
         var (hello, helloBytes) = await ReceiveHelloAsync(channel, self, cancellation);
         onHello(hello);
         var refusal = Judge(hello, self, channel, security);
+
+        // A caller without an id only asks for the cluster's id, and tells no level.
+        if (refusal == PeerRefusal.None && hello.Caller.NodeId != 0 && hello.Caller.Level < self.LevelMin)
+        {
+            await channel.SendAsync(EncodeChallenge(self, PeerRefusal.Version, security), cancellation);
+            throw TooOld(hello.Caller, self);
+        }
+
         if (refusal == PeerRefusal.None && !await IsOfOwnUserAsync(channel, security))
         {
             await RequireCallerAsync(channel);
@@ -324,16 +332,7 @@ internal static class PeerHandshake
         var bytes = new byte[length];
         front.CopyTo(bytes, 0);
         await ReceiveAsync(channel, bytes.AsMemory(FrontBytes), cancellation);
-        var hello = DecodeHello(bytes);
-        if (hello.Caller.Level == 0)
-        {
-            await channel.SendAsync(EncodeChallenge(self, PeerRefusal.Version, TransportSecurity.None), cancellation);
-            throw new PeerRefusedException(
-                PeerRefusal.Version,
-                $"node {hello.Caller.NodeId:x16} runs release 0.1.0, which cannot talk to this one: this node waits until it is upgraded too");
-        }
-
-        return (hello, bytes);
+        return (DecodeHello(bytes), bytes);
     }
 
     private static PeerHello DecodeHello(ReadOnlySpan<byte> bytes)
@@ -408,12 +407,23 @@ internal static class PeerHandshake
             throw new PeerRefusedException(PeerRefusal.Cluster, "a node of another cluster answers there");
         }
 
+        if (called.Level < hello.Caller.LevelMin)
+        {
+            throw TooOld(called, hello.Caller);
+        }
+
         // Said here and not only by a proof that is wrong, because it is the likelier mistake and has a clear remedy.
         return (bytes[11] & SecretFlag) != 0 == security.Secrets.IsEmpty
             ? throw new PeerRefusedException(
                 PeerRefusal.Proof, security.Secrets.IsEmpty ? "it asks for a cluster secret" : "it has no cluster secret")
             : called;
     }
+
+    /// <summary>An older program and one that holds a lower level look the same, so the text names both remedies.</summary>
+    private static PeerRefusedException TooOld(PeerIdentity peer, PeerIdentity self) => new(
+        PeerRefusal.Version,
+        $"node {peer.NodeId:x16} has cluster level {peer.Level}, and this release needs level {self.LevelMin}. Stop that node, and start it with this "
+        + $"release and without a hold below {self.LevelMin}. See docs/upgrade.md");
 
     private static byte[] Prove(byte[] secret, ReadOnlySpan<byte> label, byte[] hello, byte[] challenge) =>
         secret.Length == 0 ? new byte[ProofBytes] : HMACSHA256.HashData(secret.AsSpan(), [.. label, .. hello, .. challenge]);

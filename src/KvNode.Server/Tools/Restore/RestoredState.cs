@@ -100,7 +100,7 @@ internal sealed class RestoredState : IDisposable
         var jump = new RevisionJump(nowMs, Math.Max(plan.OldClusterMs, lastMs), plan.History is { } old ? new ClockOffset(old.Clock.OffsetMs) : Store.ClockOffset);
         var heldBy = living is null ? null : living == plan.History?.Id ? string.Join(" or ", shard!.Members) : $"an address of history {living}";
         var write = jump.FirstWrite(isRestored: true, shard is null ? [] : [.. ShardFeature!.FirstWrites(forgotten, yielded, _options.Detaches, heldBy)]);
-        var cluster = _restore.BeginCluster(_target.DataDirectory, _target.LogDirectory, _target.NodeId, _options.Advertise, ClusterLevel.HoldMin, write);
+        var cluster = _restore.BeginCluster(_target.DataDirectory, _target.LogDirectory, _target.NodeId, _options.Advertise, ClusterLevel.Minimum, write);
         if (plan.History is { } history)
         {
             Origin.Write(_target.DataDirectory, cluster, history.Id.Cluster);
