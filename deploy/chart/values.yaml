@@ -107,7 +107,6 @@ tolerations: []
 priorityClassName: ""
 
 # The Service NAME-balancer, where every node appears as a writable master. It selects the pods of all shards, and is left out if followers do not forward.
-# With shards or cluster-mode, it is also left out if image.tag names a release before 1.5.0, or if holdClusterLevel is 3 to 5.
 balancer:
   enabled: true
   type: ClusterIP

@@ -15,9 +15,6 @@ public readonly record struct ClockStep(long AtMs, long OffsetMs);
 /// </remarks>
 public sealed class ClockSteps
 {
-    /// <summary>PERSISTED. A leader writes steps from this cluster level on.</summary>
-    public const int Level = 5;
-
     public const int StepBytes = 16;
 
     private readonly ClockStep[] _steps;

@@ -4,9 +4,6 @@ namespace KvNode.Raft;
 /// <remarks>Each node's host says what it can afford, and the leader stamps the least of all members on each entry.</remarks>
 public readonly record struct WriteMemory(uint MiB)
 {
-    /// <summary>PERSISTED. From this cluster level on, nodes tell their bounds, and entries and configurations hold them.</summary>
-    public const int FirstLevel = 3;
-
     public long Bytes => MiB == 0 ? long.MaxValue : (long)MiB << 20;
 
     public static WriteMemory Least(WriteMemory one, WriteMemory other) => one.Bytes <= other.Bytes ? one : other;

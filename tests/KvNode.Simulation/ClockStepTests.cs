@@ -15,7 +15,7 @@ public sealed class ClockStepTests
     [InlineData(5)]
     public void WallTimeFollowsOnlyAMajorityAndTheClustersTimeNobody(int nodes)
     {
-        var drill = new Drill("clocks step", nodes, WaitMaxMs: 0, ElectionsMax: 0, static (_, _) => []) { Level = ClockSteps.Level };
+        var drill = new Drill("clocks step", nodes, WaitMaxMs: 0, ElectionsMax: 0, static (_, _) => []);
         var outcomes = Enumerable.Range(1, 3).Select(seed => Simulation.Run((ulong)seed, drill, StepClocks));
         Assert.Empty(outcomes.Where(static outcome => !outcome.IsOk).Select(static outcome => $"seed {outcome.Seed}: {outcome.Check}: {outcome.Message}"));
     }

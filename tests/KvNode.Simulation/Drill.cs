@@ -21,7 +21,6 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
         },
         new("a firewall refuses for a leader with a lease", 3, 1500, 1, Refuse) { LeaseHolders = 3, WaitMinMs = 800 },
         new("a firewall refuses for the leader", 3, 300, 1, Refuse),
-        new("the leader is killed among nodes of 1.0.0", 3, 2200, 2, static (world, nodes) => Kill(world, nodes[0])) { EarlierNodes = 1 },
         new("the leader hands over", 3, 100, 1, HandOver),
         new("the leader hands over with a lease", 5, 100, 1, HandOver) { LeaseHolders = 5 },
         new("the leader is frozen", 3, 1500, 1, Freeze),
@@ -46,12 +45,6 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
 
     /// <summary>So many nodes run with <c>--consistency medium</c>.</summary>
     public int LeaseHolders { get; init; }
-
-    /// <summary>So many nodes elect as release 1.0.0 does.</summary>
-    public int EarlierNodes { get; init; }
-
-    /// <summary>The cluster level of the nodes' first program.</summary>
-    public int Level { get; init; } = 1;
 
     /// <summary>Some command waits at least so long.</summary>
     public long WaitMinMs { get; init; }

@@ -194,11 +194,6 @@ internal sealed class Network(Simulation simulation)
             return;
         }
 
-        if (!MessageCodec.IsKnownAt(message.Type, simulation.Nodes[to].IsEarlier ? 1 : 2))
-        {
-            return;
-        }
-
         var swarm = simulation.Swarm;
         var dice = simulation.Dice;
         if (simulation.IsStormy && swarm.Has(Faults.Loss) && dice.Chance(swarm.Loss))

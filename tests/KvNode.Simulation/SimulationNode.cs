@@ -19,7 +19,6 @@ internal sealed class SimulationNode : IEntryFetcher
         _simulation = simulation;
         Number = number;
         Disk = new SimulationDisk(simulation.Dice);
-        Level = simulation.Swarm.FirstLevel;
         Machine = new SimulationMachine(simulation.Ledger, number, Disk, NoteCommits, () => simulation.ClockMs) { KeepsClients = simulation.Swarm.Layout is not null };
         Rate = simulation.Swarm.Slowest
             + (simulation.Dice.Fraction() * (simulation.Swarm.Fastest - simulation.Swarm.Slowest));
@@ -35,10 +34,7 @@ internal sealed class SimulationNode : IEntryFetcher
     public SimulationMachine Machine { get; }
 
     /// <summary>The cluster level of its program: it is upgraded now and then, never the other way.</summary>
-    public int Level { get; private set; }
-
-    /// <summary>It elects as release 1.0.0 does, and gets no pings.</summary>
-    public bool IsEarlier => ((_simulation.Swarm.EarlierNodes >> Number) & 1) != 0;
+    public int Level { get; private set; } = 1;
 
     /// <summary>Counted on with each start and each end.</summary>
     public int Life { get; private set; }
@@ -271,11 +267,10 @@ internal sealed class SimulationNode : IEntryFetcher
             UncommittedBytesMax = swarm.UncommittedBytesMax,
             ApplyBytesMax = swarm.ApplyBytesMax,
             LeaseNanoseconds = swarm.LeaseNanoseconds,
-            WaivesLease = !IsEarlier && ((swarm.LeaseHolders >> Number) & 1) == 0,
-            HasQuickFailover = !IsEarlier,
-            ProbeTicks = swarm.IsDrill && !IsEarlier ? swarm.ElectionTicks : 0,
+            WaivesLease = ((swarm.LeaseHolders >> Number) & 1) == 0,
+            HasQuickFailover = true,
+            ProbeTicks = swarm.IsDrill ? swarm.ElectionTicks : 0,
             IsThrifty = swarm.IsThrifty,
-            UsesPairs = !IsEarlier,
             FarNanoseconds = swarm.IsAlwaysFar ? 0 : Swarm.Millisecond,
             Seed = _simulation.Dice.Number(),
         };

@@ -85,7 +85,6 @@ internal sealed class Swarm
 
         IsThrifty = dice.Next(3) > 0;
         LeaseHolders = dice.Next(3) == 0 ? -1 : dice.Next(1 << Network.NodesMax) & (dice.Next(2) == 0 ? -1 : 1);
-        EarlierNodes = dice.Next(4) == 0 ? dice.Next(1 << Network.NodesMax) : 0;
         IsAlwaysFar = dice.Next(4) > 0;
     }
 
@@ -94,10 +93,9 @@ internal sealed class Swarm
         : this(seed, Faults.None)
     {
         (Nodes, Clients, IsDrill) = (drill.Nodes, drill.Nodes, true);
-        FirstLevel = drill.Level;
         (ElectionTicks, HeartbeatTicks, LeaderWaitTicks) = (100, 10, 500);
         (Lease, IsThrifty) = (true, true);
-        (LeaseHolders, EarlierNodes) = ((1 << drill.LeaseHolders) - 1, (1 << drill.EarlierNodes) - 1);
+        LeaseHolders = (1 << drill.LeaseHolders) - 1;
         ApplyLatency = Math.Min(ApplyLatency, Millisecond);
         Think = 100 * Millisecond;
     }
@@ -110,7 +108,7 @@ internal sealed class Swarm
         (Nodes, Clients, IsDrill, Layout) = (layout.Nodes, layout.Nodes * layout.ClientsEach, true, layout);
         (ElectionTicks, HeartbeatTicks, LeaderWaitTicks) = (100, 10, 500);
         (Lease, IsThrifty, IsAlwaysFar) = (true, true, false);
-        (LeaseHolders, EarlierNodes) = (layout.HasLeases ? -1 : 0, 0);
+        LeaseHolders = layout.HasLeases ? -1 : 0;
         (DelayMin, DelayMax, Think) = (Layout.Delay, Layout.Delay, layout.Think);
         (DiskLatency, ApplyLatency, TurnLatency) = (20_000, 5_000, 1_000);
         (EntriesInFlightMax, Writes, InflightMessagesMax) = (server.EntriesInFlightMax, server.Writes, 128);
@@ -167,9 +165,6 @@ internal sealed class Swarm
     /// <summary>A bit for each node that reads by lease when it leads.</summary>
     public int LeaseHolders { get; }
 
-    /// <summary>A bit for each node that elects as release 1.0.0 does.</summary>
-    public int EarlierNodes { get; }
-
     /// <summary>Base election timeout.</summary>
     public long ElectionTimeout => ElectionTicks * Tick;
 
@@ -182,9 +177,6 @@ internal sealed class Swarm
     public double Slowest => Has(Faults.Clocks) ? 0.8 : 1;
 
     public double Fastest => Has(Faults.Clocks) ? 1.2 : 1;
-
-    /// <summary>The cluster level of each node's first program.</summary>
-    public int FirstLevel { get; } = 1;
 
     /// <summary>Nodes with wrong clocks: fewer than half. None where the members change, for there a few may become most.</summary>
     public int WrongClocks => Has(Faults.WrongClocks) && !Has(Faults.Membership | Faults.Wipes) ? (Nodes - 1) / 2 : 0;

@@ -55,7 +55,6 @@ reshard() {
     case $code in
         0) return 0 ;;
         124) return 1 ;;
-        64) echo "'kvnode shards $1' needs an image of release 1.5.0 or later" ;;
     esac
     exit 1
 }

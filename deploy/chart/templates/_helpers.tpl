@@ -14,10 +14,9 @@
 
 {{/*
 The name of the Service for --balancer-addr. It is empty if the nodes would refuse that flag. The values of an older chart lack the key.
-Beside --cluster-mode, releases before 1.5.0 refuse the flag, and shards that are held below level 6 refuse the commands at that port.
 */}}
 {{- define "kvnode.balancer" -}}
-{{- $variables := dict "KVNODE_HOLD_CLUSTER_LEVEL" .Values.holdClusterLevel }}
+{{- $variables := dict }}
 {{- range $flag, $value := .Values.settings }}
 {{- $_ := set $variables (printf "KVNODE_%s" ($flag | upper | replace "-" "_")) (toString $value | lower) }}
 {{- end }}
@@ -25,10 +24,7 @@ Beside --cluster-mode, releases before 1.5.0 refuse the flag, and shards that ar
 {{- $_ := set $variables .name (toString .value | lower) }}
 {{- end }}
 {{- $forwards := eq (dig "KVNODE_FOLLOWER" "forward" $variables) "forward" }}
-{{- $standalone := and (eq (int .Values.shards) 1) (eq (dig "KVNODE_CLUSTER_MODE" "false" $variables) "false") }}
-{{- $hold := int (get $variables "KVNODE_HOLD_CLUSTER_LEVEL") }}
-{{- $isOlder := or (regexMatch "^v?1[.][0-4]([^0-9]|$)" (toString .Values.image.tag)) (and (gt $hold 0) (lt $hold 6)) }}
-{{- if and (dig "enabled" true (.Values.balancer | default dict)) $forwards (or $standalone (not $isOlder)) -}}
+{{- if and (dig "enabled" true (.Values.balancer | default dict)) $forwards -}}
 {{ include "kvnode.name" . }}-balancer
 {{- end }}
 {{- end }}

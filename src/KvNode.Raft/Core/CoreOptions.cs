@@ -44,9 +44,6 @@ internal sealed record CoreOptions
     /// <summary>Of three voters, one follower gets what is new with each tick only, unless it has clients.</summary>
     public bool IsThrifty { get; init; }
 
-    /// <summary>Of three voters, a follower reads and commits together with the leader alone. False: as in releases up to 1.2.0.</summary>
-    public bool UsesPairs { get; init; }
-
     /// <summary>From this round trip on, a leader makes offers, and more read rounds are in flight. Below it, larger batches gain more.</summary>
     public long FarNanoseconds { get; init; } = 500_000;
 

@@ -17,12 +17,12 @@ internal enum MessageType : byte
     ReadIndexResponse = 12,
 
     /// <summary>A node asks whether it reaches a member. Both messages may carry a <see cref="Standing"/> and the sender's commit index, and the
-    /// answer echoes the context. Release 1.0.0 knows neither.</summary>
+    /// answer echoes the context.</summary>
     Ping = 13,
     Pong = 14,
 }
 
-/// <summary>The <see cref="Message.Context"/> of an Append or a Heartbeat. Release 1.0.0 sends none, and reads none. ON THE WIRE.</summary>
+/// <summary>The <see cref="Message.Context"/> of an Append or a Heartbeat. ON THE WIRE.</summary>
 [Flags]
 internal enum LeaderFlags : ulong
 {

@@ -39,8 +39,7 @@ internal readonly record struct HeartbeatResponse(ulong ReadRound, ulong Durable
 
 /// <summary>
 /// The leader tells a follower how far its own disk has the log, and that the two are a majority. The follower may commit these entries as
-/// soon as it has them on its disk too. An offer has the type of a heartbeat, and gets no response. Releases up to 1.2.0 would take it for a
-/// plain heartbeat.
+/// soon as it has them on its disk too. An offer has the type of a heartbeat, and gets no response.
 /// </summary>
 /// <param name="Durable">The leader's durable index; never 0.</param>
 internal readonly record struct CommitOffer(ulong Durable, LeaderFlags Flags)

@@ -15,7 +15,7 @@ internal sealed partial class RaftCore
     public PairCounts PairCounts => _pairCounts;
 
     /// <summary>A commit may rest on this node's disk without the leader's count.</summary>
-    private bool TakesOffers => _options.UsesPairs && !_options.MayLoseTail;
+    private bool TakesOffers => !_options.MayLoseTail;
 
     /// <summary>Only the leader decides this: a follower may not have seen the last change of the members.</summary>
     private bool IsPair(ulong follower)
@@ -24,7 +24,7 @@ internal sealed partial class RaftCore
 #if PLANTED_BUGS
         hasThreeVoters |= Planted.Is(Bug.PairsInAnyCluster);
 #endif
-        return _options.UsesPairs && hasThreeVoters && _isVoting && Membership.IsVoter(follower);
+        return hasThreeVoters && _isVoting && Membership.IsVoter(follower);
     }
 
     /// <summary>The asker was in this term after its read began, and this node still is. So a majority had elected no later leader.</summary>

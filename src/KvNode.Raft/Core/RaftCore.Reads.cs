@@ -332,9 +332,7 @@ internal sealed partial class RaftCore
             _readNumber++;
         }
 
-        var question = _options.UsesPairs
-            ? new ReadQuestion(_readNumber, AskerTerm: Term, TrustsLease: _forwardedReads[0].Number > _strictNumber)
-            : new ReadQuestion(_readNumber);
+        var question = new ReadQuestion(_readNumber, AskerTerm: Term, TrustsLease: _forwardedReads[0].Number > _strictNumber);
         SendTermless(question.Into(new Message { From = NodeId, To = Leader }));
     }
 

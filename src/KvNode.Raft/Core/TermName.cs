@@ -13,8 +13,6 @@ namespace KvNode.Raft.Core;
 /// <param name="PreviousTerm">The term of the entry before that one.</param>
 internal readonly record struct TermName(EntryId First, ulong PreviousTerm, ulong Value)
 {
-    public const int FirstLevel = 6;
-
     /// <summary>The size of what <see cref="Write"/> writes.</summary>
     public const int Bytes = 4 * sizeof(ulong);
 
@@ -26,7 +24,7 @@ internal readonly record struct TermName(EntryId First, ulong PreviousTerm, ulon
     /// <summary>The payload of a new leader's first entry.</summary>
     /// <param name="clock">The clock counts too, because a machine that is restored with its memory has the same seed again.</param>
     public static byte[] Draw(Membership members, ulong seed, long clock, ulong previousTerm) =>
-        members.Level >= FirstLevel && members.Addresses.Count > 1 ? Payload(seed ^ (ulong)clock, previousTerm) : [];
+        members.Addresses.Count > 1 ? Payload(seed ^ (ulong)clock, previousTerm) : [];
 
     public static byte[] Payload(ulong value, ulong previousTerm)
     {

@@ -38,7 +38,6 @@ internal static class EngineOptions
             ProbeTicks = (int)(TimeSpan.FromSeconds(1) / tick),
             Priority = options.Priority,
             IsThrifty = true,
-            UsesPairs = true,
             MayLoseTail = options.Durability != Durability.High,
             Errors = options.HistoryErrors,
             Seed = NodeIdentity.RandomId(),

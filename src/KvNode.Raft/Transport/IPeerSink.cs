@@ -27,9 +27,8 @@ internal interface IPeerSink
     }
 
     /// <summary>The note that a peer must have before this node's messages. The transport calls this only from the methods that send them.</summary>
-    /// <param name="level">The cluster level of the peer's program.</param>
-    /// <returns>Null: that peer gets none.</returns>
-    byte[]? GreetingFor(ulong peer, int level) => null;
+    /// <returns>Null: there is none.</returns>
+    byte[]? GreetingFor(ulong peer) => null;
 
     /// <summary>True: an earlier greeting on the same connection is too old for this message.</summary>
     bool NeedsNewGreeting(in Message message) => false;

@@ -54,7 +54,7 @@ public sealed class ChartTests
             StringComparer.Ordinal);
     }
 
-    /// <summary>A node refuses the flag if it does not forward. Release 1.4.0, to which a hold allows a rollback, also refuses it in cluster mode.</summary>
+    /// <summary>A node refuses the flag if it does not forward.</summary>
     [Theory]
     [InlineData("members=3", true)]
     [InlineData("balancer=null", true)]
@@ -62,14 +62,6 @@ public sealed class ChartTests
     [InlineData("balancer.enabled=false", false)]
     [InlineData("shards=2", true)]
     [InlineData("settings.cluster-mode=true", true)]
-    [InlineData("shards=2,holdClusterLevel=null", true)]
-    [InlineData("shards=2,holdClusterLevel=6,image.tag=1.10.0", true)]
-    [InlineData("shards=2,image.tag=latest", true)]
-    [InlineData("holdClusterLevel=5,image.tag=1.4.0", true)]
-    [InlineData("shards=2,holdClusterLevel=5", false)]
-    [InlineData("shards=2,image.tag=1.4.0", false)]
-    [InlineData("settings.cluster-mode=true,image.tag=v1.3.1-arm64", false)]
-    [InlineData("shards=2,extraEnv[0].name=KVNODE_HOLD_CLUSTER_LEVEL,extraEnv[0].value=5", false)]
     [InlineData("settings.FOLLOWER=moved", false)]
     [InlineData("extraEnv[0].name=KVNODE_FOLLOWER,extraEnv[0].value=try", false)]
     public void TheBalancerHasItsServicePortAndNameWhereNodesTakeTheFlag(string values, bool isThere)

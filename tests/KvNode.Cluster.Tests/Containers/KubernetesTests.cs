@@ -329,9 +329,6 @@ public sealed partial class KubernetesTests
         release.Until("the probes have seen it", () => pods.All(pod => release.Pod(pod).IsReady != isDown));
     }
 
-    private static void SetPodSecurity(Release release, string level) => Assert.Equal(HttpStatusCode.OK, release.Api.Send(
-        HttpMethod.Patch, release.Kubelet.Core, $$"""{ "metadata": { "labels": { "pod-security.kubernetes.io/enforce": "{{level}}" } } }""").Status);
-
     private static void Uninstall(Release release, bool withVolumes)
     {
         release.RunHelm("uninstall", "kvnode");

@@ -45,7 +45,7 @@ public sealed class DriverFollowerTests : IDisposable
             {
                 Start = start,
                 Core = new RaftCore(
-                    new CoreOptions { NodeId = 1, ElectionTicks = 50, HeartbeatTicks = 5, UsesPairs = true, LeaseNanoseconds = 1 },
+                    new CoreOptions { NodeId = 1, ElectionTicks = 50, HeartbeatTicks = 5, LeaseNanoseconds = 1 },
                     EngineStart.State(_log, Position.Index, members)),
                 Log = _log,
                 Machine = machine,

@@ -448,10 +448,6 @@ public sealed class DriverLeaderTests : IDisposable
     {
         const long SteppedMs = ClockMs - 3_600_000;
         Lead();
-        NodeChange[] levels = [.. _core.Membership.Voters.Select(static id => new NodeChange(MembershipChangeKind.NoteLevel, id, "") { Level = ClockSteps.Level })];
-        _driver.Change(new ConfigurationChange(ChangeTransition.Auto, levels), new TaskCompletionSource<AdminOutcome>());
-        Turn(1);
-        AckAll();
         var (last, oldRound) = (_core.Log.Last.Index, _round);
         Assert.True(_mailbox.TryPropose(new TestBatch(7)));
         Tell(oldRound);
@@ -526,6 +522,9 @@ public sealed class DriverLeaderTests : IDisposable
         Hold(30_000);
         Assert.DoesNotContain(_sent, static message => message.Type == MessageType.TimeoutNow);
         Reports(2, declines: false);
+
+        // The test's wall clock stands still, so the leader has logged steps of it.
+        AckAll();
         Hold(100);
         Assert.Equal(2UL, _sent.First(static message => message.Type == MessageType.TimeoutNow).To);
 

@@ -14,7 +14,6 @@ public sealed class LeaderClockTests
 
     private readonly LeaderClock _clock = new();
     private long _now = 5_000_000_000;
-    private int _level = 1;
     private ulong _round = 1;
 
     [Theory]
@@ -66,7 +65,7 @@ public sealed class LeaderClockTests
         Assert.Equal(Start + 5000, last);
         for (var i = 0; i < 10_000; i++)
         {
-            Assert.Equal(0, Tick(0, 0, 0));
+            Tick(0, 0, 0);
             Assert.True(_clock.Read(_now) >= last);
             last = _clock.Read(_now);
         }
@@ -82,28 +81,9 @@ public sealed class LeaderClockTests
         _clock.Begin(knownMs: 0, isRunning: false, ClockSteps.None, Voters(3), _now);
         for (var i = 0; i < 2000; i++)
         {
-            Assert.Equal(0, Tick(i % 300 < 150 ? Day : -Day, 0, 0));
+            Tick(i % 300 < 150 ? Day : -Day, 0, 0);
+            Assert.Equal(0, _clock.OffsetMs);
             Assert.InRange(_clock.Read(_now) - Start - Elapsed, -1, 1);
-        }
-    }
-
-    [Fact]
-    public void TheTimeJumpsOnceWhenAMajorityHasLongBeenFarAhead()
-    {
-        Hear(0, 0, 0);
-        _clock.Begin(knownMs: 0, isRunning: false, ClockSteps.None, Voters(3), _now);
-        var (jumps, ticks) = (0L, 0);
-        while (jumps == 0)
-        {
-            jumps = Tick(0, Day, Day);
-            Assert.True(++ticks < 600, "it does not jump");
-        }
-
-        Assert.True(ticks * TickNs / 1_000_000 >= LeaderClock.StepMs, "it jumped at once");
-        Assert.InRange(_clock.Read(_now) - Start - Elapsed - Day, -1, 1);
-        for (var i = 0; i < 600; i++)
-        {
-            Assert.Equal(0, Tick(0, Day, Day));
         }
     }
 
@@ -121,10 +101,10 @@ public sealed class LeaderClockTests
         {
             long[] clocks = voters == 1 ? [wrongMs] : [0, wrongMs, wrongMs];
             var beforeMs = _clock.OffsetMs;
-            _ = Tick(clocks);
+            Tick(clocks);
             Assert.Equal((true, beforeMs), (_clock.HoldsWrites, _clock.OffsetMs));
 
-            _ = Tick(clocks);
+            Tick(clocks);
             Assert.False(_clock.HoldsWrites);
             Assert.InRange(_clock.Read(_now) - Start - Elapsed, -1, 1);
             Assert.Equal(-wrongMs, _clock.OffsetMs);
@@ -139,7 +119,7 @@ public sealed class LeaderClockTests
         BeginWithOffsets(3);
         for (var i = 0; i < 5000; i++)
         {
-            _ = Tick(voters: 3, [wrongMs, 0]);
+            Tick(voters: 3, [wrongMs, 0]);
             Assert.False(_clock.HoldsWrites);
         }
 
@@ -151,10 +131,10 @@ public sealed class LeaderClockTests
     public void AMemberThatWentDownWithAWrongClockMakesNoMajority()
     {
         BeginWithOffsets(3);
-        _ = Tick(0, 0, -Day);
+        Tick(0, 0, -Day);
         for (var i = 0; i < 5000; i++)
         {
-            _ = Tick(voters: 3, [0, -Day]);
+            Tick(voters: 3, [0, -Day]);
             Assert.Equal(i * TickNs < LeaderClock.HoldMsMax * 1_000_000, _clock.HoldsWrites);
         }
 
@@ -169,7 +149,7 @@ public sealed class LeaderClockTests
         {
             _now += 15 * Second * 1_000_000;
             _clock.SkipPause(_now);
-            _ = Tick(0, -15 * Second, -15 * Second);
+            Tick(0, -15 * Second, -15 * Second);
         }
 
         Assert.Equal(0, _clock.OffsetMs);
@@ -184,7 +164,7 @@ public sealed class LeaderClockTests
         for (var i = 0; i < 1000; i++)
         {
             _clock.Hear(3, Start + Elapsed - (15 * Second), _now + TickNs, oldRound);
-            _ = Tick(voters: 3, [-Day, 0]);
+            Tick(voters: 3, [-Day, 0]);
         }
 
         Assert.Equal(0, _clock.OffsetMs);
@@ -194,17 +174,16 @@ public sealed class LeaderClockTests
     public void AStepIsFollowedAfterAPollThatGotNoAnswer()
     {
         BeginWithOffsets(3);
-        _ = Tick(0, -Day, -Day);
+        Tick(0, -Day, -Day);
         _now += 6 * Second * 1_000_000;
-        _ = Tick(voters: 3, [0]);
-        _ = Tick(0, -Day, -Day);
+        Tick(voters: 3, [0]);
+        Tick(0, -Day, -Day);
         Assert.Equal(Day, _clock.OffsetMs);
     }
 
     [Fact]
     public void ATermThatBeginsAheadOfTheClocksHoldsItsFirstWrite()
     {
-        _level = ClockSteps.Level;
         Hear(0);
         _clock.Begin(Start + Day, isRunning: false, ClockSteps.None, Voters(1), _now);
         Assert.True(_clock is { HoldsWrites: true, WantsPoll: true });
@@ -228,28 +207,9 @@ public sealed class LeaderClockTests
     {
         var steps = offsets.Aggregate(ClockSteps.None, static (all, offset) => all.With(new ClockStep(Start, offset)));
         var knownMs = Start - gapMs + steps.OffsetMs;
-        _level = ClockSteps.Level;
         Hear(0, 0, 0);
         _clock.Begin(knownMs, isRunning, steps, Voters(3), _now);
         Assert.Equal((movedMs, offsetMs), (_clock.Read(_now) - knownMs, _clock.OffsetMs));
-    }
-
-    [Fact]
-    public void BelowItsLevelThereIsNoOffset()
-    {
-        _level = ClockSteps.Level - 1;
-        _clock.Begin(Start + Day, isRunning: false, ClockSteps.None, Voters(1), _now);
-        for (var i = 0; i < 1000; i++)
-        {
-            _ = Tick(0);
-        }
-
-        Assert.Equal(0, _clock.OffsetMs);
-        Assert.False(_clock.HoldsWrites);
-        _level = ClockSteps.Level;
-        _ = Tick(0);
-        _ = Tick(0);
-        Assert.InRange(_clock.Read(_now) - _clock.OffsetMs - Start - Elapsed, -1, 1);
     }
 
     /// <summary>Ticks come at any fraction of a millisecond, and some turns read the clock late.</summary>
@@ -265,7 +225,7 @@ public sealed class LeaderClockTests
             _now += TickNs + random.Next(1_000_000);
             var lateNs = tick % 100 == 0 ? 3_000_000 : 0;
             _clock.Hear(1, WallMs(_now + lateNs), _now, _round, lateNs);
-            _ = _clock.Correct(Voters(1), _now);
+            _clock.Correct(Voters(1), _now);
             var readAt = _now + random.Next(1_000_000);
             Assert.InRange(_clock.Read(readAt) - WallMs(readAt), -1, 0);
             behind += _clock.Read(readAt) < WallMs(readAt) ? 1 : 0;
@@ -289,25 +249,22 @@ public sealed class LeaderClockTests
 
     private void BeginWithOffsets(int voters)
     {
-        _level = ClockSteps.Level;
         Hear(new long[voters]);
         _clock.Begin(knownMs: 0, isRunning: false, ClockSteps.None, Voters(voters), _now);
     }
 
-    private long Tick(params ReadOnlySpan<long> offsets) => Tick(offsets.Length, offsets);
+    private void Tick(params ReadOnlySpan<long> offsets) => Tick(offsets.Length, offsets);
 
     /// <param name="offsets">Of the first voters. The others are down.</param>
-    private long Tick(int voters, ReadOnlySpan<long> offsets)
+    private void Tick(int voters, ReadOnlySpan<long> offsets)
     {
         _now += TickNs;
         Hear(offsets);
-        var jumpMs = _clock.Correct(Voters(voters), _now);
+        _clock.Correct(Voters(voters), _now);
         if (_clock.WantsPoll)
         {
             _clock.BeginPoll(++_round, _now);
         }
-
-        return jumpMs;
     }
 
     private void Hear(params ReadOnlySpan<long> offsets)
@@ -318,10 +275,5 @@ public sealed class LeaderClockTests
         }
     }
 
-    private Membership Voters(int count)
-    {
-        var members = Membership.OfVoters([.. Enumerable.Range(1, count).Select(static id => ((ulong)id, $"n{id}"))]);
-        NodeChange[] levels = [.. members.Levels.Keys.Select(id => new NodeChange(MembershipChangeKind.NoteLevel, id, "") { Level = _level })];
-        return _level == 1 ? members : members.TryApply(new ConfigurationChange(ChangeTransition.Auto, levels), out _)!;
-    }
+    private static Membership Voters(int count) => Membership.OfVoters([.. Enumerable.Range(1, count).Select(static id => ((ulong)id, $"n{id}"))]);
 }

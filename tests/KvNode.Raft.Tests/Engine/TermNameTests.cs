@@ -7,12 +7,11 @@ namespace KvNode.Raft.Tests;
 public sealed class TermNameTests
 {
     [Theory]
-    [InlineData(TermName.FirstLevel, 2, true)]
-    [InlineData(TermName.FirstLevel - 1, 2, false)]
-    [InlineData(TermName.FirstLevel, 1, false)]
-    public void ALeaderOfOthersNamesItsTermFromLevel6On(int level, int members, bool isNamed)
+    [InlineData(2, true)]
+    [InlineData(1, false)]
+    public void ALeaderOfOthersNamesItsTerm(int members, bool isNamed)
     {
-        NodeChange[] changes = [new(MembershipChangeKind.AddVoter, 1, "a", level), new(MembershipChangeKind.AddLearner, 2, "b", level)];
+        NodeChange[] changes = [new(MembershipChangeKind.AddVoter, 1, "a"), new(MembershipChangeKind.AddLearner, 2, "b")];
         var membership = changes.Take(members)
             .Aggregate(Membership.Empty, static (before, change) => before.TryApply(new ConfigurationChange(ChangeTransition.Auto, [change]), out _)!);
         var last = new EntryId(3, 9);
@@ -44,7 +43,7 @@ public sealed class TermNameTests
     public void TheStateKeepsTheNewestNamesBesideTheStepsOfItsClock()
     {
         var state = new EngineState();
-        state.MoveClock(new EntryStamp(TermName.FirstLevel, TimeMs: 5) { OffsetMs = 1000 });
+        state.MoveClock(new EntryStamp(Level: 6, TimeMs: 5) { OffsetMs = 1000 });
         for (var term = 1UL; term <= 129; term++)
         {
             state.AddName(new TermName(new EntryId(term, 2 * term), term - 1, Value: term));
@@ -56,8 +55,4 @@ public sealed class TermNameTests
         Assert.Equal(bytes, decoded.Encode().ToArray());
         _ = Assert.Throws<FormatException>(() => EngineState.Decode(bytes.AsSpan(..^1)));
     }
-
-    /// <summary>Release 1.4.0 takes a note whose 17th byte is 1 for a member's list of channels.</summary>
-    [Fact]
-    public void AnEarlierReleaseDropsAGreeting() => Assert.Equal(0, new Greeting(ulong.MaxValue, LogHistory.Of(new EntryId(1, 1))).Encode()[16]);
 }

@@ -157,11 +157,6 @@ public sealed class LargePayloadTests
         _ = pair.One.Connection.Send(pair.One.Shelf.Shorten(in append));
         _ = pair.Carry();
         Assert.True(payload.Memory.Span.SequenceEqual(Assert.Single(pair.Two.Payloads)));
-
-        // An older release knows only the end of the connection.
-        _ = pair.One.Connection.Send(FrameType.Ping, flags: 0, default, payload: []);
-        _ = pair.One.Connection.Send(in shortened);
-        _ = Assert.Throws<PeerProtocolException>(() => pair.Carry());
     }
 
     /// <summary>The queue would take all memory when a client writes faster than a member's link carries.</summary>

@@ -26,15 +26,6 @@ public sealed class LinkCompressionTests
     }
 
     [Fact]
-    public void AnOlderReleaseGetsPlainFrames()
-    {
-        var pair = new ConnectionPair(new ConnectionEnd(1, PeerCompression.Always), new ConnectionEnd(2));
-        _ = pair.Two.Connection.Send(FrameType.Ping, flags: 0, default, payload: []);
-        _ = pair.Carry();
-        Assert.Equal(PeerFrameHeader.Bytes + MessageCodec.EntryHeaderBytes + 10_000, Append(pair, Text(10_000)));
-    }
-
-    [Fact]
     public void AFrameRefersToEarlierOnes()
     {
         var pair = ConnectionPair.Greeted(PeerCompression.Always);

@@ -78,19 +78,6 @@ public sealed class LinkFailureTests
             options with { PingInterval = TimeSpan.FromMilliseconds(20), SilentIntervalsMax = int.MaxValue };
     }
 
-    [Fact]
-    public async Task APeerOfTheFirstLevelGetsNoMessageThatItDoesNotKnow()
-    {
-        using var one = new TestNode(1);
-        using var two = new TestNode(2);
-        TestNode.Join(one, two);
-        await one.WhenCalledByAsync(two);
-        one.Transport.Send(new Message { Type = MessageType.Ping, To = 2 });
-        one.Transport.Send(new Message { Type = MessageType.Heartbeat, To = 2, Term = 1 });
-        one.Transport.Flush();
-        Assert.Equal(MessageType.Heartbeat, (await two.Sink.WaitAsync<Told.Got>()).Message.Type);
-    }
-
     private sealed class Firewall
     {
         public volatile bool Drops;

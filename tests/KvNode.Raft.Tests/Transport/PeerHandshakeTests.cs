@@ -422,6 +422,7 @@ public sealed class PeerHandshakeTests
         challenge[8] = 1;
         challenge[11] = 1;
         challenge[24] = 1;
+        challenge[56] = 1;
         BinaryPrimitives.WriteUInt32LittleEndian(
             challenge.AsSpan(12), Crc32C.Of(challenge.AsSpan(16)) ^ Crc32C.Of(challenge.AsSpan(0, 12)));
         _ = await socket.SendAsync(challenge);

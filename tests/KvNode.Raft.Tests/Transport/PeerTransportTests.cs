@@ -92,7 +92,7 @@ public sealed class PeerTransportTests
     public async Task EveryMessageOfEveryTypeArrivesAsItWasSent()
     {
         using var one = new TestNode(1);
-        using var two = new TestNode(2, configure: static options => options with { Identity = options.Identity with { Level = 2 } });
+        using var two = new TestNode(2);
         TestNode.Join(one, two);
         await one.WhenCalledByAsync(two);
         var random = new Random(Seeds.Next(nameof(EveryMessageOfEveryTypeArrivesAsItWasSent)));
@@ -438,7 +438,7 @@ public sealed class PeerTransportTests
     }
 
     [Theory]
-    [InlineData(false, PeerNoticeKind.CallRefused, "release 0.1.0")]
+    [InlineData(false, PeerNoticeKind.CallRefused, "ended within the handshake")]
     [InlineData(true, PeerNoticeKind.Unreachable, "the node is starting")]
     public async Task PeerThatHangsUpOrLoadsIsReportedOnlyWhenThatLasts(bool isLoading, PeerNoticeKind kind, string reason)
     {

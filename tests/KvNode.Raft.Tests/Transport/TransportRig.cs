@@ -80,7 +80,7 @@ internal sealed class RecordingSink : IPeerSink
 
     public void OnNote(ulong from, NoteTag tag, ReadOnlySpan<byte> note) => Add(new Told.Note(from, tag, note.ToArray()));
 
-    public byte[]? GreetingFor(ulong peer, int level) => Greeting;
+    public byte[]? GreetingFor(ulong peer) => Greeting;
 
     public bool NeedsNewGreeting(in Message message) => message.Type == MessageType.Vote;
 

@@ -41,7 +41,7 @@ internal sealed class RollbackWorld
         _stormEnd = _dice.Between(200, 600);
         _restoreAt = _dice.Chance(0.4) ? _dice.Between(50, _stormEnd - 50) : 0;
         var size = _dice.Pick([3, 3, 5]);
-        NodeChange[] voters = [.. Enumerable.Range(1, size).Select(static id => new NodeChange(MembershipChangeKind.AddVoter, (ulong)id, $"kv{id}", TermName.FirstLevel))];
+        NodeChange[] voters = [.. Enumerable.Range(1, size).Select(static id => new NodeChange(MembershipChangeKind.AddVoter, (ulong)id, $"kv{id}"))];
         var founders = Membership.Empty.TryApply(new ConfigurationChange(ChangeTransition.Auto, voters), out _)!;
         foreach (var voter in voters)
         {

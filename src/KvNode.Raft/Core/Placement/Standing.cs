@@ -18,7 +18,7 @@ internal readonly record struct Standing(int Priority, long DistanceNs, ulong Re
     /// <summary>The priority as a number that sorts.</summary>
     public long Order => Priority == 0 ? long.MaxValue : Priority;
 
-    /// <summary>Releases up to 1.2.0 report none, and neither do the pings of <see cref="ReachSurvey"/>.</summary>
+    /// <summary>The pings of <see cref="ReachSurvey"/> report none.</summary>
     public static bool IsIn(in Message message) => message.Hint.Term != 0;
 
     public static Standing Of(in Message message) => new((int)message.Entry.Term, (long)message.Entry.Index, message.Hint.Index, message.Reject);

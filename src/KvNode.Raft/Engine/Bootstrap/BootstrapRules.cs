@@ -80,7 +80,7 @@ internal static class BootstrapRules
 
     /// <summary>The caller seeks a member of another name, so it says nothing about this node's cluster.</summary>
     /// <remarks>A new pod can get the IP address of another cluster's stopped pod. The members of that cluster call it for as long as their DNS is stale, and they may
-    /// have the same secret. A release that does not answer a survey names no members, so its call counts.</remarks>
+    /// have the same secret.</remarks>
     public static bool IsStray(SeedReport caller, SeedStatus own, IReadOnlyList<SeedReport> list) =>
         caller.Status is { Members.Addresses.Count: > 0 } other && other.Cluster != own.Cluster && !other.HasMemberAt(own.Address)
         && !list.Any(report => report.Status?.Node == own.Node && other.HasMemberAt(report.Address));

@@ -51,11 +51,7 @@ internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> lis
         {
             var ask = new ClusterAsk(AskKind.Survey, 0, self.Node, self.Address);
             var reply = await links.AskAsync(address, ask.ToRequest(self.Node, self.Cluster != 0) with { Timeout = Timeout }, cancellation);
-
-            // An earlier release refuses the question. The handshake has told its cluster.
-            return new SeedReport(address, (AskReply)reply.Status == AskReply.Done
-                ? SeedStatus.Decode(reply.Body.Span)
-                : new SeedStatus(reply.From, address, reply.Level, "") { Cluster = reply.ClusterId, HasBegun = reply.ClusterId != 0, HasLeader = true });
+            return new SeedReport(address, SeedStatus.Decode(reply.Body.Span));
         }
         catch (TransportException e)
         {

@@ -27,7 +27,7 @@ internal enum AskKind : byte
     /// <summary>By a node with a list, of each node on it. The answer's body is a <see cref="SeedStatus"/>.</summary>
     Survey = 6,
 
-    /// <summary>The body is a <see cref="SeatClaim"/>, and the answer's a <see cref="SeatReport"/>. Releases up to 1.3.0 answer <see cref="AskReply.Refused"/>.</summary>
+    /// <summary>The body is a <see cref="SeatClaim"/>, and the answer's a <see cref="SeatReport"/>.</summary>
     Claim = 7,
 }
 
@@ -91,7 +91,7 @@ internal readonly record struct ClusterAsk(AskKind Kind, byte Option, ulong Node
 
     private const int FixedBytes = 9;
 
-    /// <summary>In a join: the <see cref="RaftOptions.FormerNodeId"/>, as the second text. Releases up to 1.4.0 ignore it.</summary>
+    /// <summary>In a join: the <see cref="RaftOptions.FormerNodeId"/>, as the second text.</summary>
     public ulong FormerNode
     {
         get => ulong.TryParse(Second, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : 0;

@@ -19,10 +19,9 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
     /// <summary>As of the last <see cref="Update"/>. Any thread.</summary>
     public WriteMemory Least => new(Volatile.Read(ref _leastMiB));
 
-    /// <param name="level">Of the peer's program. An older one would give the note to its host.</param>
-    public void OnConnected(ulong peer, int level)
+    public void OnConnected(ulong peer)
     {
-        if (own != default && level >= WriteMemory.FirstLevel && !TryTell(peer) && !_owed.Contains(peer))
+        if (own != default && !TryTell(peer) && !_owed.Contains(peer))
         {
             _owed.Add(peer);
         }
@@ -54,13 +53,13 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
             }
         }
 
-        Volatile.Write(ref _leastMiB, members.Level < WriteMemory.FirstLevel ? 0 : least.MiB);
+        Volatile.Write(ref _leastMiB, least.MiB);
     }
 
     /// <summary>A change for the leader to propose; null when the configuration knows all. A single node needs none.</summary>
     public ConfigurationChange? FindNews(Membership members)
     {
-        if (members.Level < WriteMemory.FirstLevel || members.Addresses.Count == 1)
+        if (members.Addresses.Count == 1)
         {
             return null;
         }

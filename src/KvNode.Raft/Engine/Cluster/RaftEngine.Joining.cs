@@ -224,11 +224,11 @@ public sealed partial class RaftEngine
 
         public bool Admits(PeerIdentity peer) => engine._seats!.Witness.Admits(peer.NodeId, peer.Address);
 
-        public void OnCallFromElsewhere(PeerIdentity caller) => engine._seats!.Witness.OnCallFromElsewhere(caller.NodeId, caller.Address);
+        public void OnCallFromElsewhere(PeerIdentity caller) => engine._seats!.Witness.OnCallFromElsewhere(caller.Address);
 
         public void OnSeatInDoubt(string memberAddress) => engine._seats!.Keeper.OnDoubt(memberAddress);
 
-        public byte[]? GreetingFor(ulong peer, int level) => level >= Greeting.FirstLevel ? engine._seats!.History.GreetingFor(peer).Encode() : null;
+        public byte[]? GreetingFor(ulong peer) => engine._seats!.History.GreetingFor(peer).Encode();
 
         public bool NeedsNewGreeting(in Message message) => HistoryCheck.NeedsGreeting(message);
 
@@ -302,7 +302,7 @@ public sealed partial class RaftEngine
 
         if (ask.Kind == AskKind.Join && request.IsMember && !_seats!.Witness.Admits(ask.Node, ask.First))
         {
-            _seats.Witness.OnCallFromElsewhere(ask.Node, ask.First);
+            _seats.Witness.OnCallFromElsewhere(ask.First);
         }
 
         return request.IsMember || ask.Kind == AskKind.Join

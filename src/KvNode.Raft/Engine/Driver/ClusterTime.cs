@@ -104,17 +104,7 @@ internal sealed class ClusterTime(
             return;
         }
 
-        var wasLeftAhead = _clock.IsLeftAhead;
-        if (_clock.Correct(cluster.Membership, time.Now) is not 0 and var jumpMs)
-        {
-            warn($"the cluster's time jumped {jumpMs} ms ahead, to where the clocks of most members are");
-        }
-
-        if (_clock.IsLeftAhead && !wasLeftAhead)
-        {
-            warn($"the clocks of most members are far behind the cluster's time. TIME follows them only from cluster level {ClockSteps.Level} on");
-        }
-
+        _clock.Correct(cluster.Membership, time.Now);
         PollClocks();
         ShowClock();
     }

@@ -15,13 +15,11 @@ namespace KvNode.Raft.Engine;
 /// <para>A large error may also be an illusion. A message that has waited 15 s in a socket tells a clock that seems 15 s behind, and a member may
 /// have gone down with a wrong clock before another one's went wrong. So the leader polls the members, and takes the step only from the answers to
 /// that poll. Writes wait meanwhile: by the old offset, <c>PEXPIREAT</c> with a time in the near future would delete its key.</para>
-/// <para>Below <see cref="ClockSteps.Level"/> there is no offset. The time then jumps ahead, and only slows down for clocks that are behind.
-/// A jump expires keys for good, so its error must last for ten seconds.</para>
 /// <para>Raft thread. Times are milliseconds since 1970, or monotonic nanoseconds where a name says so.</para>
 /// </remarks>
 internal sealed class LeaderClock
 {
-    /// <summary>An error of this size is a step. Below <see cref="ClockSteps.Level"/> it must also last for as long as this.</summary>
+    /// <summary>An error of this size is a step.</summary>
     public const long StepMs = 10_000;
 
     /// <summary>A node's clock counts for so long after it was heard.</summary>
@@ -54,9 +52,6 @@ internal sealed class LeaderClock
 
     /// <summary>The time minus wall time, as the log shall have it.</summary>
     public long OffsetMs { get; private set; }
-
-    /// <summary>The clocks have stepped back, and the cluster's level has no offset with which to follow them.</summary>
-    public bool IsLeftAhead { get; private set; }
 
     /// <summary>The clocks seem to have stepped, and the offset may be about to change. The leader proposes no writes.</summary>
     public bool HoldsWrites { get; private set; }
@@ -100,7 +95,7 @@ internal sealed class LeaderClock
     {
         OffsetMs = steps.OffsetMs;
         var gapMs = Math.Max(0, ErrorNs(_heard, knownMs * NsPerMs, members, nowNs, HeardMsMax) / NsPerMs);
-        if (gapMs >= StepMs && members.Level >= ClockSteps.Level)
+        if (gapMs >= StepMs)
         {
             var correctionMs = steps.CorrectionIn(gapMs);
             OffsetMs -= isRunning ? 0 : correctionMs;
@@ -110,7 +105,7 @@ internal sealed class LeaderClock
         (_timeNs, _atNs, _far) = ((knownMs + gapMs) * NsPerMs, nowNs, default);
         _poll = null;
         NoteError(members, nowNs);
-        NoteDoubt(members, nowNs);
+        NoteDoubt(nowNs);
     }
 
     /// <summary>The time now.</summary>
@@ -124,37 +119,26 @@ internal sealed class LeaderClock
     }
 
     /// <summary>Corrects the time a little, or follows a step; at each tick while this node leads.</summary>
-    /// <returns>Milliseconds that the time jumped ahead, which it does only below <see cref="ClockSteps.Level"/>.</returns>
-    public long Correct(Membership members, long nowNs)
+    public void Correct(Membership members, long nowNs)
     {
         var elapsedNs = nowNs - _atNs;
         (_timeNs, _atNs) = (_timeNs + elapsedNs, nowNs);
         var errorNs = NoteError(members, nowNs);
-        var hasOffset = members.Level >= ClockSteps.Level;
-        var stepMs = hasOffset ? PolledStep(members, nowNs) : LastingStep(members, nowNs);
-        IsLeftAhead = !hasOffset && (stepMs < 0 || (IsLeftAhead && _far.Sign < 0));
-        var jumpMs = 0L;
-        if (hasOffset && stepMs != 0)
+        var stepMs = PolledStep(members, nowNs);
+        if (stepMs != 0)
         {
             OffsetMs = Math.Abs(OffsetMs - stepMs) < OffsetMsMin ? 0 : OffsetMs - stepMs;
             _far = default;
             _poll = null;
         }
-        else if (stepMs > 0)
-        {
-            jumpMs = stepMs;
-            _timeNs += stepMs * NsPerMs;
-            _far = default;
-        }
-        else if ((!hasOffset || _far.Sign == 0) && errorNs is > 0 or <= -NsPerMs)
+        else if (_far.Sign == 0 && errorNs is > 0 or <= -NsPerMs)
         {
             // A clock tells whole milliseconds, so it may be up to one later than it says. The time approaches it from below. A time that
             // is ahead by a fraction would give stream IDs from the future, and a Redis replica would replace such a time of delivery.
             _timeNs += Math.Clamp(errorNs, -elapsedNs / CorrectionParts, elapsedNs / CorrectionParts);
         }
 
-        NoteDoubt(members, nowNs);
-        return jumpMs;
+        NoteDoubt(nowNs);
     }
 
     private static int FarSign(long errorMs) => Math.Abs(errorMs) < StepMs ? 0 : Math.Sign(errorMs);
@@ -181,24 +165,23 @@ internal sealed class LeaderClock
         return errorNs;
     }
 
-    private void NoteDoubt(Membership members, long nowNs)
+    private void NoteDoubt(long nowNs)
     {
-        var isInDoubt = _far.Sign != 0 && members.Level >= ClockSteps.Level;
+        var isInDoubt = _far.Sign != 0;
         WantsPoll = isInDoubt && _poll is null;
         HoldsWrites = isInDoubt && nowNs - _far.SinceNs < HoldMsMax * NsPerMs;
     }
 
-    /// <returns>The error, once a majority has answered the poll with it; else 0.</returns>
-    private long PolledStep(Membership members, long nowNs) => _poll is null ? 0 : ConfirmedError(_answers, members, nowNs);
-
-    /// <returns>The error, once it has been large for long enough; else 0.</returns>
-    private long LastingStep(Membership members, long nowNs) =>
-        _far.Sign == 0 || nowNs - _far.SinceNs < StepMs * NsPerMs ? 0 : ConfirmedError(_heard, members, nowNs);
-
     /// <summary>Only fresh readings count: a member that went down with a wrong clock must not make a majority with one whose clock goes wrong later.</summary>
-    private long ConfirmedError(Dictionary<ulong, Reading> readings, Membership members, long nowNs)
+    /// <returns>The error, once a majority has answered the poll with it; else 0.</returns>
+    private long PolledStep(Membership members, long nowNs)
     {
-        var errorMs = ErrorNs(readings, TimeNs(nowNs), members, nowNs, FreshMsMax) / NsPerMs;
+        if (_poll is null)
+        {
+            return 0;
+        }
+
+        var errorMs = ErrorNs(_answers, TimeNs(nowNs), members, nowNs, FreshMsMax) / NsPerMs;
         return FarSign(errorMs) == _far.Sign ? errorMs : 0;
     }
 

@@ -657,7 +657,7 @@ internal sealed class RaftDriver
     {
         _links.Greet(peer);
         _changes.OnConnected(peer, level);
-        _memories.OnConnected(peer, level);
+        _memories.OnConnected(peer);
         // Messages on the earlier connection may be lost, and the peer may have lost entries too.
         _core.ReportConnected(peer);
         _core.Probe(peer);

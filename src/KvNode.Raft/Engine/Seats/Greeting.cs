@@ -3,15 +3,11 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Engine;
 
 /// <summary>A member sends this to another one ahead of its Raft messages: see <see cref="HistoryCheck"/>.</summary>
-/// <remarks>ON THE WIRE as a note: u64 <paramref name="Held"/>, 9 bytes of zero, and the history. Release 1.4.0 gives the note to its host, which drops it
-/// because its 17th byte is not 1.</remarks>
+/// <remarks>ON THE WIRE as a note: u64 <paramref name="Held"/>, 9 bytes of zero, and the history.</remarks>
 /// <param name="Held">The receiver's member has had the committed entries up to this index.</param>
 /// <param name="History">The sender's log.</param>
 internal sealed record Greeting(ulong Held, LogHistory History)
 {
-    /// <summary>A member that reports a lower cluster level may run a release that mistakes the note.</summary>
-    public const int FirstLevel = 5;
-
     /// <returns>Null: the bytes are no greeting.</returns>
     public static Greeting? Decode(ReadOnlySpan<byte> bytes)
     {

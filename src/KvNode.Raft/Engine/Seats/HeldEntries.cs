@@ -7,7 +7,7 @@ namespace KvNode.Raft.Engine;
 /// For each other member, the last committed entry that it has had in its log. A member never loses such an entry, so a start with a shorter
 /// log runs on an old copy. The commit index alone would not do: two followers can commit an entry that the leader's disk never gets.
 /// </summary>
-/// <remarks>The index travels in a field that its message does not use, and that releases up to 1.3.0 ignore. Raft thread.</remarks>
+/// <remarks>The index travels in a field that its message does not use. Raft thread.</remarks>
 internal sealed class HeldEntries(Dictionary<ulong, ulong> stored)
 {
     public HeldEntries()

@@ -63,7 +63,7 @@ internal sealed class HistoryCheck(RaftCore core, HeldEntries held, HistoryHost 
             return false;
         }
 
-        // A leader of an earlier release sends no greeting.
+        // A heartbeat can tell of later entries than the leader's last greeting.
         if (message.Type == MessageType.Heartbeat && message.Term >= core.Term && !CommitOffer.IsIn(message))
         {
             CheckHeld(message.From, Heartbeat.Of(message).Commit);

@@ -43,9 +43,6 @@ internal sealed record LogHistory(ulong Commit, IReadOnlyList<EntryId> Entries, 
         return new LogHistory(core.Commit, entries, names);
     }
 
-    /// <summary>All that a member of 1.4.0 tells.</summary>
-    public static LogHistory Of(EntryId committed) => new(committed.Index, [committed], []);
-
     public static LogHistory Read(ref CoreReader reader)
     {
         var commit = reader.Number();

@@ -6,7 +6,7 @@ using KvNode.Raft.Wal;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// The files <c>seats</c> and <c>held</c> in the data directory. Only members of a larger cluster have them, and releases up to 1.3.0 ignore them.
+/// The files <c>seats</c> and <c>held</c> in the data directory. Only members of a larger cluster have them.
 /// </summary>
 /// <remarks>PERSISTED, little-endian: u32 CRC32C of the record, u32 its length, and the record: u8 version 1, u64 cluster id, u64 node id, and the
 /// content as a block. A file with other ids is from before a recovery or a rejoin, and counts as missing. One thread at a time for each file.</remarks>

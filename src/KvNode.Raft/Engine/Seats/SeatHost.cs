@@ -71,13 +71,8 @@ internal sealed record SeatHost : IWitnessHost
             var reply = await Links.AskAsync(address, request, End, expected);
             _ = _outsiders.TryRemove(address, out _);
             _ = _loading.TryRemove(address, out _);
-            var report = (AskReply)reply.Status switch
-            {
-                _ when reply.ClusterId != Identity.ClusterId => null,
-                AskReply.Done => SeatReport.Decode(address, reply.From, reply.Body.Span),
-                AskReply.Refused => new SeatReport { Address = address, Node = reply.From, IsEarlier = true },
-                _ => null,
-            };
+            var isAnswer = reply.ClusterId == Identity.ClusterId && (AskReply)reply.Status == AskReply.Done;
+            var report = isAnswer ? SeatReport.Decode(address, reply.From, reply.Body.Span) : null;
             if (report is null)
             {
                 failed?.Invoke(reply.ClusterId == Identity.ClusterId ? "it does not take the question yet" : "it is of another cluster");

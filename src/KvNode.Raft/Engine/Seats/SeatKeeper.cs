@@ -287,7 +287,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
     {
         var claim = new SeatClaim(ClaimStep.Take, me.Process, me.IsSeated, me.Last.Index, seat, Seen: default) { LacksEntries = lacksEntries };
         var answers = await Task.WhenAll(witnesses.Select(witness => host.AskAsync(witness.Address, witness.Node, claim with { Seen = witness.Seat }, AskTimeout)));
-        return [.. answers.Select(static answer => answer.Report).OfType<SeatReport>().Where(static report => report.IsEarlier || report.Has(WitnessFlags.Granted))];
+        return [.. answers.Select(static answer => answer.Report).OfType<SeatReport>().Where(static report => report.Has(WitnessFlags.Granted))];
     }
 
     private void SetSeated(bool isSeated)

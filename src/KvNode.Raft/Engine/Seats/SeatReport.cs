@@ -36,9 +36,6 @@ internal sealed record SeatReport
     /// <summary>The witness's id, from the handshake.</summary>
     public required ulong Node { get; init; }
 
-    /// <summary>The witness runs release 1.3.0 or earlier. It knows no seats, so it reports nothing and accepts every start.</summary>
-    public bool IsEarlier { get; init; }
-
     /// <inheritdoc cref="SeatClaim.Process"/>
     public ulong Process { get; init; }
 
@@ -87,7 +84,7 @@ internal sealed record SeatReport
     public static SeatReport Decode(string address, ulong node, ReadOnlySpan<byte> bytes)
     {
         var reader = new CoreReader(bytes);
-        var report = new SeatReport
+        return new SeatReport
         {
             Address = address,
             Node = node,
@@ -103,12 +100,11 @@ internal sealed record SeatReport
             Members = Membership.Decode(reader.Block()),
             Seats = reader.Texts(),
             Callers = reader.Texts(),
+            Last = reader.Entry(),
+            Loss = (Loss)reader.Byte(),
+            History = LogHistory.Read(ref reader),
+            HeldByOthers = HeldEntries.Decode(reader.Block()),
         };
-
-        // The report of 1.4.0 ends here.
-        return reader.IsAtEnd
-            ? report with { Last = report.Floor.Last, History = LogHistory.Of(report.Committed) }
-            : report with { Last = reader.Entry(), Loss = (Loss)reader.Byte(), History = LogHistory.Read(ref reader), HeldByOthers = HeldEntries.Decode(reader.Block()) };
     }
 
     public bool Has(WitnessFlags flag) => Flags.HasFlag(flag);

@@ -65,13 +65,10 @@ internal static class SeatRules
         var isUndisputed = me.IsAtHome && !me.State.IsContested && !hasRival && twin is null;
         var knowing = me.MayLoseTail ? null : witnesses.Find(witness => Lacks(me, witness));
         var hasAllEntries = knowing is null && !HasLost(me);
-
-        // A witness of an earlier release cannot call back. In a rolling upgrade it may be the only one.
-        var isUnchecked = isComplete && witnesses.Count > 0 && witnesses.TrueForAll(static witness => witness.IsEarlier);
         var members = NewestMembers(me, witnesses);
 
         // Any node can tell that a call to this address arrives here, even one that this node does not know yet.
-        var answersAtHome = isUnchecked || reports.Any(report => report.Node != me.Node && ReachesAtHome(me, report));
+        var answersAtHome = reports.Any(report => report.Node != me.Node && ReachesAtHome(me, report));
 
         // A log that has lost its end may be from before the node was added.
         var isRemoved = isComplete && !members.Contains(me.Node) && !(HasLost(me) && ReferenceEquals(members, me.Members));
@@ -105,7 +102,7 @@ internal static class SeatRules
 #if PLANTED_BUGS
         needsFloor &= !Planted.Is(Bug.CopyVotesFreely);
 #endif
-        foreach (var witness in granted.Where(static witness => !witness.IsEarlier))
+        foreach (var witness in granted)
         {
             state = needsFloor ? state with { Floor = state.Floor.RaisedTo(witness.Floor) } : state;
 
@@ -124,11 +121,6 @@ internal static class SeatRules
     /// <param name="witness">The witness's own address.</param>
     public static SeatHolder Judge(SeatReport holder, Seat seat, ulong claimant, string witness)
     {
-        if (holder.IsEarlier)
-        {
-            return SeatHolder.Serving;
-        }
-
         if (holder.Process == claimant)
         {
             return SeatHolder.Claimant;
@@ -194,7 +186,7 @@ internal static class SeatRules
 
     /// <summary>This node has given the witness's seat to another process since the witness got it.</summary>
     private static bool IsSuperseded(Claimant me, SeatReport witness) =>
-        !witness.IsEarlier && witness.Has(WitnessFlags.AtHome) && me.State.Granted.TryGetValue(witness.Node, out var granted)
+        witness.Has(WitnessFlags.AtHome) && me.State.Granted.TryGetValue(witness.Node, out var granted)
         && granted.Address != witness.Own.Address && granted.Epoch > witness.Own.Epoch;
 
     private static string? ServingHolder(Claimant me, List<SeatReport> witnesses, SeatReport? twin)
@@ -205,7 +197,7 @@ internal static class SeatRules
             return null;
         }
 #endif
-        if (twin is not null && !me.IsSeated && (twin.IsEarlier || (twin.Has(WitnessFlags.Seated) && twin.Own.Epoch >= me.Home.Epoch)))
+        if (twin is not null && !me.IsSeated && twin.Has(WitnessFlags.Seated) && twin.Own.Epoch >= me.Home.Epoch)
         {
             return twin.Address;
         }
@@ -228,7 +220,7 @@ internal static class SeatRules
     /// <summary>The witness names an address that this directory has left. A configuration tells no epoch, so there the applied index decides.</summary>
     private static bool HasMissedMove(Claimant me, SeatReport witness)
     {
-        if (witness.IsEarlier || witness.Seat.Address == me.Home.Address)
+        if (witness.Seat.Address == me.Home.Address)
         {
             return false;
         }
@@ -238,7 +230,7 @@ internal static class SeatRules
 
     /// <summary>The witness has granted the seat to another process, later than this directory got it.</summary>
     private static bool IsRival(Claimant me, SeatReport witness) =>
-        !witness.IsEarlier && witness.Seat.Address != me.Home.Address && witness.Seat.Address != me.Address && !HasMissedMove(me, witness);
+        witness.Seat.Address != me.Home.Address && witness.Seat.Address != me.Address && !HasMissedMove(me, witness);
 
     private static bool MayAnnounceTo(Claimant me, SeatReport member, List<SeatReport> witnesses)
     {
@@ -337,7 +329,7 @@ internal static class SeatRules
         }
 
         // A cloned machine often advertises the original's address.
-        return witnesses.Exists(static witness => !witness.IsEarlier) && !witnesses.Exists(static witness => witness.Has(WitnessFlags.ReachesClaimant))
+        return witnesses.Count > 0 && !witnesses.Exists(static witness => witness.Has(WitnessFlags.ReachesClaimant))
             ? $"the other members do not reach this process at {me.Address}. Check --advertise and the network"
             : null;
     }
@@ -347,7 +339,7 @@ internal static class SeatRules
     private static SeatReport? OldCopy(Claimant me, List<SeatReport> witnesses, Membership members)
     {
         var areAllRestored = !me.IsAtHome && HaveAllMet(me, members, witnesses)
-            && witnesses.TrueForAll(witness => !witness.IsEarlier && (!witness.Has(WitnessFlags.AtHome) || HasAccepted(me, witness)));
+            && witnesses.TrueForAll(witness => !witness.Has(WitnessFlags.AtHome) || HasAccepted(me, witness));
         return areAllRestored ? null : witnesses.Find(witness => Lacks(me, witness) && !ReachesAtHome(me, witness) && !HasAccepted(me, witness));
     }
 
@@ -383,11 +375,6 @@ internal static class SeatRules
             return true;
         }
 #endif
-        if (witness.IsEarlier)
-        {
-            return !HasLost(me);
-        }
-
         var promised = Math.Max(witness.Last.Index, witness.Floor.Last.Index);
         var isRolledBack = !me.MayLoseTail && witnesses.Exists(other => other.HeldByOthers.Of(witness.Node) > promised && !me.IsForkOf(other));
         if (witness.Loss == Loss.None && !isRolledBack)
@@ -408,7 +395,7 @@ internal static class SeatRules
         }
 #endif
         var isMoving = !witness.Has(WitnessFlags.AtHome);
-        return witness.IsEarlier || (isMoving && witness.Has(WitnessFlags.Original)) || !witnesses.Exists(Objects);
+        return (isMoving && witness.Has(WitnessFlags.Original)) || !witnesses.Exists(Objects);
 
         bool Objects(SeatReport other)
         {

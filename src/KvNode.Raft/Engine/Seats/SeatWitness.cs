@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using System.IO.Hashing;
-using System.Text;
 using KvNode.Native;
 using KvNode.Raft.Core;
 using KvNode.Raft.Transport;
@@ -20,7 +18,6 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
     private static readonly TimeSpan PingWait = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<ulong, bool> _copies = [];
-    private readonly ConcurrentDictionary<ulong, bool> _vetting = [];
     private long _copiesSeen;
 
     /// <summary>The processes that have claimed a seat in vain since this node's start, because its member serves or had more entries.</summary>
@@ -29,15 +26,8 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
     /// <summary>A connection may speak for a member only from the address of its seat. A stranger has no seat, and no vote either.</summary>
     public bool Admits(ulong node, string address) => book.State.SeatOf(node, host.Members()) is not { } seat || seat.Address == address;
 
-    /// <summary>A node has called from another address than its seat's. One of an earlier release cannot claim the seat, so this node does that for it.</summary>
-    public void OnCallFromElsewhere(ulong node, string address)
-    {
-        book.NoteCaller(address);
-        if (_vetting.TryAdd(node, true))
-        {
-            _ = VetAsync(node, address);
-        }
-    }
+    /// <summary>A node has called from another address than its seat's, so a member may be there.</summary>
+    public void OnCallFromElsewhere(string address) => book.NoteCaller(address);
 
     public async Task<ControlReply> AnswerAsync(ControlRequest request)
     {
@@ -138,7 +128,7 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
 
     private async Task<SeatHolder> ProbeAsync(ulong member, Seat seat, ulong claimant)
     {
-        var (report, isStalled) = await IdentifyAsync(member, seat.Address);
+        var (report, isStalled) = await host.AskAsync(seat.Address, member, SeatClaim.Identify(book), ProbeTimeout);
         if (report is null)
         {
             return isStalled ? SeatHolder.Stalled : SeatHolder.Silent;
@@ -146,9 +136,6 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
 
         return SeatRules.Judge(report, seat, claimant, book.Address);
     }
-
-    private Task<(SeatReport? Report, bool IsStalled)> IdentifyAsync(ulong member, string address) =>
-        host.AskAsync(address, member, SeatClaim.Identify(book), ProbeTimeout);
 
     private bool TryGrant(ulong member, SeatClaim claim)
     {
@@ -195,42 +182,6 @@ internal sealed class SeatWitness(SeatBook book, IWitnessHost host)
         }
 
         return true;
-    }
-
-    private async Task VetAsync(ulong member, string address)
-    {
-        try
-        {
-            if (book.State.SeatOf(member, host.Members()) is not { } seat || (await IdentifyAsync(member, address)).Report is not { IsEarlier: true })
-            {
-                return;
-            }
-
-            // A node of an earlier release sends no process id, so its address stands for that.
-            var process = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(address));
-            var claim = new SeatClaim(ClaimStep.Take, process, IsSeated: true, LastIndex: 0, seat with { Address = address }, seat);
-            var holder = await FindHolderAsync(member, seat, claim);
-            if (holder == SeatHolder.Serving)
-            {
-                NoteCopy(process, member, address, seat, holder);
-            }
-            else if (holder == SeatHolder.Silent)
-            {
-                _ = TryGrant(member, claim);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The node stops.
-        }
-        catch (Exception e)
-        {
-            host.Fail(e);
-        }
-        finally
-        {
-            _ = _vetting.TryRemove(member, out _);
-        }
     }
 
     private void NoteCopy(ulong process, ulong member, string address, Seat seat, SeatHolder holder)

@@ -86,9 +86,6 @@ internal sealed class OutgoingSnapshot
     /// <summary>The size: an estimate until the state has been read to its end.</summary>
     public long TotalBytes => Volatile.Read(ref _estimatedBytes);
 
-    /// <summary>The node is a member as of this snapshot.</summary>
-    public bool Names(ulong node) => EngineState.Decode(Offer.Meta.Span[16..]).Membership.Contains(node);
-
     /// <summary>Adds a user, unless the bytes cannot be shared or are being deleted.</summary>
     public bool TryShare()
     {

@@ -180,18 +180,11 @@ internal sealed class OutgoingTransfers(
     {
         try
         {
-            var delivery = BeginDelivery(peer, term, mustNamePeer: false);
+            var delivery = BeginDelivery(peer, term);
             var offer = delivery.Snapshot.Offer;
             var verdict = await DeliverAsync(delivery, offer);
             if (verdict == SnapshotVerdict.NeedsSize)
             {
-                // A node of release 1.0.0 also refuses a snapshot that is older than its membership.
-                if (!delivery.Snapshot.Names(peer))
-                {
-                    await TakeDelivery(peer)!.Snapshot.LeaveAsync(stopping);
-                    delivery = BeginDelivery(peer, term, mustNamePeer: true);
-                }
-
                 offer = await delivery.MeasureAsync(stopping);
                 verdict = await DeliverAsync(delivery, offer);
             }
@@ -222,14 +215,13 @@ internal sealed class OutgoingTransfers(
     }
 
     /// <summary>Shares the snapshot that another peer gets, if the log goes on from there. Otherwise it opens a new one.</summary>
-    private SnapshotDelivery BeginDelivery(ulong peer, ulong term, bool mustNamePeer)
+    private SnapshotDelivery BeginDelivery(ulong peer, ulong term)
     {
         SnapshotDelivery delivery;
         var how = ", from the copy that another node gets";
         lock (_opening)
         {
-            if (_shared is not { } shared || shared.Offer.Term != term || shared.Offer.Position.Index + 1 < firstLogIndex()
-                || (mustNamePeer && !shared.Names(peer)) || !shared.TryShare())
+            if (_shared is not { } shared || shared.Offer.Term != term || shared.Offer.Position.Index + 1 < firstLogIndex() || !shared.TryShare())
             {
                 // Another attempt at a copy would fill the disk, and so end the transfer that goes without one.
                 var path = IsSendingWithoutCopy() ? null : Path.Combine(directory, $"{OutgoingPrefix}{++_copies}");

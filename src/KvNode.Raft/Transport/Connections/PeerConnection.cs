@@ -49,7 +49,6 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     // The receiving loop's.
     private readonly FrameReader?[] _pieces = new FrameReader?[2];
     private PieceDecompressor? _decompressor;
-    private PingOffers _peerOffers;
     private ulong _received;
     private ulong _confirmed;
 
@@ -133,8 +132,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
             return Send(FrameType.Forward, ReferenceFlag, FrameSlots.Of(term, incarnation, sequence), PayloadShelf.ReferenceTo(large));
         }
 
-        // An older release leaves no gaps.
-        var isKept = (_peerOffers & PingOffers.Resends) != PingOffers.None && Kept.TryKeep(sequence, proposal.Span);
+        var isKept = Kept.TryKeep(sequence, proposal.Span);
         return Send(FrameType.Forward, flags: 0, FrameSlots.Of(term, incarnation, sequence, isKept ? 1UL : 0), proposal.Span);
     }
 
@@ -487,7 +485,6 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
     private void OnPing(PingOffers offers)
     {
         _ = Interlocked.Increment(ref _pings);
-        _peerOffers = offers;
         var own = Offers;
         lock (_lock)
         {
@@ -561,12 +558,6 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
         }
 
         payload?.Release();
-        if (!_peerOffers.HasFlag(PingOffers.Resends))
-        {
-            // An older release sends the bytes only on a new connection.
-            throw PayloadShelf.Missing();
-        }
-
         _ = Send(FrameType.Lacks, flags: 0, FrameSlots.Of(missing.Owner, missing.Incarnation, missing.Number), payload: []);
         Flush();
     }

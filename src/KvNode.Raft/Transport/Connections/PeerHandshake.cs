@@ -112,10 +112,9 @@ internal static class PeerHandshake
     // A caller inside TLS is let in before its certificate is judged, and is not told.
     private const string CertificateHint = ": that node's log says whether it refused this one's certificate";
 
-    // Release 0.1.0 has no cluster level. It sends 0 in its place, and hangs up on any other number.
-    private const string MemberHint = " (a node does that while it starts or stops, or until it is upgraded from release 0.1.0; so does a proxy without its node)";
+    private const string MemberHint = " (a node does that while it starts or stops; so does a proxy without its node)";
 
-    private const string ForeignHint = " (a server that is no KvNode 1.1.0 or later does that, and so does one that differs in TLS)";
+    private const string ForeignHint = " (a server that is no KvNode does that, and so does one that differs in TLS)";
 
     private static ReadOnlySpan<byte> CallerLabel => "kvnode caller 1"u8;
 

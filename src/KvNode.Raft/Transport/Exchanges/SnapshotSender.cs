@@ -39,12 +39,6 @@ internal sealed class SnapshotSender(
             return Verdict(resume);
         }
 
-        if (resume.Flags != SnapshotTransfer.Flags(offer))
-        {
-            // Release 1.0.0 takes a streamed offer for an empty snapshot. It keeps nothing of it.
-            return SnapshotVerdict.NeedsSize;
-        }
-
         var offset = (long)resume.Slots[0];
         if (offset < 0 || offset > EndBytes)
         {

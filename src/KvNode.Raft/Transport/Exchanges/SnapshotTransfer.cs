@@ -10,7 +10,6 @@ internal static class SnapshotTransfer
 
     public static byte Flags(in SnapshotOffer offer) => offer.IsStreamed ? StreamedFlag : default;
 
-    // Release 1.0.0 knows no flags. It must not measure its room by an estimate.
     public static FrameSlots Slots(in SnapshotOffer offer) => FrameSlots.Of(
         offer.Term,
         offer.Position.Term,

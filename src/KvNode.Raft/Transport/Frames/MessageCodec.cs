@@ -110,9 +110,6 @@ internal static class MessageCodec
     public static bool IsMessage(FrameType type) =>
         (MessageType)type is >= MessageType.PreVote and <= MessageType.Pong;
 
-    /// <summary>Release 1.0.0, the only one of level 1, ends a connection that brings a type which it does not know.</summary>
-    public static bool IsKnownAt(MessageType type, int level) => type <= MessageType.ReadIndexResponse || level > 1;
-
     private static bool IsEntryKind(uint kind) =>
         kind is (>= (uint)EntryKind.Normal and <= (uint)EntryKind.Configuration) or (uint)PayloadShelf.Reference or (uint)ForwardGaps.Kind;
 

@@ -171,8 +171,6 @@ internal sealed class PayloadShelf
         return true;
     }
 
-    public static PeerProtocolException Missing() => new("a reference to bytes that are not here any more");
-
     public static byte[] ReferenceTo(LargePayload payload, ReadOnlySpan<byte> head = default)
     {
         var reference = new byte[IdBytes + head.Length];
@@ -185,7 +183,8 @@ internal sealed class PayloadShelf
 
     /// <returns>The caller's to release.</returns>
     /// <exception cref="PeerProtocolException">It is not here.</exception>
-    public PayloadBuffer Find(ReadOnlySpan<byte> reference) => new(HoldOrNull(IdOf(reference, headBytes: 0)) ?? throw Missing());
+    public PayloadBuffer Find(ReadOnlySpan<byte> reference) =>
+        new(HoldOrNull(IdOf(reference, headBytes: 0)) ?? throw new PeerProtocolException("a reference to bytes that are not here any more"));
 
     private static PayloadId IdOf(ReadOnlySpan<byte> reference, int headBytes)
     {

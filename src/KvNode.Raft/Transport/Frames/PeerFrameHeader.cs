@@ -60,13 +60,13 @@ internal enum FrameType : byte
     Verdict = 84,
 }
 
-/// <summary>The flags of a ping. Releases before 1.3.0 send none and read none. ON THE WIRE.</summary>
+/// <summary>The flags of a ping. ON THE WIRE.</summary>
 [Flags]
 internal enum PingOffers : byte
 {
     None = 0,
 
-    /// <summary>The sender knows <see cref="FrameType.Lacks"/>.</summary>
+    /// <summary>The sender knows <see cref="FrameType.Lacks"/>. Each ping has this flag, and only release 1.5.0 reads it.</summary>
     Resends = 1,
 
     AllowsCompression = 2,

@@ -143,7 +143,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
 
     public void Send(in Message message)
     {
-        if (OutgoingConnection(message.To) is not { } connection || !MessageCodec.IsKnownAt(message.Type, connection.Peer.Level))
+        if (OutgoingConnection(message.To) is not { } connection)
         {
             return;
         }
@@ -371,7 +371,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     /// <summary>If the connection does not take the greeting, the next message tries again, and leaves only after it.</summary>
     private SendResult Greet(PeerConnection connection)
     {
-        var greeting = _sink!.GreetingFor(connection.Peer.NodeId, connection.Peer.Level);
+        var greeting = _sink!.GreetingFor(connection.Peer.NodeId);
         var result = greeting is null ? SendResult.Taken : connection.SendGreeting(greeting);
         connection.IsGreeted = result == SendResult.Taken;
         return result;

@@ -13,7 +13,7 @@ internal sealed class DistantCluster
     private long _nowMs;
     private long _messages;
 
-    /// <param name="priorities">Of the nodes 1, 2 and so on. A negative one stands for release 1.2.0.</param>
+    /// <param name="priorities">Of the nodes 1, 2 and so on.</param>
     public DistantCluster(params int[] priorities)
     {
         var members = TinyCluster.VotersTo(priorities.Length);
@@ -66,8 +66,8 @@ internal sealed class DistantCluster
         ElectionTicks = 50,
         HeartbeatTicks = 5,
         HasQuickFailover = true,
-        ProbeTicks = priority < 0 ? 0 : 50,
-        Priority = priority < 0 ? Standing.DefaultPriority : priority,
+        ProbeTicks = 50,
+        Priority = priority,
     };
 
     private void Tick(TinyNode node)

@@ -3,7 +3,7 @@ using Xunit;
 
 namespace KvNode.Raft.Tests.Core.Units;
 
-/// <summary>Earlier releases read each value from a fixed field of the message.</summary>
+/// <summary>The last release reads each value from a fixed field of the message.</summary>
 public sealed class MessageBodyTests
 {
     private static readonly Message Address = new() { From = 8, To = 9, Term = 10 };

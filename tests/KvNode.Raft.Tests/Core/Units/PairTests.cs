@@ -57,7 +57,7 @@ public sealed class PairTests
     [InlineData(500_000, true)]
     public void OnlyAFarLeaderOffersAndThenItSendsNoCommit(long roundTrip, bool offers)
     {
-        var leader = Lone.Leader(static options => options with { UsesPairs = true, LeaseNanoseconds = 1, WaivesLease = true });
+        var leader = Lone.Leader(static options => options with { LeaseNanoseconds = 1, WaivesLease = true });
         leader.Core.SetClock(0);
         for (var heartbeat = 1; heartbeat <= 10; heartbeat++)
         {
@@ -210,7 +210,7 @@ public sealed class PairTests
         Assert.Equal(offers, IsWriteOffered(leader));
     }
 
-    private static CoreOptions Far(CoreOptions options) => options with { UsesPairs = true, FarNanoseconds = 0 };
+    private static CoreOptions Far(CoreOptions options) => options with { FarNanoseconds = 0 };
 
     private static ulong RoundOf(Ready ready) => ready.Messages.Max(static message => message.ReadRound);
 

@@ -10,8 +10,6 @@ public sealed class PlacementTests
     [InlineData(0, 0, int.MaxValue, "1 3")]
     [InlineData(100, 0, 101, "1")]
     [InlineData(0, 0, 0, "1")]
-    [InlineData(100, -1, 99, "1 3")]
-    [InlineData(0, -1, -1, "1")]
     public void TheLeadMovesToTheBestPriority(int first, int second, int third, string leaders) =>
         AssertComesToRest(new DistantCluster(first, second, third).LedBy(1), leaders);
 
