@@ -107,6 +107,10 @@ public sealed class NodeProcess : IDisposable
 
             // The first pass would write entries and read the store in the middle of a test that counts these, but only on a slow machine.
             _ = environment.TryAdd("KVNODE_SCRUB_INTERVAL", Environment.GetEnvironmentVariable("KVNODE_SCRUB_INTERVAL") ?? "0");
+
+            // A node of a test lives too briefly to repay the JIT's profiling, which takes a third of its CPU time.
+            _ = environment.TryAdd("DOTNET_TieredPGO", "0");
+            _ = environment.TryAdd("DOTNET_TC_CallCountThreshold", "0x400");
         }
 
         var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment, IsNode = true };
