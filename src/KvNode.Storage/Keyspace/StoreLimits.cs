@@ -33,6 +33,9 @@ public static class StoreLimits
     /// <summary>The writer keeps the names of ordered collections in so much memory at most. That is enough for a thousand hashes of 400 fields.</summary>
     public const int KeptNamesBytesMax = 16 * 1024 * 1024;
 
+    /// <summary>The head of an ordered collection can grow by so much in its place in the write buffer.</summary>
+    public const int OrderRoomBytes = 32;
+
     /// <summary>From cluster level 2 on, a longer string that is stored at once goes into chunks. GET pays a third more for them, because it verifies each.</summary>
     /// <remarks>This and the next limit decide what the meter counts, so they are a part of the log's meaning.</remarks>
     public const int WholeStringBytesMax = 1024 * 1024;

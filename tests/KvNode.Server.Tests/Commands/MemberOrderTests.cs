@@ -78,6 +78,32 @@ public sealed class MemberOrderTests : IDisposable
         Assert.Equal(string.Join(' ', names), Read(node, "HKEYS h"));
     }
 
+    [Fact]
+    public void AHeadGrowsInItsPlaceAndAnUndoShortensItAgain()
+    {
+        using var node = Open("node");
+        var names = Enumerable.Range(0, 300).Select(static i => $"m{999 - i}").ToList();
+        _ = node.Run(On, $"HSET h {string.Join(" 1 ", names)} 1");
+        var view = node.Store.BeginBatch();
+        Add("kept"u8);
+        var versions = view.Sequence;
+        view.BeginStep();
+        Add("undone"u8);
+        Assert.Equal(versions + 1, view.Sequence);
+        view.UndoStep();
+        view.EndStep();
+        Add("last"u8);
+        node.Store.Publish(node.Store.AppliedIndex + 1, term: 1, node.ClockMs);
+        Assert.Equal(string.Join(' ', names) + " kept last", Read(node, "HKEYS h"));
+
+        void Add(ReadOnlySpan<byte> field)
+        {
+            view.BeginCommand();
+            using var hash = view.Hash("h"u8);
+            Assert.True(hash.Set(field, "1"u8));
+        }
+    }
+
     /// <summary>The undone script leaves the same ranks as before, with another name.</summary>
     [Fact]
     public void AnUndoneChangeLeavesNoNameBehind()

@@ -138,6 +138,9 @@ internal unsafe struct BufferVersion
     /// <summary>Bytes of the value, or <see cref="Tombstone"/>.</summary>
     public int Length;
 
+    /// <summary>A value of up to so many bytes may take this one's place. 0: only one of the same length.</summary>
+    public int Room;
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Span<byte> Value(BufferVersion* version) =>
         new(version->Length < LargeValues.BytesMin ? (byte*)(version + 1) : *(byte**)(version + 1), version->Length);

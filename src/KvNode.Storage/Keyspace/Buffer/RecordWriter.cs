@@ -36,9 +36,10 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
     }
 
     /// <summary>Gives a key a value in two pieces. It does not look at the version before, which would be one more cache miss.</summary>
-    public void Put(BufferKey* key, ulong sequence, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    /// <param name="room">See <see cref="BufferVersion.Room"/>.</param>
+    public void Put(BufferKey* key, ulong sequence, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default, int room = 0)
     {
-        _last = NewVersion(key, sequence, head.Length + tail.Length);
+        _last = NewVersion(key, sequence, head.Length + tail.Length, room < LargeValues.BytesMin ? room : 0);
         var value = BufferVersion.Value(_last);
         head.CopyTo(value);
         tail.CopyTo(value[head.Length..]);
@@ -55,14 +56,26 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         return copy;
     }
 
-    /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the length, the tag and the expiry of the new one.</summary>
+    /// <summary>Writes over the key's newest value where <c>TryGetOwn</c> gives it, and it has the tag, the expiry, and the length or room for the new one.</summary>
     public bool TryOverwrite(ulong published, int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
         var found = index.Find(table, key, hash);
-        if (!TryGetOwn(published, found, out var own) || own.Length != value.Length || own[0] != value[0]
-            || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
+        if (!TryGetOwn(published, found, out var own) || own[0] != value[0] || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
         {
             return false;
+        }
+
+        if (own.Length != value.Length)
+        {
+            var version = (BufferVersion*)found->Newest;
+            var length = value.Length;
+            if (length > version->Room)
+            {
+                return false;
+            }
+
+            Overwrite(new Span<byte>(&version->Length, sizeof(int)), new ReadOnlySpan<byte>(&length, sizeof(int)));
+            own = BufferVersion.Value(version);
         }
 
         Overwrite(own, value);
@@ -154,14 +167,15 @@ internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
         }
     }
 
-    private BufferVersion* NewVersion(BufferKey* key, ulong sequence, int length)
+    private BufferVersion* NewVersion(BufferKey* key, ulong sequence, int length, int room = 0)
     {
         var version = length < LargeValues.BytesMin
-            ? (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + Math.Max(length, 0))
+            ? (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + Math.Max(length, room))
             : Large.Allocate(key, length);
         version->Older = (BufferVersion*)key->Newest;
         version->Sequence = sequence;
         version->Length = length;
+        version->Room = room;
         return version;
     }
 

@@ -151,11 +151,11 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>Stores the value of a user key, given in two pieces. Writer only; sequence numbers never go back.</summary>
     public void Put(ulong sequence, int table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> head,
-        ReadOnlySpan<byte> tail = default)
+        ReadOnlySpan<byte> tail = default, int room = 0)
     {
         var found = Index.Find(table, key, hash, out var slot);
         var record = found == null ? Writer.NewKey(table, key) : found;
-        Writer.Put(record, sequence, head, tail);
+        Writer.Put(record, sequence, head, tail, room);
         Writer.Large.NoteHead(record);
         if (found == null)
         {

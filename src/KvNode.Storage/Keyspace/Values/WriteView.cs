@@ -654,10 +654,10 @@ public sealed class WriteView : KeyspaceView
         Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
     }
 
-    internal void PutKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    internal void PutKey(int table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default, int room = 0)
     {
         var before = Sizes?.Find(table, key) ?? default;
-        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail);
+        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail, room);
         Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.Writer.LastValue));
     }
 
@@ -720,7 +720,8 @@ public sealed class WriteView : KeyspaceView
         var length = ValueHead.Write(head, info, id, count, metadata, order);
         if (!TryOverwrite(Table, key, head[..length]))
         {
-            PutKey(Table, key, head[..length]);
+            // An order changes its length with each member. Without room, each command of a batch would add up to a kilobyte to the buffer.
+            PutKey(Table, key, head[..length], room: order.IsEmpty ? 0 : length + StoreLimits.OrderRoomBytes);
         }
     }
 
