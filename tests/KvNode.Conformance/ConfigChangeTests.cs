@@ -90,7 +90,7 @@ public sealed class ConfigChangeTests
         string[] taken = ["min-replicas-to-write 0", "min-slaves-max-lag 5", "replica-read-only yes", "hash-min-template-entries 4", "repl-compression 0"];
         (string Setting, string Cause)[] refused =
         [
-            ("min-replicas-to-write 1", "2 voters"), ("min-replicas-max-lag x", "integer"), ("slave-read-only no", "REPLICAOF NO ONE"), ("repl-compression 1", "--peer-compression"),
+            ("min-replicas-max-lag x", "integer"), ("slave-read-only no", "REPLICAOF NO ONE"), ("repl-compression 1", "--peer-compression"),
             ("preload-file a.rdb", "kvnode sync"), ("backup-sealed-ttl 5", "--backup-to"), ("tcp-backlog 5", "KvNode does not use this setting"),
             ("maxclients 9 tcp-backlog 5", "KvNode does not use this setting"),
         ];
@@ -107,15 +107,18 @@ public sealed class ConfigChangeTests
     }
 
     [Fact]
-    public void ThreeVotersHaveEachWriteAtOneReplica()
+    public void ASilentVoterIsNoGoodReplica()
     {
         using var directory = new TempDirectory("replicas");
         using var first = NodeProcess.Start(directory.Sub("1"));
         using var second = NodeProcess.Start(directory.Sub("2"), "--join", $"127.0.0.1:{first.Port}");
         using var third = NodeProcess.Start(directory.Sub("3"), "--join", $"127.0.0.1:{first.Port}");
         using var client = third.Connect(RedisLine.Patience);
-        RedisLine.Until(() => Ask(client, "CONFIG SET min-replicas-to-write 1") == "+OK", () => Ask(client, "CONFIG SET min-replicas-to-write 1"));
-        Assert.Contains("4 voters", Ask(client, "CONFIG SET min-replicas-to-write 2"), StringComparison.Ordinal);
+        Assert.Equal("+OK", Ask(client, "CONFIG SET min-replicas-to-write 2 min-replicas-max-lag 1"));
+        RedisLine.Until(() => Ask(client, "SET k 1") == "+OK", () => Ask(client, "SET k 1"));
+        second.Kill9();
+        RedisLine.Until(() => Ask(client, "SET k 1").StartsWith("-NOREPLICAS", StringComparison.Ordinal), () => Ask(client, "SET k 1"));
+        Assert.Equal(("+OK", "+OK"), (Ask(client, "CONFIG SET min-replicas-to-write 1"), Ask(client, "SET k 1")));
     }
 
     [Fact]
@@ -129,7 +132,8 @@ public sealed class ConfigChangeTests
         RespClient[] members = [client, other];
         foreach (var member in members)
         {
-            RedisLine.Until(() => Ask(member, "CONFIG SET min-replicas-to-write 1") == "+OK", () => Ask(member, "CONFIG SET min-replicas-to-write 1"));
+            Assert.Equal("+OK", Ask(member, "CONFIG SET min-replicas-to-write 1"));
+            RedisLine.Until(() => Ask(member, "SET k 1") == "+OK", () => Ask(member, "SET k 1"));
         }
 
         string[] changes = [$"RAFT SERVER DEMOTE 127.0.0.1:{second.Port}", $"RAFT SERVER REMOVE 127.0.0.1:{second.Port}"];

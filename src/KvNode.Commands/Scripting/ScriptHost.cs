@@ -209,6 +209,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return Encoding.ASCII.GetBytes("ERR Unknown Redis command called from script" + (reason is null ? "" : $", {reason}"));
         }
 
+        if (_level >= ClusterLevel.Seventh && Renames?.RefusalOfTwin(args) is { } disabled)
+        {
+            return disabled;
+        }
+
         if (!ArityFits(spec, args))
         {
             return "ERR Wrong number of args calling Redis command from script"u8;

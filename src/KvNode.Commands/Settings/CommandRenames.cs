@@ -11,8 +11,23 @@ internal sealed class CommandRenames
     public const string Name = "rename-command";
 
     private readonly (byte[] Real, byte[] New)[] _names;
+    private readonly (CommandTwin Twin, byte[] Refusal)[] _twins;
 
-    private CommandRenames(string text, (byte[] Real, byte[] New)[] names) => (Text, _names) = (text, names);
+    private CommandRenames(string text, (byte[] Real, byte[] New)[] names)
+    {
+        (Text, _names) = (text, names);
+
+        // An operator who has a line for the twin knows of it, and that line holds.
+        _twins =
+        [
+            .. from twin in CommandTwin.All
+               let original = Array.Find(twin.Originals, HasLostName)
+               where original is not null && !Array.Exists(names, name => Ascii.EqualsIgnoreCase(name.Real, twin.Name))
+               select (twin, twin.RefusalFor(original)),
+        ];
+
+        bool HasLostName(string real) => Array.Exists(names, name => Ascii.EqualsIgnoreCase(name.Real, real) && !Ascii.EqualsIgnoreCase(name.New, real));
+    }
 
     public string Text { get; }
 
@@ -62,6 +77,22 @@ internal sealed class CommandRenames
 
         real = null;
         return !isGone;
+    }
+
+    /// <summary>Finds out whether a call is a disabled <see cref="CommandTwin"/>.</summary>
+    /// <param name="args">After <see cref="TryTranslate"/>.</param>
+    /// <returns>The error; null: the call may run.</returns>
+    public byte[]? RefusalOfTwin(CommandArgs args)
+    {
+        foreach (var (twin, refusal) in _twins)
+        {
+            if (twin.Matches(args))
+            {
+                return refusal;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>The command has no name at all.</summary>

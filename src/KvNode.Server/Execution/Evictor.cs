@@ -1,6 +1,7 @@
 using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
@@ -9,7 +10,8 @@ namespace KvNode.Server.Execution;
 
 /// <summary>The leader's work beyond <c>maxmemory</c>: it deletes as many of the keys that the policy names as the excess asks for.</summary>
 /// <remarks>The deletions go through the log, and each names the revision of its key. A key that has changed since stays.</remarks>
-internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
+/// <param name="state">A cluster that follows a Redis evicts nothing, because it must have all keys of its source.</param>
+internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state)
 {
     private const int KeysAtOnce = 1000;
 
@@ -26,11 +28,11 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private (EvictionChoice Choice, string Policy, KeyUses? Uses, ulong Term)? _chosen;
 
     private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.BytesUnder(settings.MaxMemoryBytes) > settings.MaxMemoryBytes
-        && EvictableBytes(store.Size, settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
+        && EvictableBytes(settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
 
     /// <summary>The bytes of the keys that the policy may evict, with their part of the indexes.</summary>
-    public static long EvictableBytes(LiveSize size, ClusterSettings settings) =>
-        !settings.Evicts ? 0 : (long)(size.KeyWeight * (settings.EvictsAnyKey ? size.KeyBytes : size.ExpiringBytes));
+    public long EvictableBytes(ClusterSettings settings) => !settings.Evicts || state is { IsReadOnly: true } ? 0
+        : (long)(store.Size.KeyWeight * (settings.EvictsAnyKey ? store.Size.KeyBytes : store.Size.ExpiringBytes));
 
     /// <summary>Begins to evict if that is due. Returns at once; any thread.</summary>
     public void Wake()

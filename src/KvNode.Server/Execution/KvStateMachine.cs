@@ -74,7 +74,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         set => Volatile.Write(ref _leadPriority, value ?? -1);
     }
 
-    /// <summary>The value of <c>min-replicas-to-write</c>, which CONFIG SET sets.</summary>
+    /// <summary>The value of <c>min-replicas-to-write</c>.</summary>
     public int ReplicasMin { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public EntryId Durable
@@ -123,11 +123,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public bool IsMakingRoom => store.IsMakingRoom;
 
-    /// <summary>The fewest voters whose majority has so many members beside the leader.</summary>
-    public static long VotersFor(int replicas) => 2L * replicas;
-
-    public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && voters < VotersFor(replicas)
-        ? $"min-replicas-to-write is {replicas} at the leader, which needs {VotersFor(replicas)} voters: lower it first"
+    public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && replicas > 0 && voters <= replicas
+        ? $"min-replicas-to-write is {replicas} at the leader, which needs {replicas + 1L} voters: lower it first"
         : null;
 
     public string? EntryRefusal => store.EntryRefusal;

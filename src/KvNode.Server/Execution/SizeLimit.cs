@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -50,10 +51,10 @@ internal sealed class SizeLimit
     // Writers have waited for eviction in vain at this count; 0: they have not.
     private long _stuckAtBytes;
 
-    public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
+    public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state = null)
     {
         (_size, _engine, _proposer, _stats) = (store.Size, engine, proposer, stats);
-        _evictor = new Evictor(store, engine, proposer, stats);
+        _evictor = new Evictor(store, engine, proposer, stats, state);
         _size.Changed = NoteChange;
     }
 
@@ -209,7 +210,7 @@ internal sealed class SizeLimit
         + Math.Max(settings.MaxMemoryBytes, Volatile.Read(ref _leastOfLimit) == settings.MaxMemoryBytes ? Volatile.Read(ref _leastBytes) : Bytes);
 
     private bool CanMakeRoom(ClusterSettings settings) =>
-        Evictor.EvictableBytes(_size, settings) is > 0 and var evictable && Bytes - evictable <= settings.MaxMemoryBytes && Volatile.Read(ref _stuckAtBytes) == 0;
+        _evictor.EvictableBytes(settings) is > 0 and var evictable && Bytes - evictable <= settings.MaxMemoryBytes && Volatile.Read(ref _stuckAtBytes) == 0;
 
     /// <summary>The node's count at a moment at which it had no expired keys.</summary>
     /// <param name="BytesMax">The limit at that moment. A count within it was not compared with the leader's.</param>

@@ -53,6 +53,12 @@ internal sealed class FrontGate(FrontParts front)
             return Admission.Refused;
         }
 
+        if (_services.Executor.State.ClientRenames?.RefusalOfTwin(args) is { } refusal)
+        {
+            reply.Error(refusal);
+            return Admission.Refused;
+        }
+
         spec = front.Fronts.ClientTable.Resolve(args, reply);
         if (spec is null)
         {

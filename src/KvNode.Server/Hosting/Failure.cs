@@ -26,6 +26,7 @@ internal sealed record Failure(int ExitCode, string Message)
     public static Failure Of(Exception exception) => exception switch
     {
         LoadStoppedException => new(ExitCodes.Ok, exception.Message),
+        OversizeLoadException => new(ExitCodes.Usage, exception.Message),
         SyncFailedException => new(ExitCodes.SyncFailed, exception.Message),
         EntryFailedException => new(ExitCodes.Internal, $"{exception.Message}. This is a defect of kvnode, please report it: {exception.InnerException}"),
         EntryMemoryException => new(ExitCodes.System, exception.Message),

@@ -46,6 +46,8 @@ internal static class MemberQuestions
         ];
     }
 
+    public static QuestionRow[] AboutReplication(ReplicationWatch watch) => [new(ReplicationWatch.Question, watch.Answer)];
+
     /// <param name="control">Gives null until the node has recovered.</param>
     public static QuestionRow[] AboutState(
         Store store, Executor executor, StartupWatch startup, AutoCompaction compaction, Scrub scrub, RepairOrder repair, Func<INodeControl?> control)

@@ -64,6 +64,8 @@ internal sealed class NodeParts
         LossWatch = new LossWatch(_events, member => Probes.Of(member) is { } probe ? probe.RoundTrip is not null : null);
         ShardWatch = new ShardWatch(_events);
         EventExchange = new EventExchange(Engine, _events);
+        Replication = new ReplicationWatch(Engine, Executor.State, () => Control?.Replicas, text => Log.SettingWarning(log, text));
+        ApplyGuards(options.ReplicaGuards);
         Gate = new StartupGate(TimeSpan.FromMilliseconds(options.LeaderWaitMs));
         Listeners = new Listeners(options, Clients, log);
         ConnectChannels();
@@ -114,6 +116,8 @@ internal sealed class NodeParts
 
     public EventExchange EventExchange { get; }
 
+    public ReplicationWatch Replication { get; }
+
     public StartupGate Gate { get; }
 
     public Listeners Listeners { get; }
@@ -156,6 +160,12 @@ internal sealed class NodeParts
     {
         Stats.Apply(ClusterSettings.Of(Store));
         Executor.Channels.Tracking.Limit(Stats.Settings.TrackedKeysMax);
+    }
+
+    public void ApplyGuards(ReplicaGuards guards)
+    {
+        Replication.Guards = guards;
+        Machine.ReplicasMin = guards.NeededReplicas;
     }
 
     /// <summary>Creates the <see cref="Control"/>, and all else that sessions need. Call it once, after the replay.</summary>
@@ -248,7 +258,7 @@ internal sealed class NodeParts
         {
             Condition = _condition,
             WhenOpenToMembers = () => WhenOpenToMembers(),
-            FoundingObjection = async () => users.Objection ?? await Features.ObjectToBootstrapAsync(),
+            FoundingObjection = async () => users.Objection ?? Options.Objection ?? await Features.ObjectToBootstrapAsync(),
             Restart = reason => Restart.TrySetResult(reason),
             WhenListening = () => Listening.Task,
             IsInOtherZone = member => News.Addresses.IsInOtherZone(member),
@@ -306,7 +316,7 @@ internal sealed class NodeParts
             BackupSource = () => NodeControl.LeaseSnapshot(Machine, Options.DataDirectory),
             IsDebugAllowed = Options.IsDebugAllowed,
             ConfigFile = Options.ConfigFile,
-            SizeLimit = new SizeLimit(Store, Engine, proposer, Stats),
+            SizeLimit = new SizeLimit(Store, Engine, proposer, Stats, Executor.State),
             ValueBytesMax = Options.MaxValueBytes,
             Logger = Logger,
             Fail = Files.Fail,
@@ -336,6 +346,7 @@ internal sealed class NodeParts
         {
             ReplyRoom = new ReplyRoom(Options.AllClientsBytes / 2, Limits.ReplyRoomPatience),
             Startup = Gate,
+            Replication = Replication,
             ClientIds = ClientIds.Draw(Engine.Status.NodeId),
         };
     }

@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Settings;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using KvNode.Server.Options;
 
@@ -24,6 +25,11 @@ internal sealed record NodeStart(NodeOptions Options, TransportSecurity Security
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
         options = await Preflight.RunAsync(options, owner.Log);
+        if (options is { Objection: { } wrongLine, HasJoin: false } && keptSettings is null && ClusterRecovery.IsNew(options.DataDirectory))
+        {
+            throw new TextFileException(wrongLine);
+        }
+
         var volume = new RedisVolume(options, owner.Log) { KeptSettings = keptSettings };
         if (volume.Choose() is var (path, isAppendOnly))
         {

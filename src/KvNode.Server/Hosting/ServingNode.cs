@@ -41,6 +41,7 @@ internal sealed class ServingNode : Node
         [
             .. MemberQuestions.AboutNode(engine, parts.Executor, parts.News.Addresses, parts.Probes, parts.EventExchange, _repairOrder.AnswerHealth),
             .. MemberQuestions.AboutState(store, parts.Executor, _admission.Startup, _compaction, _scrub, _repairOrder, () => parts.Control),
+            .. MemberQuestions.AboutReplication(parts.Replication),
         ]);
     }
 
@@ -156,6 +157,7 @@ internal sealed class ServingNode : Node
             _logScrub.Rounds.Poll,
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
+            Parts.Replication.Poll,
             new RemovedGuestWatch(options, Parts.Stranded).Poll,
             Parts.Volume.Poll,
             _ => _fronts?.Poll(),

@@ -40,7 +40,7 @@ internal static class Permissions
 
     private static bool MayRun(SessionServices services, User user, CommandArgs args)
     {
-        if (services.Executor.State.ClientRenames?.TryTranslate(ref args) == false)
+        if (services.Executor.State.ClientRenames is { } renames && (!renames.TryTranslate(ref args) || renames.RefusalOfTwin(args) is not null))
         {
             return false;
         }

@@ -3,6 +3,7 @@ using KvNode.Archive.Writing;
 using KvNode.Native;
 using KvNode.Protocol;
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using KvNode.Server.Http;
 using KvNode.Storage;
 
@@ -208,6 +209,8 @@ internal sealed record NodeOptions
     /// <summary>The settings of Redis that CONFIG SET has taken because the node behaves so anyway, by name.</summary>
     public ImmutableDictionary<string, string> HoldingSettings { get; init; } = ImmutableDictionary<string, string>.Empty;
 
+    public ReplicaGuards ReplicaGuards { get; init; } = new();
+
     /// <summary>The most bytes in the buffers of all clients: <c>maxmemory-clients</c>, or the share of the memory.</summary>
     public long AllClientsBytes { get; init; }
 
@@ -284,6 +287,12 @@ internal sealed record NodeOptions
 
     /// <summary>Sentences for the log about settings that do less than their writer may expect.</summary>
     public string[] Warnings { get; init; } = [];
+
+    /// <summary>Why no cluster may begin with these lines; null if one may. A node of an existing cluster only has them among its <see cref="Warnings"/>.</summary>
+    public string? Objection { get; init; }
+
+    /// <summary>Redis's <c>cluster-enabled yes</c> is set, so a cluster that this node begins waits for slots.</summary>
+    public bool HasClusterEnabled { get; init; }
 
     /// <summary>Whether two paths name one directory, however they are written; symbolic links aside.</summary>
     public static bool IsSameDirectory(string one, string other) =>

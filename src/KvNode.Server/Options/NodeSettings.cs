@@ -8,7 +8,7 @@ namespace KvNode.Server.Options;
 internal static class NodeSettings
 {
     public static IReadOnlyList<KeyValuePair<string, string>> Of(NodeOptions options) =>
-        [.. OfFlags(options), .. options.HoldingSettings.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
+        [.. OfFlags(options), .. options.ReplicaGuards.Shown, .. options.HoldingSettings.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
 
     private static KeyValuePair<string, string>[] OfFlags(NodeOptions options) =>
     [

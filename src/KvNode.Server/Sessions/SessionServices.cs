@@ -42,6 +42,9 @@ internal sealed record SessionServices(
 
     public StartupGate Startup { get; init; } = StartupGate.CreateOpen();
 
+    /// <summary>Null: the node refuses nothing for its replication.</summary>
+    public ReplicationWatch? Replication { get; init; }
+
     public bool IsSentinelPort { get; private init; }
 
     /// <summary>The sessions are those of <c>--balancer-addr</c>.</summary>

@@ -11,7 +11,8 @@ namespace KvNode.Shards.Startup;
 
 /// <summary><c>--meet</c>: an empty cluster serves no keys until it is a shard, and its leader sends CLUSTER MEET by itself.</summary>
 /// <remarks>It meets any listed cluster that is a shard. It meets the first one only if all answer and none is a shard, because that gives the first one all slots.
-/// With <c>--meet wait</c>, or beside the archive of shards, it only waits. ON THE WIRE: <c>MET</c> returns 1 at a shard, and else 0.</remarks>
+/// With <c>--meet wait</c> or <c>cluster-enabled yes</c>, or beside the archive of shards, it only waits.
+/// ON THE WIRE: <c>MET</c> returns 1 at a shard, and else 0.</remarks>
 internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDisposable
 {
     private static readonly TimeSpan RetryPeriod = TimeSpan.FromMilliseconds(500);
@@ -23,6 +24,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     private IFeatureHost _host = null!;
     private string[] _addresses = [];
     private ShardJob? _job;
+    private Func<bool> _isWanted = static () => true;
     private volatile string _obstacle = "its leader is looking for them";
 
     public ShardCommand[] LinkCommands { get; } = [new("MET", 1, AnswerMetAsync) { Caller = ShardCaller.AnyNode }];
@@ -31,7 +33,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     {
         get
         {
-            if (_host.State.NewShard == this && IsUnused && (_addresses.Length > 0 || !SlotPlan.WantsAll(_host)))
+            if (_host.State.NewShard == this && IsUnused && _isWanted() && (_addresses.Length > 0 || !SlotPlan.WantsAll(_host)))
             {
                 return _addresses.Length > 0 ? $"this cluster serves no keys until it has met the shards of --meet: {_obstacle}"
                     : $"this cluster serves no keys until CLUSTER MEET, or CLUSTER ADDSLOTSRANGE 0 16383, because {_obstacle}";
@@ -60,6 +62,11 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
         else if (list.Length > 0)
         {
             WaitBecause("it has --meet wait");
+        }
+        else if (IsUnused && host.State.AwaitsSlots())
+        {
+            _isWanted = host.State.AwaitsSlots;
+            WaitBecause("it has cluster-enabled yes");
         }
         else if (host.IsClusterMode && IsUnused && host.Part<SharedArchive>() is { } archive)
         {

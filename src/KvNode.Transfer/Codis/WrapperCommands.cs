@@ -105,6 +105,12 @@ internal static class WrapperCommands
             return reply.Refuse(Encoding.UTF8.GetBytes($"ERR invalid command specified ({MoveAddress.NameOf(args[0].ToArray())})"));
         }
 
+        if (level >= ClusterLevel.Seventh && renames?.RefusalOfTwin(args) is { } disabled)
+        {
+            Answer(reply, IsWrong);
+            return reply.Refuse(disabled);
+        }
+
         if (spec.ArityFits(args.Count))
         {
             return true;

@@ -28,8 +28,9 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     /// <summary>Stores what the source sends after +FULLRESYNC.</summary>
     /// <param name="id">The name of its history.</param>
     /// <param name="offset">The offset in its stream.</param>
+    /// <param name="requireRoom">Sends the last keys, and throws if they must not replace the cluster's own.</param>
     /// <exception cref="RdbFormatException">The source sent what cannot be stored.</exception>
-    public void Run(string id, long offset)
+    public void Run(string id, long offset, Action requireRoom)
     {
         _input.Open();
         using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, EncodingOf)
@@ -63,7 +64,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
 
         _input.Close();
         ModuleNotes = file.ModuleNotes;
-        log.Send();
+        requireRoom();
         log.Add(0, CommandArgs.Encode("FUNCTION"u8.ToArray(), "FLUSH"u8.ToArray()));
         foreach (var library in _libraries)
         {

@@ -104,11 +104,17 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
         // Only the leader has the connection. The others know that all keys are there.
         var isUp = source.Phase == SourcePhase.Follow && (leader is not null || progress.IsConnected);
         var problem = leader is null ? host.State.CopyCheck?.HoldOn(TieName) ?? progress.Problem : "";
+        var stop = FullSyncLimit.StopOf(source);
+        if (stop?.BytesMax == host.Stats.Settings.MaxMemoryBytes)
+        {
+            problem = FullSyncLimit.Describe(stop);
+        }
+
         to.Add("role", "slave");
         to.Add("master_host", source.Host);
         to.Add("master_port", source.Port);
         to.Add("master_link_status", isUp ? "up" : "down");
-        to.Add("master_sync_in_progress", source.Phase == SourcePhase.Copy ? 1 : 0);
+        to.Add("master_sync_in_progress", source.Phase == SourcePhase.Copy && stop is null ? 1 : 0);
         if (progress.Copy is { } copy)
         {
             to.Add("master_sync_total_bytes", copy.BytesInAll);
@@ -146,7 +152,7 @@ internal sealed class ReplicaOfFeature : IFeature, ITies
         to.Add("slave_read_only", 1);
         to.Add("connected_slaves", 0);
         to.Add("master_failover_state", "no-failover");
-        to.Add("master_replid", source.Id);
+        to.Add("master_replid", stop is null ? source.Id : Source.NoId);
         to.Add("master_repl_offset", source.Offset);
         to.Add("master_replid2", new string('0', 40));
         to.Add("repl_backlog_size", CommandLimits.OwnBacklogBytes(host.Stats.Settings.ReplicaBacklogBytes));

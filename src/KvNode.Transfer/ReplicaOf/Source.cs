@@ -118,7 +118,11 @@ internal sealed class SourceState
     public SourceProgress Progress
     {
         get => _progress;
-        set => _progress = value;
+        set
+        {
+            _progress = value;
+            _cluster.IsSourceLinked = value is { IsConnected: true, Copy: null };
+        }
     }
 
     /// <summary>The address of the Sentinel whose order this node has refused last, for the log. Any thread.</summary>
@@ -144,6 +148,7 @@ internal sealed class SourceState
     {
         using var system = new SystemDatabase(view);
         _current = view.TryGetRecord(Key, out var text) && view.TryGetInfo(Key, out var info) ? Source.Parse(text, info.Revision) : null;
+        _cluster.HasSourceKeys = _current is { Phase: SourcePhase.Follow };
         _cluster.Primary = _current?.Address;
         InUse.IsOn = _current is not null;
     }

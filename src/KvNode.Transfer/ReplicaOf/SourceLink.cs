@@ -154,6 +154,11 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
 
         var settings = ClusterSettings.Of(_host.Store);
+        if (FullSyncLimit.StopOf(source)?.BytesMax == settings.MaxMemoryBytes)
+        {
+            return;
+        }
+
         using var connection = new PsyncConnection(AddressOf(source, settings), _directory) { Stats = _host.Stats };
         _connection = connection;
         var announced = ServerAddress.Parse(_host.Setting("announce") ?? "");
@@ -240,7 +245,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax, _directory);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy, SettingsProblem = _settingsProblem };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
-        copy.Run(id, offset);
+        copy.Run(id, offset, () => FullSyncLimit.RequireRoom(_host, log, _stopping.Token));
         foreach (var module in copy.ModuleNotes)
         {
             TransferLog.SourceSkips(_log, log.Position.Address, $"the module {module} has data that belongs to no key");

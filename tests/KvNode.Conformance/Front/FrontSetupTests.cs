@@ -26,6 +26,7 @@ public sealed class FrontSetupTests
         var front = shards.Front(0);
         front.Expect("SET a 1; SET b 2; list *; many a b; MULTI; INCR a; run", "+OK +OK ['a', 'b'] ['1', '2'] +OK +QUEUED [:2]");
         Assert.All(["KEYS *", "MGET a b", "FLUSHALL"], command => front.ExpectMatch(command, "^-ERR unknown command"));
+        front.ExpectMatch("PDEL *", "^-ERR this call of 'pdel' is disabled");
         front.Expect("EVAL return\\x201 1 a; EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 1 b", ":1 :1");
         shards.Front(1).Expect("hear x", "['subscribe', 'x', :1]");
     }

@@ -36,11 +36,12 @@ public sealed class ModuleLinesTests : IDisposable
     [InlineData("ts-retension-policy 5", "Did you mean 'ts-retention-policy'")]
     [InlineData($"{Series} COMPACTION_POLICY avg:1s", "COMPACTION_POLICY has no effect: Invalid compaction policy")]
     [InlineData($"{Series} DUPLICATE_POLICY", "it needs a value")]
-    [InlineData($"{Series} NUM_THREADS 3 RETENTION 5", "word 3 after redistimeseries.so is no setting")]
-    public void AWrongOneGetsAWarning(string line, string warning)
+    [InlineData($"{Series} NUM_THREADS 3 RETENTION 5", "word 3 after redistimeseries.so has no effect: it is no setting")]
+    public void AWrongOneGetsAWarningAndBeginsNoCluster(string line, string warning)
     {
         var options = _folder.Options(line);
         Assert.Empty(options.Wanted.Values);
+        Assert.NotNull(options.Objection);
         Assert.Contains(options.Warnings, each => each.Contains(warning, StringComparison.Ordinal));
     }
 }

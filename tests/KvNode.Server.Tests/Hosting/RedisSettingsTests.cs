@@ -169,7 +169,6 @@ public sealed class RedisSettingsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("min-replicas-to-write 1", "majority")]
     [InlineData("loadmodule /usr/lib/redis/modules/redisbloom.so", "do not exist")]
     [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "built in")]
     [InlineData("tls-cert-file c", "needs tls-port")]
@@ -179,6 +178,25 @@ public sealed class RedisSettingsTests : IDisposable
         Assert.Contains(warning, Assert.Single(options.Warnings), StringComparison.Ordinal);
         Assert.Empty(options.IgnoredSettings);
     }
+
+    [Theory]
+    [InlineData("min-replicas-to-write one", "integer")]
+    [InlineData("replica-serve-stale-data nope", "'yes' or 'no'")]
+    [InlineData("hz fast", "integer")]
+    [InlineData("stream-idmp-duration 3600", "duplicates")]
+    [InlineData("import-mode yes", "expire")]
+    [InlineData("aof-timestamp-enabled yes", "--backup-to")]
+    [InlineData("hide-user-data-from-log yes", "name a key")]
+    public void AWrongValueOrAGuardWithoutEffectBeginsNoCluster(string line, string reason)
+    {
+        var options = _folder.Options(line);
+        Assert.Contains(reason, options.Objection, StringComparison.Ordinal);
+        Assert.Contains(reason, Assert.Single(options.Warnings), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheDefaultsOfTheseLinesMeetNoObjection() => Assert.Null(_folder.Options(
+        "stream-idmp-duration 100\nimport-mode yes\nimport-mode no\naof-timestamp-enabled no\nreplica-serve-stale-data yes\nsave \"\"\nsave 3600 1 300 100").Objection);
 
     [Theory]
     [InlineData("databases 32", "32", 0)]

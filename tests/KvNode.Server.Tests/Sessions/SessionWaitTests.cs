@@ -19,6 +19,7 @@ public sealed class SessionWaitTests
         ("MovesCheck", true, false),
         ("NodeStateCheck", true, true),
         ("PauseCheck", true, true),
+        ("ReplicationCheck", true, false),
         ("RoundWait", false, false),
         ("SlotWait", true, true),
         ("StartupCheck", true, false),

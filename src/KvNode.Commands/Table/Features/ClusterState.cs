@@ -57,6 +57,12 @@ internal sealed class ClusterState
         set => _primary = value;
     }
 
+    /// <summary>The full sync from the <see cref="Primary"/> is complete. The apply thread sets it; any thread reads.</summary>
+    public bool HasSourceKeys { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>This node gets the stream of the <see cref="Primary"/> now. Not replicated; any thread.</summary>
+    public bool IsSourceLinked { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>Only the primary's commands may write.</summary>
     public bool IsReadOnly => _primary is not null;
 
@@ -94,6 +100,9 @@ internal sealed class ClusterState
 
     /// <summary>Of this node alone. Null without <c>--meet</c>, and once the cluster serves keys.</summary>
     public INewShard? NewShard { get; set; }
+
+    /// <summary>Of this node alone. Tells whether it has begun its cluster with Redis's <c>cluster-enabled yes</c>, or still may. Any thread.</summary>
+    public Func<bool> AwaitsSlots { get; set; } = static () => false;
 
     /// <summary>Of this node alone. Null without <c>--cluster-mode</c>, and once it has passed.</summary>
     public IStartCheck? StartCheck { get; set; }

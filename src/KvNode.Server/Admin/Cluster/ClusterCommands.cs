@@ -121,7 +121,8 @@ internal static class ClusterCommands
         var failed = ranges.Where(static range => range.Shard.IsFailed).Sum(static range => range.Slots.Last - range.Slots.First + 1);
         var text = new StringBuilder();
         var to = new InfoFields(text);
-        to.Add("cluster_state", !layout.Own.IsFailed && slots > 0 && cx.Node.State.StartCheck?.Waiting is null ? "ok" : "fail");
+        var lacksSlots = slots == 0 || (cx.Node.State.AwaitsSlots() && cx.Node.State.NewShard?.Waiting is not null);
+        to.Add("cluster_state", !layout.Own.IsFailed && !lacksSlots && cx.Node.State.StartCheck?.Waiting is null ? "ok" : "fail");
         to.Add("cluster_slots_assigned", slots);
         to.Add("cluster_slots_ok", slots - failed);
         to.Add("cluster_slots_pfail", 0);

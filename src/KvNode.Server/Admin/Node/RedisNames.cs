@@ -27,15 +27,15 @@ internal static class RedisNames
         io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms
         lazyexpire-nested-arbitrary-keys list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes loadmodule
         locale-collate log-timestamp-format logfile lookahead lua-enable-deprecated-api lua-enable-insecure-api lua-replicate-commands
-        max-new-connections-per-cycle max-new-tls-connections-per-cycle min-io-threads-avoid-copy-reply min-replicas-max-lag
-        min-replicas-to-write min-slaves-max-lag min-slaves-to-write min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
+        max-new-connections-per-cycle max-new-tls-connections-per-cycle min-io-threads-avoid-copy-reply
+        min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
         mptcp oom-score-adj oom-score-adj-values pidfile prefetch-batch-max-size proc-title-template propagation-error-behavior rdb-del-sync-files
         rdb-key-save-delay rdb-version-check rdbchecksum rdma-bind rdma-completion-vector rdma-port rdma-rx-size repl-diskless-load
         repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period repl-ping-slave-period repl-rdb-channel replica-announce-ip
         replica-announce-port replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors replica-ignore-maxmemory
-        replica-lazy-flush replica-read-only replica-serve-stale-data sanitize-dump-payload server-cpulist server_cpulist
+        replica-lazy-flush replica-read-only sanitize-dump-payload server-cpulist server_cpulist
         set-max-listpack-entries set-max-listpack-value set-proc-title shutdown-on-sigint shutdown-on-sigterm shutdown-timeout slave-announce-ip
-        slave-announce-port slave-ignore-maxmemory slave-lazy-flush slave-read-only slave-serve-stale-data
+        slave-announce-port slave-ignore-maxmemory slave-lazy-flush slave-read-only
         slot-migration-max-failover-repl-bytes slowlog-entry-max-argc slowlog-entry-max-string-len socket-mark-id stream-idmp-duration
         stream-idmp-maxsize supervised syslog-enabled syslog-facility syslog-ident tcp-backlog tls-auth-clients-user tls-auto-reload-interval
         tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-ciphers tls-ciphersuites tls-client-cert-file tls-client-key-file

@@ -1,12 +1,11 @@
-using System.Globalization;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Server.Admin;
-using KvNode.Server.Execution;
 using KvNode.Server.Network;
 using KvNode.Server.Options;
+using static KvNode.Server.Admin.SettingText;
 
 namespace KvNode.Server.Hosting;
 
@@ -15,8 +14,6 @@ namespace KvNode.Server.Hosting;
 /// <param name="Change">Throws a <see cref="FormatException"/> with the reason, in Redis's words where Redis has some.</param>
 internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, NodeOptions> Change)
 {
-    private const string ReplicasName = "min-replicas-to-write";
-
     // Redis allows no less for a value or a query buffer.
     private const int BufferBytesMin = 1024 * 1024;
 
@@ -39,14 +36,11 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
         new(["tls-ca-cert-file", "tls-ca"], static (options, text) => options with { Security = options.Security with { AuthorityFile = TlsFileOf(text, options) } }),
         new(["tls-auth-clients", "tls-require-client-cert"], static (options, text) =>
             options with { Security = options.Security with { MustClientsShowCertificate = WordOf(text, "no", "yes", "optional") == "yes" } }),
-
-        // RequireReplicas checks the number. The replicas that acknowledge a write have no lag.
-        Holding([ReplicasName, "min-slaves-to-write"], Count),
-        Holding(["min-replicas-max-lag", "min-slaves-max-lag"], Count),
+        Guard(ReplicaGuards.ReplicasNames),
+        Guard(ReplicaGuards.LagNames),
+        Guard(ReplicaGuards.StaleNames),
         Holding(["replica-read-only", "slave-read-only"], static text =>
             OnlyYes(text, "a replica has no keys of its own: write to the leader, or end the replication from a Redis with REPLICAOF NO ONE")),
-        Holding(["replica-serve-stale-data", "slave-serve-stale-data"], static text =>
-            OnlyYes(text, "a cluster serves reads while its link to a Redis is down: let clients check master_link_status in INFO")),
         .. Array.ConvertAll<LiveSetting, LiveSetting>(
         [
             Holding(["repl-compression"], static text => text.ToLowerInvariant() is "0" or "no" ? text.ToLowerInvariant()
@@ -71,10 +65,6 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
 
     public static LiveSetting Named(string name) => Rows.Single(row => row.Names.Contains(name));
 
-    /// <summary>The value of <c>min-replicas-to-write</c>.</summary>
-    public static int ReplicasOf(NodeOptions options) =>
-        options.HoldingSettings.TryGetValue(ReplicasName, out var text) ? int.Parse(text, CultureInfo.InvariantCulture) : 0;
-
     /// <summary>Checks the changed settings together.</summary>
     /// <param name="name">The setting that the error names.</param>
     /// <exception cref="SettingRefusedException">They contradict each other.</exception>
@@ -98,15 +88,7 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
         }
     }
 
-    /// <summary>A write needs a majority of the voters, so it is at half of them beside the leader. No setting changes that.</summary>
-    /// <exception cref="SettingRefusedException">This is <c>min-replicas-to-write</c>, and it asks for more.</exception>
-    public void RequireReplicas(NodeOptions options, int voters)
-    {
-        if (Name == ReplicasName && KvStateMachine.VotersFor(ReplicasOf(options)) is var needed && voters < needed)
-        {
-            throw new SettingRefusedException(Name, $"a write needs a majority of the voters, which is {voters / 2} beside the leader now: add nodes up to {needed} voters");
-        }
-    }
+    private static LiveSetting Guard(string[] names) => new(names, (options, text) => options with { ReplicaGuards = options.ReplicaGuards.With(names[0], text) });
 
     /// <summary>A setting of Redis that changes nothing. The node takes only values that describe what it does anyway.</summary>
     /// <param name="check">Returns the value as CONFIG GET shows it.</param>
@@ -120,16 +102,6 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
 
     private static string OnlyYes(string text, string refusal) => IsYes(text) ? "yes" : throw new FormatException(refusal);
 
-    private static int NumberOf(string text, Bounds bounds)
-    {
-        if (!long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
-        {
-            throw new FormatException("argument couldn't be parsed into an integer");
-        }
-
-        return bounds.Contain(number) ? (int)number : throw new FormatException($"argument must be between {bounds.Min} and {bounds.Max} inclusive");
-    }
-
     private static int SizeOf(string text, long bytesMax)
     {
         if (!MemorySize.TryParse(text, out var bytes))
@@ -139,13 +111,6 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
 
         return bytes >= BufferBytesMin && bytes <= bytesMax ? (int)bytes : throw new FormatException($"argument must be between {BufferBytesMin} and {bytesMax} inclusive");
     }
-
-    private static bool IsYes(string text) => text.ToLowerInvariant() switch
-    {
-        "yes" => true,
-        "no" => false,
-        _ => throw new FormatException("argument must be 'yes' or 'no'"),
-    };
 
     private static string WordOf(string text, params string[] words) => Array.Find(words, word => word.Equals(text, StringComparison.OrdinalIgnoreCase))
         ?? throw new FormatException("argument(s) must be one of the following: " + string.Join(", ", words));

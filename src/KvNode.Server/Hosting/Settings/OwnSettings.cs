@@ -85,8 +85,6 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
             {
                 throw new SettingRefusedException(name, wrong.Message);
             }
-
-            setting.RequireReplicas(next, voters: Control.Status.Members.Count(static member => member.Voter));
         }
 
         LiveSetting.RequireSound(next, changed[0].Key);
@@ -128,7 +126,7 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
         parts.Logger.LevelMin = next.LogLevel;
         parts.Listeners.Apply(next);
         parts.Machine.LeadPriority = next.ReplicaPriority;
-        parts.Machine.ReplicasMin = LiveSetting.ReplicasOf(next);
+        parts.ApplyGuards(next.ReplicaGuards);
         parts.News.Addresses.OwnPriority = next.ReplicaPriority;
         parts.News.Addresses.OwnZone = next.Zone;
         Control.ValueBytesMax = next.MaxValueBytes;

@@ -25,6 +25,9 @@ internal sealed class SettingsWatch : IAsyncDisposable
     // The note of the order until a new cluster has stored one. The first start may fail before that.
     private const string Unchosen = "unchosen";
 
+    // This note stays for good: the node has begun its cluster with that line.
+    private const string ClusterEnabled = "cluster-enabled";
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     private readonly SettingNotes _notes;
@@ -50,7 +53,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
         {
             if (!options.HasJoin)
             {
-                _notes.Set(Order, Unchosen, isOfFile: false);
+                NoteNewCluster();
             }
 
             Note(_ => options.HasJoin);
@@ -70,8 +73,8 @@ internal sealed class SettingsWatch : IAsyncDisposable
         var settings = ClusterSettings.Of(_store);
         WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
         WarnIfOverridden("tcp-keepalive", _options.KeepAliveSeconds, CommandLimits.KeepAliveSeconds, settings.KeepAliveSeconds);
-        var mayFound = (_options.JoinList.Length > 0 && engine.Status.ClusterId == 0) || engine.IsFounding;
-        if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0 && !mayFound)
+        _state.AwaitsSlots = () => _options.HasClusterEnabled && (MayFound(engine) || _notes.Has(ClusterEnabled));
+        if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0 && !MayFound(engine))
         {
             return;
         }
@@ -120,6 +123,8 @@ internal sealed class SettingsWatch : IAsyncDisposable
         _ = await Settled;
         _stop.Dispose();
     }
+
+    private bool MayFound(RaftEngine engine) => (_options.JoinList.Length > 0 && engine.Status.ClusterId == 0) || engine.IsFounding;
 
     private void WarnIfOverridden(string name, int ofFlag, Bounds bounds, long? ofCluster)
     {
@@ -195,8 +200,17 @@ internal sealed class SettingsWatch : IAsyncDisposable
             _notes.Remove(name);
         }
 
-        _notes.Set(Order, Unchosen, isOfFile: false);
+        NoteNewCluster();
         return ClusterSettings.Default;
+    }
+
+    private void NoteNewCluster()
+    {
+        _notes.Set(Order, Unchosen, isOfFile: false);
+        if (_options.HasClusterEnabled)
+        {
+            _notes.Set(ClusterEnabled, "yes", isOfFile: false);
+        }
     }
 
     /// <param name="first">The settings when the node had caught up. A later change of the cluster wins over one that still waits here.</param>
@@ -280,7 +294,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private bool IsOfFile(string name) => _wanted.OfFiles?.Contains(name) == true;
 
     /// <summary>For a setting that is not wanted. A start without any file says nothing about the lines of one.</summary>
-    private bool IsGone(string name) => name != Password && (_wanted.OfFiles is not null || !_notes.IsOfFile(name));
+    private bool IsGone(string name) => name is not (Password or ClusterEnabled) && (_wanted.OfFiles is not null || !_notes.IsOfFile(name));
 
     /// <summary>Brings the notes of some settings up to date.</summary>
     private void Note(Func<string, bool> isDone)

@@ -311,6 +311,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
                 throw new IOException($"'{changed}' has changed during its load. Stop the Redis that writes it, and start the node again");
             }
 
+            RequireRoom(store, order);
             BeginCluster(store, target.NodeId, order);
             _loaded.Save(lines);
             target.Finish();
@@ -323,9 +324,20 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
     }
 
-    private void BeginCluster(Store store, ulong node, FileLoadOrder order)
+    /// <summary>Flushes the store, which also makes its size exact.</summary>
+    private void RequireRoom(Store store, FileLoadOrder order)
     {
         store.Checkpoint();
+        var bytesMax = options.Wanted.Values.TryGetValue("maxmemory", out var text) && MemorySize.TryParse(text, out var wanted) ? wanted : order.Settings.MaxMemoryBytes;
+        store.Size.Expire(order.NowMs, enoughBytes: 0);
+        if (OversizeLoad.Find(store.Size.Bytes, bytesMax) is { } oversize)
+        {
+            throw new OversizeLoadException($"'{order.Path}' is not loaded: {oversize.Problem}, and start the node again. Redis's files are unchanged");
+        }
+    }
+
+    private void BeginCluster(Store store, ulong node, FileLoadOrder order)
+    {
         using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
         machine.LoadState();
         var noCommands = new byte[EntryHeader.Bytes];
@@ -336,3 +348,5 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
 }
 
 internal sealed class LoadStoppedException() : Exception("stopped while it loaded Redis's files; the next start loads them again");
+
+internal sealed class OversizeLoadException(string message) : Exception(message);

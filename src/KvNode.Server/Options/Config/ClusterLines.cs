@@ -24,6 +24,8 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
     public static IEnumerable<ClusterSetting> Rows =>
         ClusterSettings.Rows.Where(static row => row.Name is not ("timeout" or "tcp-keepalive" or "requirepass" or "sync-orders"));
 
+    public LineObjections Objections { get; } = new(warnings);
+
     /// <summary>The defaults, with the lines so far.</summary>
     public ClusterSettings Settings { get; private set; } = ClusterSettings.Default;
 
@@ -73,11 +75,11 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             return false;
         }
 
-        // The warning does not quote the word, because a value may be a password.
+        // The message does not quote the word, because a value may be a password.
         if (words.Where(static (_, at) => at % 2 == 0).ToList().FindIndex(word => !module.Knows(word)) is >= 0 and var pair)
         {
             var hint = Typos.Hint(words[2 * pair], module.KnownWords.Select(static word => word.ToLowerInvariant()));
-            warnings.Add($"{line.Source}: word {(2 * pair) + 1} after {module.FileName} is no setting of that module, and has no effect{hint}");
+            Objections.Add(line, $"word {(2 * pair) + 1} after {module.FileName}", "it is no setting of that module" + hint);
         }
 
         var found = module.FindSettings(words);
@@ -89,7 +91,7 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
             }
             else
             {
-                warnings.Add($"{line.Source}: {words[at - 1]} has no effect: it needs a value");
+                Objections.Add(line, words[at - 1], "it needs a value");
             }
         }
 
@@ -130,14 +132,14 @@ internal sealed class ClusterLines(ConfigLines lines, List<string> warnings)
         _ => throw line.Error($"{line.Name} needs a host and a port, with a blank between them"),
     };
 
-    /// <summary>Release 1.4.0 ignores these settings, and a file that has started it must still start. So a wrong value only gets a warning.</summary>
+    /// <summary>A wrong value is one of the <see cref="Objections"/>.</summary>
     /// <param name="word">The name of the setting in this line.</param>
     private bool TryTakeOfModule(ConfigLine line, string word, ClusterSetting row, string value)
     {
         var (changed, problem) = row.Change(Settings, value);
         if (changed is null)
         {
-            warnings.Add($"{line.Source}: {word} has no effect: {problem}{Typos.Hint(value, row.Words)}");
+            Objections.Add(line, word, problem + Typos.Hint(value, row.Words));
             return false;
         }
 

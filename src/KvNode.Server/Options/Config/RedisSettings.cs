@@ -21,12 +21,13 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     [
         "dir", "aclfile", "unixsocket", "maxclients", "maxmemory-clients", "proto-max-bulk-len", "client-query-buffer-limit", "cluster-enabled", "loglevel",
         "user", "include", "sentinel", "requirepass", "timeout", "tcp-keepalive", "protected-mode", "enable-debug-command", "log-format", "io-threads",
-        "replica-priority", "slave-priority", "availability-zone",
+        "replica-priority", "slave-priority", "availability-zone", .. ReplicaGuards.Names,
     ];
 
     private readonly ClusterLines _cluster = new(lines, warnings);
     private readonly List<UserLine> _users = [];
     private readonly List<string> _ignored = [];
+    private ReplicaGuards _guards = new();
 
     /// <summary>The names that have an effect, except the choice of Redis's files and the announced address.</summary>
     public static IEnumerable<string> UsedNames => [.. Names, .. RedisListening.Names, .. ClusterLines.Rows.Select(static row => row.Name), "replicaof"];
@@ -61,6 +62,10 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         if (ClusterLines.Reads(line.Name))
         {
             _cluster.Add(line);
+        }
+        else if (ReplicaGuards.Names.Contains(line.Name))
+        {
+            AddGuard(line);
         }
         else if (line.Name == "user")
         {
@@ -111,6 +116,10 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             AllClientsBytes = lines.Last("maxmemory-clients") is { } clients ? BytesOfClients(clients) : 0,
             AllClientsText = lines.Last("maxmemory-clients") is { } share ? ClientBuffers.Normalize(share.Value())! : "0",
             Wanted = _cluster.Finish(),
+            ReplicaGuards = _guards,
+            Objection = _cluster.Objections.Text,
+            HasClusterEnabled = options.IsClusterMode && lines.Last("cluster-enabled", "cluster-mode") is { Name: "cluster-enabled" } enabled
+                && enabled.Value().Equals("yes", StringComparison.OrdinalIgnoreCase),
         };
     }
 
@@ -182,6 +191,18 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     private string? PathOf(ConfigLine line) => lines.Resolve(line.Value()) is { Length: > 0 } path ? path : null;
 
+    private void AddGuard(ConfigLine line)
+    {
+        try
+        {
+            _guards = _guards.With(line.Name, ValueOfIgnored(line));
+        }
+        catch (FormatException wrong)
+        {
+            _cluster.Objections.Add(line, line.Name, wrong.Message);
+        }
+    }
+
     private void Ignore(ConfigLine line)
     {
         var refusal = line.Name switch
@@ -202,6 +223,11 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         if (DangerOf(line, value) is { } danger && lines.Last(line.Name) == line)
         {
             throw line.Error($"{line.Name} is not supported: {danger}");
+        }
+
+        if (_cluster.Objections.TryAddIgnored(line, value, isLast: lines.Last(line.Name) == line))
+        {
+            return;
         }
 
         if (WarningOf(line.Name, value) is { } warning)
@@ -232,9 +258,6 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     {
         "loadmodule" when value.Contains("redisbloom.so", StringComparison.Ordinal) => "Bloom filters are built in, and the other sketches do not exist",
         "loadmodule" => "the module's commands are built in",
-        ['t', 's', '-', ..] or ['b', 'f', '-', ..] when Typos.Hint(name, ModuleSettings.Rows.Select(static row => row.Name)) is [_, ..] and var hint =>
-            "KvNode has no such setting" + hint,
-        "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
         "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground, unless its command line begins with redis-server",
         "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error, unless its command line begins with redis-server",
         "stream-idmp-duration" or "stream-idmp-maxsize" when value != "100" => "only XCFGSET changes the default of 100",

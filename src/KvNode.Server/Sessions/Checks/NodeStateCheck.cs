@@ -52,13 +52,6 @@ internal sealed class NodeStateCheck : RareCheck, IWait
         await session.Services.Node.SettleSizeAsync();
     }
 
-    private static Turn Refuse(ref Pass pass, CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> error)
-    {
-        var replyAt = pass.Reply.Length;
-        pass.Session.Gate.RefuseByState(spec, args, pass.Reply, error);
-        return Dispatcher.EndRefused(ref pass, args[0], replyAt);
-    }
-
     private static bool IsScript(CommandSpec spec) => spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting);
 
     private static bool TakesSpace(ref Pass pass, CommandSpec spec, CommandArgs args)

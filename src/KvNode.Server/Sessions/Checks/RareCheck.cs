@@ -18,6 +18,14 @@ internal abstract class RareCheck
     public abstract bool IsOn(Session session);
 
     public abstract Turn Run(ref Pass pass, CheckedCall call);
+
+    /// <inheritdoc cref="Gate.RefuseByState"/>
+    protected static Turn Refuse(ref Pass pass, CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> error)
+    {
+        var replyAt = pass.Reply.Length;
+        pass.Session.Gate.RefuseByState(spec, args, pass.Reply, error);
+        return Dispatcher.EndRefused(ref pass, args[0], replyAt);
+    }
 }
 
 /// <summary>A command on its way through the <see cref="RareChecks"/>.</summary>

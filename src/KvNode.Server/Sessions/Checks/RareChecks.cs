@@ -17,6 +17,7 @@ internal static class RareChecks
         new ColdCheck(),
         new PauseCheck(),
         new NodeStateCheck(),
+        new ReplicationCheck(),
         new MovesCheck(),
         new DamageCheck(),
 
