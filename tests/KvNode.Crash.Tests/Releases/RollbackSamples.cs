@@ -56,5 +56,6 @@ internal static class RollbackSamples
     /// <summary>Writes of the newest level. Each must fail while the level is held, and succeed afterwards.</summary>
     public static string[] OfNewestLevel { get; } =
     [
+        "RAISEREV 1",
     ];
 }
