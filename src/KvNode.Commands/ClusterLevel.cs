@@ -40,8 +40,5 @@ internal static class ClusterLevel
     /// lower, and a cluster of an earlier release rises to it before its first new write. Old log entries still replay at their own level.</summary>
     public const int Minimum = Sixth;
 
-    /// <summary>The end of an error that says that a shard's level is too low.</summary>
-    public const string UpgradeAdvice = "upgrade its members, and end their holds";
-
     private const int Newest = Seventh;
 }
