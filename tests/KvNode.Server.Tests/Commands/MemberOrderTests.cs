@@ -63,13 +63,13 @@ public sealed class MemberOrderTests : IDisposable
         _ = node.Run(On, $"HSET h {string.Join(" 1 ", names)} 1");
         var view = node.Store.BeginBatch();
         var steps = view.Layers.Steps;
-        for (var i = 0; i < 3; i++)
+        for (var i = 0; i < names.Count; i++)
         {
             view.BeginCommand();
             using var hash = view.Hash("h"u8);
-            Assert.True(hash.Remove(Wire.Bytes(names[i * 100])));
+            Assert.True(hash.Remove(Wire.Bytes(names[i / 2])));
             Assert.True(hash.Set(Wire.Bytes($"field:{i}x"), "1"u8));
-            names.RemoveAt(i * 100);
+            names.RemoveAt(i / 2);
             names.Add($"field:{i}x");
         }
 

@@ -433,12 +433,13 @@ public ref struct Collection
     /// <summary>Takes over the list that has given the saved collection its <see cref="Order"/>, for the next writer.</summary>
     public readonly void KeepNames(ListedMembers names)
     {
-        if (_id == 0 || names.IsWornOut)
+        if (_id == 0)
         {
             names.Dispose();
             return;
         }
 
+        names.Compact();
         var writer = Writer();
         writer.Layers.Top.Notes.Names.Keep(_id, names, writer.Sequence);
     }

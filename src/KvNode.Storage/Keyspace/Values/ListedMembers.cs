@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Text;
 using System.Numerics;
 using System.Runtime.CompilerServices;
@@ -37,9 +38,6 @@ public sealed class ListedMembers : IDisposable
     /// <summary>About the memory that the list holds.</summary>
     internal int HeldBytes => _order.Length + _bytes.Capacity + (_members.Capacity * Unsafe.SizeOf<Member>()) + (_places.Capacity * sizeof(ushort))
         + (_times.Capacity * sizeof(long)) + (_sortKeys.Capacity * Unsafe.SizeOf<Int128>());
-
-    /// <summary>Most of its bytes belong to removed members.</summary>
-    internal bool IsWornOut => 2 * _removedBytes > _bytes.Count;
 
     /// <summary>The last result of <see cref="ToOrder"/>.</summary>
     internal ReadOnlySpan<byte> LastOrder => _order.AsSpan(0, _orderBytes);
@@ -163,6 +161,28 @@ public sealed class ListedMembers : IDisposable
         _removedBytes = 0;
         IsByNumber = false;
         s_spare = this;
+    }
+
+    /// <summary>Frees the bytes of removed members once they are a third of all. A list that lives long would otherwise grow without end.</summary>
+    internal void Compact()
+    {
+        if (3 * _removedBytes <= _bytes.Count)
+        {
+            return;
+        }
+
+        var before = ArrayPool<byte>.Shared.Rent(_bytes.Count);
+        _bytes.CopyTo(before);
+        _bytes.Clear();
+        foreach (ref var member in CollectionsMarshal.AsSpan(_members))
+        {
+            var bytes = before.AsSpan(member.At, member.NameBytes + member.ValueBytes);
+            member = member with { At = _bytes.Count };
+            _bytes.AddRange(bytes);
+        }
+
+        ArrayPool<byte>.Shared.Return(before);
+        _removedBytes = 0;
     }
 
     private ReadOnlySpan<byte> NameOf(int rank) => CollectionsMarshal.AsSpan(_bytes).Slice(_members[rank].At, _members[rank].NameBytes);
