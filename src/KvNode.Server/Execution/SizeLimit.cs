@@ -69,7 +69,7 @@ internal sealed class SizeLimit
     public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue : RoomOfClient(settings);
 
     /// <summary>The data that the policy cannot evict. Writes are refused when this exceeds the limit.</summary>
-    public long UnevictableBytes => _stats.Settings is { MaxMemoryBytes: > 0 } settings ? Math.Max(0, Bytes - Evictor.EvictableBytes(_size, settings)) : 0;
+    public long UnevictableBytes => _stats.Settings is { MaxMemoryBytes: > 0 } settings ? Math.Max(0, Bytes - _evictor.EvictableBytes(settings)) : 0;
 
     private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
 
