@@ -14,7 +14,7 @@ is_of_server() {
         dump.kvnode* | config-applied | redis-loaded | redis-owner | unused-revision | log-dir | archive-target | move.reserve | store.reserve) ;;
         replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
         held | identity.copy | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
-        aside-* | unfinished-aside-*) ;;
+        aside-* | unfinished-aside-* | begun-alone) ;;
         source | fallback) ;;
         *) return 1 ;;
     esac

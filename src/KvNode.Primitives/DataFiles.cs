@@ -12,6 +12,7 @@ public static class DataFiles
 
     public const string ArchiveTarget = "archive-target";
     public const string AsidePrefix = "aside-";
+    public const string BegunAlone = "begun-alone";
     public const string ConfigApplied = "config-applied";
     public const string Dump = "dump.kvnode";
     public const string EmptyRevision = "empty-revision";
@@ -86,7 +87,7 @@ public static class DataFiles
         new(Snapshots + "/", "SnapshotDirectory", Keeps, Keeps, Keeps, Keeps, "the backups of `SAVE` and `BGSAVE`"),
         new(Dump + "*", "DumpFile", Keeps, Keeps, Keeps, Keeps, "the newest backup as one file"),
         new(Rescue + "/", "FileWatch", Keeps, Keeps, Keeps, Keeps, "the last backup of a single node that has lost files"),
-        new(AsidePrefix + "*/", "AsideFolder", Keeps, Keeps, Keeps, Keeps, "a state or a damaged log that was set aside; only you delete it"),
+        new(AsidePrefix + "*/", "AsideFolder", Keeps, Keeps, Keeps, Keeps, "a state or a damaged log that was set aside; only you delete it, except after `--rejoin`"),
         new(Origin, "Origin", Keeps, Writes, Writes, Keeps, "the cluster from which this one was restored or recovered"),
         new(ArchiveTarget, "TargetNote", Keeps, Keeps, Keeps, Keeps, "the archive of `--backup-to`, as the node saw it last"),
 
@@ -113,6 +114,7 @@ public static class DataFiles
         // Markers, which change the next start. A restore deletes its own one last.
         new(SkippedPrefix + "*@*", "SkippedEntryNote", Keeps, Keeps, Keeps, Keeps, "marker: `--skip-entry` has come in time"),
         new(Unconfirmed, "LostDiskWatch", Keeps, Keeps, Keeps, Keeps, "marker: a former cluster may still call this new node"),
+        new(BegunAlone, "LoneMark", Deletes, Deletes, Deletes, Keeps, "marker: the node began empty, and has had no other member. It has a text once another cluster has claimed the node"),
         new(Rejoin, "Rejoin", Keeps, Deletes, Deletes, Keeps, "marker: the node must join another cluster"),
         new(FilesLost, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a single node has lost files while it ran"),
         new(FilesLostOfMember, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a member has lost files while it ran"),

@@ -258,8 +258,14 @@ internal static partial class Log
     [LoggerMessage(2503, LogLevel.Information, "Leaving cluster {Cluster}, where nothing was ever written, to join another one")]
     public static partial void UnusedClusterLeft(ILogger logger, string cluster);
 
-    [LoggerMessage(2504, LogLevel.Warning, "Deleting the state of this removed member, to join as a new one (--rejoin)")]
-    public static partial void Rejoining(ILogger logger);
+    [LoggerMessage(2504, LogLevel.Warning, "This removed member joins as a new one (--rejoin). Its files stay in '{Folder}' until it is back in cluster {Cluster}")]
+    public static partial void Rejoining(ILogger logger, string folder, string cluster);
+
+    [LoggerMessage(2507, LogLevel.Information, "This node is back in its cluster, and has deleted its former files in '{Folder}'")]
+    public static partial void RemovedStateDeleted(ILogger logger, string folder);
+
+    [LoggerMessage(2508, LogLevel.Warning, "The former files of this node stay in '{Folder}' until you delete them: {Reason}")]
+    public static partial void RemovedStateStays(ILogger logger, string folder, string reason);
 
     [LoggerMessage(7140, LogLevel.Warning, "The node has finished an interrupted kvnode set-aside. Its former files are in {Folder}")]
     public static partial void SetAsideFinished(ILogger logger, string folder);
@@ -274,9 +280,9 @@ internal static partial class Log
     [LoggerMessage(2510, LogLevel.Information, "Joining the cluster of {Member} as an empty node, as {File} says")]
     public static partial void JoiningByOrder(ILogger logger, string member, string file);
 
-    [LoggerMessage(2511, LogLevel.Error, "{Problem}. This node serves no more clients, and has accepted {Writes} writes. Without writes it joins that cluster "
-        + "once that has a leader. Otherwise start it on a new directory with --join, or restart it to keep it as a cluster of its own")]
-    public static partial void DiskLost(ILogger logger, string problem, long writes);
+    [LoggerMessage(2511, LogLevel.Error, "{Problem}. This node serves no more clients, because they would use a second cluster. Once that cluster "
+        + "has a leader, this node joins it if no client has written here. Otherwise it exits, keeps its files, and names the next step")]
+    public static partial void DiskLost(ILogger logger, string problem);
 
     [LoggerMessage(2512, LogLevel.Warning, "This empty node serves no clients yet: {Problem}. For a new cluster, stop that node, or use another address")]
     public static partial void MemberExpectedHere(ILogger logger, string problem);

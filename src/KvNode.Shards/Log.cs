@@ -65,7 +65,8 @@ internal static partial class ShardLog
     public static partial void ShardReplicating(ILogger logger, string address);
 
     [LoggerMessage(6063, LogLevel.Warning, "{Caller} says that a member of cluster {Cluster} has this address, so a disk is lost. This cluster serves no slot any more, and hides "
-        + "its {Keys} keys. Without keys it joins that cluster when a member of it runs; with keys, start it on a new directory. If that whole shard is lost, restore it")]
+        + "its {Keys} keys. Without keys it joins that cluster when a member of it runs; with keys, start it on a new directory. If that whole shard is lost, restore it. "
+        + "To let this cluster serve its own keys again, send CLUSTER ADDSLOTSRANGE 0 16383")]
     public static partial void ShardStray(ILogger logger, string caller, string cluster, long keys);
 
     [LoggerMessage(6057, LogLevel.Warning, "Messages of PUBLISH do not reach shard {Shard}: {Count} are lost so far")]

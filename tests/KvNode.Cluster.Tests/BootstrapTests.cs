@@ -210,9 +210,33 @@ public sealed class BootstrapTests
         }
 
         c.Spawn(cluster.List);
-        _ = c.Process.LogWith("Deleting the state of this removed member");
+        _ = c.Process.LogWith("This removed member joins as a new one");
         cluster.WaitForVoters(3);
         cluster.WaitUntil(() => c.TryInfo() is { Voters: 3 } info && info.NodeId != old && Ask(c, "GET", "key").ToString() == "\"x\"", "it does not return");
+        _ = c.Process.LogWith("has deleted its former files");
+        Assert.Empty(Directory.GetDirectories(c.Data, "aside-*"));
+    }
+
+    /// <summary>The other members lose their disks, so the three empty nodes begin a new cluster.</summary>
+    [Fact]
+    public void ARemovedNodeKeepsTheLastCopyOfItsFormerCluster()
+    {
+        using var cluster = Form(3, Quick with { Arguments = [.. Quick.Arguments, "--rejoin"] });
+        var removed = cluster.Nodes[2];
+        Write(cluster, removed, "key");
+        cluster.Remove(removed);
+        _ = removed.Process.LogWith("accepts no writes any more");
+        cluster.Nodes.ToList().ForEach(static node => node.Kill9());
+        cluster.Nodes[0].Wipe();
+        cluster.Nodes[1].Wipe();
+
+        cluster.Nodes.ToList().ForEach(node => node.Spawn(cluster.List));
+        _ = removed.Process.LogWith("They may be the last copy");
+        var aside = Assert.Single(Directory.GetDirectories(removed.Data, "aside-*"));
+        _ = Tool.RunOk(Repository.NodeBinary, ["recover", "--force-new-cluster", "--data", aside]);
+        using var rescued = NodeProcess.Start(aside);
+        using var client = rescued.Connect();
+        Assert.Equal("x", client.Call("GET", "key").Text);
     }
 
     private static Harness.Cluster Form(int nodes, ClusterOptions? options = null)

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -72,22 +73,62 @@ public sealed class LostDiskTests
         cluster.WaitForVoters(3);
     }
 
-    [Fact]
-    public void AfterAWriteItStopsServingAndKeepsItsFiles()
+    [Theory]
+    [InlineData("recover", false)]
+    [InlineData("set-aside", true)]
+    public void AfterAWriteItEndsHoweverLateItsClusterReturns(string remedy, bool isLate)
     {
         using var cluster = Start(3);
+        var first = ServeAsSecondCluster(cluster, isLate);
+        Assert.Equal(ExitCodes.JoinRefused, first.WaitForExit());
+
+        // A supervisor starts it again.
+        first.Spawn();
+        Assert.Equal(ExitCodes.JoinRefused, first.WaitForExit());
+        var command = Regex.Match(first.Process.ErrorText, $"'kvnode ({remedy} [^']*)'", RegexOptions.None, Regex.InfiniteMatchTimeout);
+        _ = Tool.RunOk(Repository.NodeBinary, command.Groups[1].Value.Split(' '));
+        first.Start();
+        if (remedy == "recover")
+        {
+            _ = first.Process.LogWith("a node of another cluster");
+            Assert.Equal("stray", Ask(first, "GET", "key").Text);
+            return;
+        }
+
+        cluster.WaitUntil(() => first.TryInfo() is { Voters: 3 } && Ask(first, "GET", "key").ToString() == "\"own\"", "it does not return to its cluster");
+        _ = Assert.Single(Directory.GetDirectories(first.Data, "aside-*"));
+    }
+
+    [Fact]
+    public void InClusterModeItGivesUpItsSlotsAfterAWrite()
+    {
+        using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-mode"] });
+        var first = ServeAsSecondCluster(cluster, isLate: true);
+        _ = first.Process.LogWith("send CLUSTER ADDSLOTSRANGE 0 16383");
+        Assert.StartsWith("CLUSTERDOWN", Ask(first, "GET", "key").Text, StringComparison.Ordinal);
+        Assert.Equal("+OK", Ask(first, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString());
+        Assert.Equal("stray", Ask(first, "GET", "key").Text);
+    }
+
+    /// <summary>The first node loses its disk while all are down, and takes a write. Then the others return.</summary>
+    /// <param name="isLate">The node has restarted before that, so its cluster is no longer a new one.</param>
+    private static ClusterNode ServeAsSecondCluster(Harness.Cluster cluster, bool isLate)
+    {
         var first = cluster.Nodes[0];
+        Assert.Equal("+OK", Ask(cluster.WaitForLeader(), "SET", "key", "own").ToString());
         cluster.Nodes.ToList().ForEach(static node => node.Kill9());
         first.Wipe();
         first.Start();
         Assert.Equal("+OK", Ask(first, "SET", "key", "stray").ToString());
-        cluster.Nodes.Skip(1).ToList().ForEach(static node => node.Spawn());
-        _ = first.Process.LogWith("has accepted 1 writes");
-        Assert.StartsWith("-LOADING", Echo(first), StringComparison.Ordinal);
+        if (isLate)
+        {
+            Assert.Equal(ExitCodes.Success, first.Terminate());
+            first.Start();
+            Assert.Equal("stray", Ask(first, "GET", "key").Text);
+        }
 
-        Assert.Equal(0, first.Terminate());
-        first.Start();
-        Assert.Equal("stray", Ask(first, "GET", "key").Text);
+        cluster.Nodes.Skip(1).ToList().ForEach(static node => node.Spawn());
+        return first;
     }
 
     private static string Echo(ClusterNode node)

@@ -65,6 +65,9 @@ internal sealed class Admission
         _parts.Gate.FirstChecks = Task.WhenAny(OpenGateAsync(), Task.Delay(_checks.IsCompleted ? TimeSpan.Zero : Limits.FirstChecksTimeMax));
     }
 
+    /// <inheritdoc cref="LostDiskWatch.Poll"/>
+    public void Poll(NodeStatus status) => _lostDisk.Poll(status);
+
     public void OnListening() => _featuresServing = ServeFeaturesAsync();
 
     /// <summary>The first half of the stop. No feature begins its work on the log afterwards.</summary>

@@ -2,7 +2,8 @@ using KvNode.Native;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>A folder <c>aside-TIME</c> keeps files that a node no longer uses, and that may be the only copy of some writes. Only the operator deletes it.</summary>
+/// <summary>A folder <c>aside-TIME</c> keeps files that a node no longer uses, and that may be the only copy of some writes.
+/// Only the operator deletes it, unless it is a <see cref="RemovedState"/>.</summary>
 /// <remarks>The folder has the layout of a data directory, so the tools read it. With a separate <c>--log-dir</c>, that directory gets a folder of the same name.</remarks>
 internal sealed record AsideFolder(string DataDirectory, string LogDirectory, string Name)
 {
@@ -89,6 +90,16 @@ internal sealed record AsideFolder(string DataDirectory, string LogDirectory, st
         }
 
         Move(DataFile.EntriesOfNode(path), path, MakePlaceWithin(path));
+    }
+
+    /// <summary>Also deletes the files that have stayed on their own disks.</summary>
+    public void Delete()
+    {
+        string[] places = [Path.Combine(LogDirectory, DataFiles.Log, Name), Path.Combine(DataDirectory, DataFiles.Store, Name), Log, Data];
+        foreach (var place in places.Where(Directory.Exists))
+        {
+            Directory.Delete(place, recursive: true);
+        }
     }
 
     private static bool IsOwnDisk(string folder) =>

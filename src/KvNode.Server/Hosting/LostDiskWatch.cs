@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using KvNode.Native;
+using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Server.Options;
@@ -8,8 +10,10 @@ using KvNode.Storage;
 namespace KvNode.Server.Hosting;
 
 /// <summary>A member that has lost its disk, and has no <c>--join</c>, bootstraps a second cluster without users. Its clients wait until its former cluster
-/// has had the chance to call. After such a call it serves nobody. If no client has written to it, it joins that cluster as a new member.</summary>
-/// <remarks>With <c>--cluster-mode</c> the shards see to this. PERSISTED: the empty file <c>unconfirmed</c> in the data directory makes the next start wait too.</remarks>
+/// has had the chance to call. After such a call it serves nobody. If no client has written to it, it joins that cluster as a new member.
+/// Otherwise it ends, and keeps its files for the operator.</summary>
+/// <remarks>The former cluster may be down for days, so the watch lasts through restarts, for as long as the node has its <see cref="LoneMark"/>.
+/// With <c>--cluster-mode</c> the shards see to this. PERSISTED: the empty file <c>unconfirmed</c> in the data directory makes the next start wait too.</remarks>
 /// <param name="restart">Asks the node's owner to start a new node.</param>
 internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Store store, StartupGate gate, ILogger log, Action restart) : IAsyncDisposable
 {
@@ -18,17 +22,22 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
 
     private static readonly TimeSpan LocalPause = TimeSpan.FromMilliseconds(100);
 
-    // A later call must not stop a cluster that is in use.
-    private static readonly TimeSpan WatchTime = TimeSpan.FromMinutes(1);
+    // After this time the cluster may be in use. Only a cluster with a leader stops it then, and not a single forgotten member.
+    private static readonly TimeSpan YoungTime = TimeSpan.FromMinutes(1);
 
     private readonly string _unconfirmedFile = Path.Combine(options.DataDirectory, DataFiles.Unconfirmed);
+    private readonly LoneMark _mark = new(options.DataDirectory);
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _stop = new();
     private Task _watching = Task.CompletedTask;
     private volatile Task _checking = Task.CompletedTask;
     private volatile bool _isLost;
     private volatile string? _member;
-    private long _firstRevision;
+    private bool _isMarked;
+
+    // Null: an earlier start has begun the cluster, so clients may have written to it.
+    private long? _firstRevision;
+    private long _confirmedAt;
 
     /// <summary>False: a former cluster runs on this machine, and shows itself. So a new node need not wait.</summary>
     public required bool MayHaveRemotePeers { get; init; }
@@ -40,6 +49,8 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
 
     private bool IsExpectedLocally => FormerClusterSearch.IsExpectedLocally(options.Advertise);
 
+    private bool IsYoung => _firstRevision is not null && (!Confirmed.IsCompleted || Stopwatch.GetElapsedTime(_confirmedAt) < YoungTime);
+
     private long Revision
     {
         get
@@ -50,9 +61,17 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
     }
 
     /// <summary>Call it before the engine can bootstrap.</summary>
+    /// <exception cref="JoinRefusedException">A former cluster has claimed this node.</exception>
     public void Prepare()
     {
-        if (IsConcerned && ClusterRecovery.ClusterOf(options.DataDirectory) == 0 && (MayHaveRemotePeers || IsExpectedLocally))
+        _mark.RefuseStartIfClaimed();
+        if (options is not { Join: null, JoinList.Length: 0 } || ClusterRecovery.ClusterOf(options.DataDirectory) != 0)
+        {
+            return;
+        }
+
+        _mark.Set();
+        if (IsConcerned && (MayHaveRemotePeers || IsExpectedLocally))
         {
             SetUnconfirmed(true);
         }
@@ -62,15 +81,30 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
     public void Begin(Task listening)
     {
         var isNew = engine.HasBootstrappedAlone || (File.Exists(_unconfirmedFile) && engine.Status.Members.Count == 1 && !store.HasKeys());
-        if (!IsConcerned || !isNew)
+        _isMarked = _mark.Exists;
+        if (IsConcerned && isNew)
         {
-            SetUnconfirmed(false);
+            _firstRevision = Revision;
+            _watching = WatchAsync(new FormerClusterSearch(engine, options.Advertise));
+            Confirmed = ConfirmAsync(listening);
             return;
         }
 
-        _firstRevision = Revision;
-        _watching = WatchAsync(new FormerClusterSearch(engine, options.Advertise));
-        Confirmed = ConfirmAsync(listening);
+        SetUnconfirmed(false);
+        if (_isMarked && !options.IsClusterMode)
+        {
+            _watching = WatchAsync(new FormerClusterSearch(engine, options.Advertise));
+        }
+    }
+
+    /// <summary>Once a second. An operator who has added a member has accepted this cluster.</summary>
+    public void Poll(NodeStatus status)
+    {
+        if (_isMarked && status.Members.Count > 1)
+        {
+            _mark.Remove();
+            _isMarked = false;
+        }
     }
 
     /// <summary>Call it after the engine has stopped, because a write may be in flight until then.</summary>
@@ -128,7 +162,7 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
         }
 
         gate.Problem = null;
-        _stop.CancelAfter(WatchTime);
+        _confirmedAt = Stopwatch.GetTimestamp();
         return true;
     }
 
@@ -163,36 +197,58 @@ internal sealed class LostDiskWatch(NodeOptions options, RaftEngine engine, Stor
         }
         catch (OperationCanceledException)
         {
-            // The time is over, or the node stops.
+            // The node stops.
         }
     }
 
     private async Task CheckAsync(FormerClusterSearch search, string caller)
     {
-        if (engine.Status.Members.Count > 1 || await search.AskAsync(caller, _stop.Token) is not { } former)
+        if (engine.Status.Members.Count > 1 || !_mark.Exists || await search.AskAsync(caller, _stop.Token) is not { } former || !(former.HasLeader || IsYoung))
         {
             return;
         }
 
+        var problem = $"{former.Member} says that a member of cluster {former.Id:x16} has this address, so a disk is lost";
         lock (_lock)
         {
             if (!_isLost)
             {
-                var problem = $"{former.Member} says that a member of cluster {former.Id:x16} has this address, so a disk is lost";
                 gate.Close(problem);
                 _isLost = true;
-                _stop.CancelAfter(Timeout.InfiniteTimeSpan);
-                Log.DiskLost(log, problem, Revision - _firstRevision);
+                Log.DiskLost(log, problem);
             }
         }
 
-        if (former.HasLeader)
+        if (!former.HasLeader)
         {
-            _member = former.Member;
-            if (Revision == _firstRevision)
-            {
-                restart();
-            }
+            return;
         }
+
+        _member = former.Member;
+        if (Revision == _firstRevision)
+        {
+            restart();
+        }
+        else
+        {
+            EndForGood(problem, former.Member);
+        }
+    }
+
+    private void EndForGood(string problem, string member)
+    {
+        var commands = new OperatorCommands(options.DataDirectory, options.LogDirectory);
+        var message = $"{problem}. This node began empty, and has served as a second cluster. It keeps its files, and does not start on them. "
+            + $"To make it a member of that cluster again, run {commands.SetAside(member)}. To let it serve as a cluster of its own, run {commands.Recover(options.Advertise)}";
+        try
+        {
+            _mark.NoteClaim(message);
+        }
+        catch (IOException)
+        {
+            // The disk may be full. The empty mark stays, so the next call ends the next start too.
+        }
+
+        engine.Fail(new JoinRefusedException(message));
     }
 }

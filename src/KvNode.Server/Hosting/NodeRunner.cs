@@ -106,8 +106,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
                     start = start.AsNewMember();
                     break;
                 case NodeEnd.ForgetRemoval:
-                    Server.Log.Rejoining(Log);
-                    StateFiles.Delete(start.Options);
+                    RemovedState.SetAside(start.Options, Log);
                     start = start.AsNewMember();
                     break;
                 default:

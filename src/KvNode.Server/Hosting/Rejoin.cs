@@ -23,6 +23,8 @@ internal sealed class Rejoin(string dataDirectory, RaftEngine engine, Action sto
     private bool _isOrdered;
     private bool _hasFile = File.Exists(Path.Combine(dataDirectory, FileName));
 
+    public bool HasBegunAlone => new LoneMark(dataDirectory).Exists;
+
     /// <summary>Carries out an order before the node opens its files.</summary>
     /// <returns>The options with which it joins; the same ones if there is no order.</returns>
     public static NodeOptions Apply(NodeOptions options, ILogger log)

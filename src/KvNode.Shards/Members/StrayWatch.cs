@@ -229,10 +229,10 @@ internal sealed class StrayWatch : IDisposable
         await _host.CatchUpAsync();
         var status = _host.RaftStatus;
 
-        // These are no strays: a cluster that has reused one address, a recovered node, which keeps its id, and a node with keys that no shard misses.
+        // These are no strays: a cluster that has reused one address, a recovered node, which keeps its id, and a restored node with keys that no shard misses.
         var own = Array.Find(records, record => record.Cluster != status.ClusterId
             && status.Members.All(mine => record.Members.Any(member => mine.Address == member.Address && mine.Id != member.Id)));
-        if (own is null || !_host.IsLeader || (records.Length == 1 && _host.Store.HasKeys()))
+        if (own is null || !_host.IsLeader || (records.Length == 1 && _host.Store.HasKeys() && !_host.Part<IRejoin>()!.HasBegunAlone))
         {
             return;
         }
