@@ -56,6 +56,10 @@ internal static partial class TransferLog
     [LoggerMessage(6481, LogLevel.Warning, "Keys with the prefix {Prefix}: the Redis has a key of more than {Bytes} bytes, which this site cannot store")]
     public static partial void MirrorLongKey(ILogger logger, string prefix, int bytes);
 
+    [LoggerMessage(6482, LogLevel.Warning,
+        "Keys with the prefix {Prefix}: the sites differ in {Key}, because one cannot store it. For a large value, raise --max-value at both sites, and write the key again")]
+    public static partial void MirrorKeySetAside(ILogger logger, string prefix, string key);
+
     [LoggerMessage(2623, LogLevel.Warning, "Site {Site} has lost what it knew of the other one's keys with the prefix {Prefix}: all of them are compared again")]
     public static partial void MirrorBeginsAnew(ILogger logger, string prefix, string site);
 }

@@ -54,7 +54,7 @@ public sealed class ShardMeetingTests
         Assert.Equal("+OK", Meet(b, a).ToString());
         Assert.Equal($"-MOVED 12182 {a.Advertised}", Text(b, "GET", "foo"));
         Refused(Ask(a, "REPLICAOF", "127.0.0.1", $"{Ports.Free()}"), "shard");
-        Refused(Ask(a, "RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{Ports.Free()}", "p:"), "shard");
+        Refused(Ask(a, "RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{Ports.Free()}", "p:", "REPLACE"), "shard");
         var joiner = sharded[0].Add();
         joiner.Arguments = ClusterOptions.Small;
         joiner.Spawn(a.Advertised);
@@ -88,7 +88,7 @@ public sealed class ShardMeetingTests
         Refused(Meet(b, a), "it follows");
         Refused(Meet(a, b), "it follows");
         Assert.Equal("+OK", Text(a, "REPLICAOF", "NO", "ONE"));
-        Assert.Equal("+OK", Text(a, "RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{Ports.Free()}", "p:"));
+        Assert.Equal("+OK", Text(a, "RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{Ports.Free()}", "p:", "REPLACE"));
         Refused(Meet(b, a), "it has a mirror");
         Assert.False(Ask(a, "RAFT", "MIRROR", "REMOVE", "p:").IsError);
 

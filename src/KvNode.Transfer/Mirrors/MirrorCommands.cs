@@ -13,16 +13,13 @@ internal static class MirrorCommands
     private const int FirstOption = 5;
     private const int LastOption = 7;
 
-    // Somebody waits for it at a terminal.
-    private const int QuestionMilliseconds = 3_000;
-
     /// <summary>Commands of RAFT.</summary>
     public static CommandSpec[] Table { get; } =
     [
         new AsyncCommand("RAFT|MIRROR", -3, KeySpec.None, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale, "raft",
             "Shares the keys with a prefix with another cluster, lists such mirrors, or ends one. Clusters give each other EXCHANGE.", RunAsync)
         {
-            Syntax = "<ADD url prefix [BOTH] [WINS <HERE | THERE>] | LIST | REMOVE prefix | EXCHANGE message>",
+            Syntax = "<ADD url prefix [REPLACE | BOTH [WINS <HERE | THERE>]] | LIST | REMOVE prefix | EXCHANGE message>",
             Complexity = "O(N) where N is the number of keys that the other cluster lacks.",
             Reach = new() { NeedsAllKeys = static _ => true },
             Check = Fits,
@@ -55,7 +52,7 @@ internal static class MirrorCommands
     /// <returns>Null: these are no options.</returns>
     private static (MirrorDirection Direction, MirrorWinner Winner)? ReadOptions(params ReadOnlySpan<string> words) => words switch
     {
-        [] => (MirrorDirection.Out, MirrorWinner.Later),
+        [] or ["REPLACE"] => (MirrorDirection.Out, MirrorWinner.Later),
         ["BOTH"] => (MirrorDirection.Both, MirrorWinner.Later),
         ["BOTH", "WINS", "HERE"] => (MirrorDirection.Both, MirrorWinner.Here),
         ["BOTH", "WINS", "THERE"] => (MirrorDirection.Both, MirrorWinner.There),
@@ -106,43 +103,53 @@ internal static class MirrorCommands
             return;
         }
 
-        var (problem, isRedis) = await AskAsync(cx.Node, address, cx.Gone);
-        if (problem is not null)
-        {
-            cx.Reply.Error(Encoding.UTF8.GetBytes("ERR " + problem));
-            return;
-        }
-
         var (direction, winner) = ReadOptions([.. cx.Args[FirstOption..].Select(static word => WordOf(word))])!.Value;
-        cx.Reply.Raw(await cx.RunAsync(
-            "MIRROR.BEGIN"u8.ToArray(), cx.Args[4], cx.Args[3], CommandNumbers.Text((int)direction), CommandNumbers.Text((int)winner),
-            Encoding.ASCII.GetBytes(cx.Node.Site), [],
-            isRedis ? Encoding.ASCII.GetBytes(Mirror.RedisSite) : []));
-    }
-
-    /// <summary>Asks an address who is there.</summary>
-    /// <returns>Why nobody can mirror with it; null: it is another site, or cannot be reached now. And whether it is a plain Redis.</returns>
-    private static async Task<(string? Problem, bool IsRedis)> AskAsync(IFeatureHost host, MirrorAddress address, CancellationToken cancellation)
-    {
-        using var time = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        time.CancelAfter(QuestionMilliseconds);
-        using var client = new MirrorHttpClient(address, host.Tls, valueBytesMax: 0);
+        var mustKeepKeys = cx.Args.Length == FirstOption;
+        OtherSite? other;
         try
         {
-            var words = await client.SendAsync(CommandArgs.Encode("?"u8.ToArray()), time.Token);
-            return (words.Length < 2 || MirrorHeader.Parse(words[1]) is not { } header ? $"{address} is no KvNode"
-                : header.Site == host.Site ? $"{address} is this cluster itself"
-                : null, false);
+            other = await OtherSite.AskAsync(cx.Node, address, cx.Args[4], needsKeys: mustKeepKeys, cx.Gone);
         }
         catch (MirrorRefusedException e)
         {
-            return (e.IsOfRedis ? null : $"{address} refuses: {e.Message}", e.IsOfRedis);
+            RespError.Because(cx.Reply, $"{address} refuses: {e.Message}");
+            return;
         }
-        catch (Exception e) when (e is IOException or OperationCanceledException)
+
+        var problem = other?.Name == cx.Node.Site ? $"{address} is this cluster itself" : null;
+        problem ??= other?.Facts is { } facts ? SiteFacts.ProblemOfEviction(cx.Node, direction, facts.Evicts) : null;
+        problem ??= mustKeepKeys ? ProblemOfKeys(cx.Node, cx.Args[4], url, other) : null;
+        if (problem is not null)
         {
-            // Links break. The mirror begins when this one is there again.
-            return default;
+            RespError.Because(cx.Reply, problem);
+            return;
         }
+
+        // A mirror whose other site does not answer begins when the link is there again.
+        cx.Reply.Raw(await cx.RunAsync(
+            "MIRROR.BEGIN"u8.ToArray(), cx.Args[4], cx.Args[3], CommandNumbers.Text((int)direction), CommandNumbers.Text((int)winner),
+            Encoding.ASCII.GetBytes(cx.Node.Site), [],
+            other is { IsRedis: true } ? Encoding.ASCII.GetBytes(Mirror.RedisSite) : []));
+    }
+
+    /// <summary>Says why a one-way mirror could destroy keys of the other site; null: that site has none, or has them from this mirror.</summary>
+    /// <param name="other">Null: it does not answer.</param>
+    private static string? ProblemOfKeys(IFeatureHost host, byte[] prefix, string url, OtherSite? other)
+    {
+        using var view = host.OpenView();
+        if (Mirror.Find(view, prefix) is { Direction: MirrorDirection.Out } present && (present.Url == url || other?.IsPartnerOf(present) == true))
+        {
+            return null;
+        }
+
+        const string Harm = "a one-way mirror deletes or overwrites them. Add REPLACE to allow that, or BOTH to keep the keys of both sites";
+        return other switch
+        {
+            null => $"the other site does not answer. If it has keys with this prefix, {Harm}",
+            { Facts: null } => $"the other site has no leader, or runs release 1.5.0, so it does not tell whether it has keys with this prefix. If it has, {Harm}",
+            { Facts.HasKeys: true } => $"the other site has keys with this prefix, and {Harm}",
+            _ => null,
+        };
     }
 
     private static void List(AsyncContext cx)

@@ -12,7 +12,7 @@ internal static class MirrorExchange
     // The caller asks again. It must not give up before.
     private const int WalkMilliseconds = 2_000;
 
-    /// <param name="body">A message of the other site, or only a prefix: then the reply says who this is.</param>
+    /// <param name="body">A message of the other site, or only a prefix: then the reply says who this is, with its <see cref="SiteFacts"/>.</param>
     public static async ValueTask RunAsync(AsyncContext cx, byte[] body)
     {
         if (Read(body) is not { } words || words[0].Length > TransferLimits.MirrorPrefixBytesMax || (words.Length > 1 && MirrorHeader.Parse(words[1]) is null))
@@ -31,7 +31,8 @@ internal static class MirrorExchange
         else if (words.Length == 1)
         {
             own = await cx.Node.State.Feature<MirrorsFeature>().Calls.TellAsync(cx.Node, words[0], own);
-            MirrorMessage.Begin(cx.Reply, words[0], own, changes: 0);
+            var facts = await SiteFacts.OfOwnAsync(cx.Node, words[0]);
+            cx.Reply.Command(facts is null ? [words[0], own.Text] : [words[0], own.Text, facts.Word]);
         }
     }
 
@@ -103,7 +104,8 @@ internal static class MirrorExchange
             if (mirror is null && !header.IsFirst && NewCluster.HasJumpedTo(view.Revision))
             {
                 // The caller would begin anew, and overwrite the restored keys.
-                cx.Reply.Error("ERR this site was restored or recovered, and does not have the mirror. To overwrite its keys, remove the mirror and add it again"u8);
+                cx.Reply.Error("ERR this site was restored or recovered, and does not have the mirror. To overwrite its keys, remove the mirror and add it again, "u8
+                    + "with REPLACE if it is one-way"u8);
                 return null;
             }
 

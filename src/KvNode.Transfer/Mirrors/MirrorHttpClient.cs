@@ -44,10 +44,11 @@ internal sealed class MirrorHttpClient : IDisposable
     public async Task<byte[][]> SendAsync(byte[] message, CancellationToken cancellation) =>
         MirrorExchange.Read(await SendAsync(HttpMethod.Put, Path, message, cancellation)) ?? throw new MirrorRefusedException("its answer makes no sense: it is no KvNode");
 
-    /// <summary>Runs a command at a plain Redis, and returns the words of the array in its answer.</summary>
+    /// <summary>Runs one of the <see cref="RedisScripts"/> at a plain Redis, and returns the words of the array in its answer.</summary>
     /// <inheritdoc cref="SendAsync(byte[], CancellationToken)"/>
-    public async Task<byte[][]> AskRedisAsync(byte[][] words, CancellationToken cancellation)
+    public async Task<byte[][]> RunScriptAsync(string script, byte[][] arguments, CancellationToken cancellation)
     {
+        byte[][] words = ["EVAL"u8.ToArray(), Encoding.ASCII.GetBytes(script), "0"u8.ToArray(), .. arguments];
         using var body = new MemoryStream();
         foreach (var word in words)
         {

@@ -12,6 +12,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 {
     private const int LookMilliseconds = 10;
     private const int HoldMilliseconds = 100;
+    private const int EvictionQuestionMilliseconds = 5_000;
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Mirror _mirror;
@@ -21,6 +22,8 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
     private long _conflicts;
     private long _setAside;
     private long _loggedAtMs;
+    private long _evictionQuestionAtMs;
+    private bool? _otherEvicts;
 
     protected MirrorLink(IFeatureHost host, Mirror mirror)
     {
@@ -76,6 +79,26 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 
     /// <summary>Exchanges changes until something fails.</summary>
     protected abstract Task RunConnectionAsync();
+
+    /// <returns>Null: the other site does not tell.</returns>
+    protected abstract Task<bool?> AskWhetherOtherEvictsAsync();
+
+    /// <summary>RAFT MIRROR ADD and CONFIG SET refuse most ways to such a pair of sites. But the other site may have been down at the ADD, it may be a plain Redis,
+    /// and one of two caches may stop evicting.</summary>
+    /// <exception cref="MirrorRefusedException">Eviction at one site would empty the other one, which does not evict.</exception>
+    protected async Task RequireHarmlessEvictionAsync()
+    {
+        if (Environment.TickCount64 >= _evictionQuestionAtMs)
+        {
+            _otherEvicts = await AskWhetherOtherEvictsAsync();
+            _evictionQuestionAtMs = Environment.TickCount64 + EvictionQuestionMilliseconds;
+        }
+
+        if (_otherEvicts is { } evicts && SiteFacts.ProblemOfEviction(Host, Present.Direction, evicts) is { } problem)
+        {
+            throw new MirrorRefusedException(problem);
+        }
+    }
 
     /// <summary>There was an answer.</summary>
     protected void NoteAnswer(string site, long clockDifferenceMs)
@@ -174,6 +197,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 
                 // Everything that an earlier leader has stored is known here then.
                 _ = await Host.ReadBarrierAsync();
+                _evictionQuestionAtMs = 0;
                 await RunConnectionAsync();
             }
             catch (OperationCanceledException)

@@ -223,7 +223,7 @@ internal static class MirrorLogCommands
 
         cx.State.Mirrors.IsTaking = true;
         using var selected = new SelectedDatabase(cx.Db, MirrorChangeTracker.Database);
-        new MirrorMerge(cx.Db, mirror, header, cx.Level).Run(cx.Args, at: 3);
+        new MirrorMerge(cx.Db, mirror, header, cx.Level, cx.State.Feature<MirrorsFeature>().SetAside).Run(cx.Args, at: 3);
         cx.Reply.Integer(1);
     }
 

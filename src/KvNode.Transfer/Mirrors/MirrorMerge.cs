@@ -10,7 +10,7 @@ namespace KvNode.Transfer.Mirrors;
 /// <summary>Stores the changes of the other site, and decides about keys that both have changed. Apply thread.</summary>
 /// <remarks>Each site knows of each change what its writer knew. So both see the same conflicts, and decide alike, whatever comes first.</remarks>
 /// <param name="level">The cluster level of the log entry.</param>
-internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader header, int level)
+internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader header, int level, SetAsideKeys setAside)
 {
     private readonly MirrorChanges _changes = new(mirror.Prefix);
 
@@ -194,6 +194,10 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
     {
         var isStored = TryStore(key, value, expireAtMs);
         _counts = _counts with { Keys = _counts.Keys + 1, SetAside = _counts.SetAside + (isStored ? 0 : 1) };
+        if (!isStored)
+        {
+            setAside.Note(mirror.Prefix, key, view.WallMs);
+        }
     }
 
     private bool TryStore(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)

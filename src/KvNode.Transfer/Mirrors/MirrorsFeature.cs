@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
@@ -19,6 +20,8 @@ internal sealed class MirrorsFeature : IFeature, ITies
     public MirrorChangeTracker Tracker { get; } = new();
 
     public MirrorCalls Calls { get; } = new();
+
+    public SetAsideKeys SetAside { get; } = new();
 
     public IKeyIndex KeyIndex => Tracker;
 
@@ -48,6 +51,20 @@ internal sealed class MirrorsFeature : IFeature, ITies
     public void Start(IFeatureHost host, TimeProvider time) =>
         _links = new(host, time, PollPeriod, () => Wanted(host), mirror => MirrorLink.Start(host, mirror), Tracker.InUse);
 
+    public void Poll(IFeatureHost host) => SetAside.Log(host.Logger);
+
+    public (string Name, string Reason)? ObjectToSettings(KeyspaceView view, ClusterSettings before, ClusterSettings after)
+    {
+        if (SiteFacts.EvictsBy(before) || !SiteFacts.EvictsBy(after) || Mirror.All(view).Find(static mirror => mirror.Direction != MirrorDirection.In) is not { } mirror)
+        {
+            return null;
+        }
+
+        return (before.Evicts ? "maxmemory" : "maxmemory-policy",
+            $"eviction would also delete the keys at the other site of {MirrorCalls.TieName(mirror.Prefix)}. "
+            + "If both sites are caches, run RAFT MIRROR REMOVE and set the policy at both, and then add the mirror again");
+    }
+
     public void Stop() => _links?.Stop();
 
     public IEnumerable<Tie> TiesOf(IFeatureHost host, ICopyCheck check) => Wanted(host).Values.Select(mirror =>
@@ -69,6 +86,17 @@ internal sealed class MirrorsFeature : IFeature, ITies
         Write("retries_total", "counter", "Messages that were sent again.", static mirror => mirror.Progress?.Retries ?? 0);
         Write("conflicts_total", "counter", "Keys that both sites had changed, and of which one value stayed.", static mirror => mirror.Conflicts);
         Write("set_aside_total", "counter", "Changes that one of the sites could not store.", static mirror => mirror.SetAside);
+
+        text.Begin("kvnode_mirror_has_problem", "gauge", "1 while this node's link to the other site fails or is refused.");
+        mirrors.ForEach(mirror => text.Add(MetricsText.Label("prefix", mirror.PrefixText), mirror.Progress is { Problem.Length: > 0 } ? 1 : 0));
+        text.Begin("kvnode_mirror_last_set_aside_timestamp_seconds", "gauge", "When this node last set a change aside, with its key.");
+        foreach (var mirror in mirrors)
+        {
+            if (SetAside.LastOf(mirror.Mirror.Prefix) is { } last)
+            {
+                text.Add($"{MetricsText.Label("prefix", mirror.PrefixText)},{MetricsText.Label("key", MetricsText.Show(last.Key))}", last.WallMs / 1000.0);
+            }
+        }
 
         void Write(string name, string type, string meaning, Func<MirrorReport, double> figure)
         {

@@ -49,6 +49,8 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         }
     }
 
+    protected override async Task<bool?> AskWhetherOtherEvictsAsync() => await Client.RunScriptAsync(RedisScripts.Evicts, [], Stopping) is [_, [(byte)'1']];
+
     /// <summary>A Redis that has restarted can have older keys than both sites had, or none. The present ones go there then.</summary>
     private async Task RestoreAsync()
     {
@@ -70,6 +72,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         while (true)
         {
             Stopping.ThrowIfCancellationRequested();
+            await RequireHarmlessEvictionAsync();
             bool isWalking;
             long last;
             List<Change> changes;
@@ -177,11 +180,12 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         var cursor = "0"u8.ToArray();
         do
         {
-            var page = await AskAsync(RedisScripts.Scan, [cursor, PatternOf(Prefix), CommandNumbers.Text(KeysOfStep)]);
+            var page = await AskAsync(RedisScripts.Scan, [cursor, RedisScripts.PatternOf(Prefix), CommandNumbers.Text(KeysOfStep)]);
             cursor = page[0];
-            if (!_hasSaidLongKey && Array.Exists(page, static key => key.Length > CommandLimits.KeyBytesMax))
+            if (!_hasSaidLongKey && Array.Find(page, static key => key.Length > CommandLimits.KeyBytesMax) is { } longKey)
             {
                 _hasSaidLongKey = true;
+                Host.State.Feature<MirrorsFeature>().SetAside.Note(Prefix, longKey, Host.WallMs);
                 TransferLog.MirrorLongKey(Host.Logger, KeyText.Show(Prefix), CommandLimits.KeyBytesMax);
             }
 
@@ -204,6 +208,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
     {
         while (keys.Count > 0)
         {
+            await RequireHarmlessEvictionAsync();
             var answer = await AskAsync(RedisScripts.Look, [CommandNumbers.Text(BytesOfStep), .. keys.SelectMany(static pair => (byte[][])[pair.Key, pair.State])]);
             if (!int.TryParse(Encoding.ASCII.GetString(answer[0]), out var count) || count < 1 || count > keys.Count || answer.Length % MirrorMessage.Words != 1)
             {
@@ -250,7 +255,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
 
     private async Task<byte[][]> AskAsync(string script, byte[][] arguments)
     {
-        var answer = await Client.AskRedisAsync(["EVAL"u8.ToArray(), Encoding.ASCII.GetBytes(script), "0"u8.ToArray(), .. arguments], Stopping);
+        var answer = await Client.RunScriptAsync(script, arguments, Stopping);
         _run ??= answer[0];
         if (!_run.AsSpan().SequenceEqual(answer[0]))
         {
@@ -260,10 +265,6 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         NoteAnswer(Mirror.RedisSite, clockDifferenceMs: 0);
         return answer[1..];
     }
-
-    /// <summary>The prefix as it is, and anything behind it.</summary>
-    private static byte[] PatternOf(byte[] prefix) =>
-        [.. prefix.SelectMany(static letter => "*?[]^\\"u8.Contains(letter) ? (byte[])[(byte)'\\', letter] : [letter]), (byte)'*'];
 
     /// <param name="State">The key's state there, as both sites know it.</param>
     private sealed record Change(byte[] Key, long Offset, byte[] State, byte[] Value, long ExpireAtMs)

@@ -46,6 +46,7 @@ internal static class RedisMirrorCommands
             if (state.SequenceEqual(MirrorMessage.TooLong))
             {
                 counts = counts with { SetAside = counts.SetAside + 1 };
+                cx.State.Feature<MirrorsFeature>().SetAside.Note(mirror.Prefix, key, cx.Db.WallMs);
             }
             else
             {
@@ -75,7 +76,7 @@ internal static class RedisMirrorCommands
         cx.State.Mirrors.IsTaking = true;
         using var selected = new SelectedDatabase(cx.Db, MirrorChangeTracker.Database);
         var states = new RedisStates(mirror.Prefix);
-        var taking = new MirrorMerge(cx.Db, mirror, new MirrorHeader(), cx.Level);
+        var taking = new MirrorMerge(cx.Db, mirror, new MirrorHeader(), cx.Level, cx.State.Feature<MirrorsFeature>().SetAside);
         for (var i = 2; i + AdoptWords <= cx.Args.Count; i += AdoptWords)
         {
             var key = cx.Args[i];

@@ -50,6 +50,18 @@ internal static class RedisScripts
         return answer({page[1], unpack(page[2])})
         """;
 
+    /// <summary>As <see cref="Scan"/>, and answers only the number of keys after the cursor.</summary>
+    public const string FindAny = Functions + """
+        local page = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2], 'COUNT', ARGV[3])
+        return answer({page[1], tostring(#page[2])})
+        """;
+
+    /// <summary>Answers 1 or 0: see <see cref="SiteFacts.Evicts"/>.</summary>
+    public const string Evicts = Functions + """
+        local info = redis.call('INFO', 'memory')
+        return answer({info:find('\nmaxmemory:[1-9]') and not info:find('maxmemory_policy:noeviction') and '1' or '0'})
+        """;
+
     // A Redis before version 7 has no PEXPIRETIME.
     private const string Functions = """
         if redis.replicate_commands then redis.replicate_commands() end
@@ -78,4 +90,8 @@ internal static class RedisScripts
         end
 
         """;
+
+    /// <summary>The pattern of SCAN for the prefix as it is, and anything after it.</summary>
+    public static byte[] PatternOf(byte[] prefix) =>
+        [.. prefix.SelectMany(static letter => "*?[]^\\"u8.Contains(letter) ? (byte[])[(byte)'\\', letter] : [letter]), (byte)'*'];
 }

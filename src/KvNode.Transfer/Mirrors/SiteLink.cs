@@ -21,6 +21,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
         while (true)
         {
             Stopping.ThrowIfCancellationRequested();
+            await RequireHarmlessEvictionAsync();
             if (await PrepareAsync() is not { } message)
             {
                 continue;
@@ -42,6 +43,9 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
             }
         }
     }
+
+    // With the mirror's own prefix, the other site would ask all its members for the last call.
+    protected override async Task<bool?> AskWhetherOtherEvictsAsync() => SiteFacts.In(await AskAsync(CommandArgs.Encode(["?"u8.ToArray()])))?.Evicts;
 
     private async Task<byte[][]> AskAsync(byte[] message)
     {

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using KvNode.Testing;
 
 namespace KvNode.Conformance.Http;
@@ -29,7 +30,7 @@ public sealed class MirrorTests : IDisposable
     {
         _ = _client.Text("MSET", "ns:a", "1", "ns:b", "1", "mine", "1");
         _ = _other.Text("MSET", "ns:b", "old", "ns:old", "1", "own", "1");
-        Assert.Equal("+OK", _client.Text("RAFT", "MIRROR", "ADD", Url, "ns:"));
+        Assert.Equal("+OK", Add(Url, "ns:", "REPLACE"));
         Until("[\"ns:a\", \"ns:b\"]");
         Assert.Equal("[\"1\", \"1\", nil, \"1\"]", _other.Text("MGET", "ns:a", "ns:b", "mine", "own"));
 
@@ -47,6 +48,67 @@ public sealed class MirrorTests : IDisposable
         Assert.Equal(":1", _client.Text("RAFT", "MIRROR", "REMOVE", "ns:"));
         Assert.Equal(":0", _client.Text("RAFT", "MIRROR", "REMOVE", "ns:"));
         Assert.Equal("[]", _client.Text("RAFT", "MIRROR", "LIST"));
+    }
+
+    [Fact]
+    public void AOneWayMirrorDeletesNoKeyThereWithoutReplace()
+    {
+        _ = _other.Text("MSET", "ns:a", "1", "own", "1");
+        Assert.Matches("^-ERR the other site has keys with this prefix.*REPLACE", Add(Url, "ns:"));
+        Assert.Matches("^-ERR the other site does not answer.*REPLACE", Add($"http://127.0.0.1:{Ports.Free()}", "new:"));
+        Assert.Equal(("[]", ":2"), (_client.Text("RAFT", "MIRROR", "LIST"), _other.Text("DBSIZE")));
+
+        // Keys that the mirror has brought are no reason to refuse another address of the same site.
+        _ = _other.Text("DEL", "ns:a");
+        _ = _client.Text("SET", "ns:b", "1");
+        Assert.Equal("+OK", Add(Url, "ns:"));
+        Until("[\"ns:b\"]");
+        Assert.True(SpinWait.SpinUntil(() => Figure(_client, "site").Length > 0, Patience));
+        Assert.Equal("+OK", Add($"http://127.0.0.1:{Ports.Free()},{_there.Address}", "ns:"));
+    }
+
+    [Fact]
+    public void EvictionAndAMirrorToASiteThatKeepsItsKeysExcludeEachOther()
+    {
+        Assert.Equal("+OK", Evict(_other));
+        Assert.StartsWith("-ERR the other site evicts", Add(Url, "ns:", "BOTH"), StringComparison.Ordinal);
+        Assert.StartsWith("-ERR this site evicts", _other.Text("RAFT", "MIRROR", "ADD", $"http://{_here.Address}", "ns:"), StringComparison.Ordinal);
+
+        // A cache may receive, and a policy without a limit evicts nothing.
+        Assert.Equal("+OK", Add(Url, "ns:"));
+        Assert.Matches("'maxmemory-policy'.*RAFT MIRROR REMOVE", Evict(_client));
+        Assert.Equal("+OK", _client.Text("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"));
+        Assert.Matches("'maxmemory'.*RAFT MIRROR REMOVE", Evict(_client));
+
+        Assert.Equal((":1", "+OK"), (_client.Text("RAFT", "MIRROR", "REMOVE", "ns:"), Evict(_client)));
+        _ = _client.Text("SET", "ns:a", "1");
+        Assert.Equal("+OK", Add(Url, "ns:", "BOTH"));
+        Until("[\"ns:a\"]");
+
+        // One of the two caches now wants to keep its keys.
+        Assert.Equal("+OK", _other.Text("CONFIG", "SET", "maxmemory-policy", "noeviction"));
+        Assert.Contains("RAFT MIRROR REMOVE", Evict(_other), StringComparison.Ordinal);
+        Assert.True(SpinWait.SpinUntil(() => Figure(_client, "problem").StartsWith("this site evicts", StringComparison.Ordinal), Patience));
+        using var http = _here.Connect();
+        Assert.Contains("\nkvnode_mirror_has_problem{prefix=\"ns:\"} 1\n", http.Get("/metrics").Body, StringComparison.Ordinal);
+        _ = _client.Text("SET", "ns:b", "1");
+        Assert.Equal("+OK", _client.Text("CONFIG", "SET", "maxmemory-policy", "noeviction"));
+        Until("[\"ns:a\", \"ns:b\"]");
+
+        static string Evict(RespClient site) => site.Text("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru");
+    }
+
+    [Fact]
+    public void AValueThatIsTooLargeIsNamedAndBlocksNothing()
+    {
+        Assert.Equal("+OK", _other.Text("CONFIG", "SET", "proto-max-bulk-len", "1mb"));
+        Assert.Equal("+OK", Add(Url, "ns:"));
+        _ = _client.Text("MSET", "ns:large", Convert.ToHexString(RandomNumberGenerator.GetBytes(1 << 20)), "ns:small", "1");
+        Until("[\"ns:small\"]");
+
+        _ = _there.Node.LogWith("the sites differ in \"ns:large\"");
+        using var http = _there.Connect();
+        Assert.Contains("\nkvnode_mirror_last_set_aside_timestamp_seconds{prefix=\"ns:\",key=\"ns:large\"} 1", http.Get("/metrics").Body, StringComparison.Ordinal);
     }
 
     [Theory]

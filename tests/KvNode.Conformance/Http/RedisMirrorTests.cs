@@ -46,7 +46,7 @@ public sealed class RedisMirrorTests : IDisposable
         using (var client = _node.Connect())
         {
             RespArgument[] add = ["RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{_port}", ""];
-            Assert.Equal("+OK", client.Text(isBoth ? [.. add, "BOTH"] : add));
+            Assert.Equal("+OK", client.Text([.. add, isBoth ? "BOTH" : "REPLACE"]));
         }
 
         WaitUntilEqual();
@@ -104,6 +104,7 @@ public sealed class RedisMirrorTests : IDisposable
         _ = redis.Text("MSET", longKey, "1", "ns*:n", "\0\r\n\xff");
         Until(() => client.Text("EXISTS", "ns*:n") == ":1");
         Until(() => _node.ErrorText.Contains("has a key of more than", StringComparison.Ordinal));
+        _ = _node.LogWith("the sites differ in \"ns*:kkk");
         _ = redis.Text("DEL", longKey);
         _ = client.Text("FLUSHALL");
         Until(() => redis.Text("KEYS", "*") == "[\"ns:other\"]");
@@ -125,6 +126,25 @@ public sealed class RedisMirrorTests : IDisposable
 
         Assert.Equal("+OK", client.Text("JSON.SET", "k:2", "$", "1"));
         Until(() => _node.ErrorText.Contains("1 more differ", StringComparison.Ordinal));
+        _ = _node.LogWith("the sites differ in \"k:2\"");
+    }
+
+    [Fact]
+    public void NoKeyOfARedisIsLostUnaskedAndItsEvictionPausesTheMirror()
+    {
+        using var client = _node.Connect();
+        using var redis = _redis.Connect();
+        RespArgument[] add = ["RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{_port}", "k:"];
+        _ = redis.Text("EVAL", "for i = 1, 25000 do redis.call('SET', 'other' .. i, 1) end", "0");
+        _ = redis.Text("SET", "k:1", "1");
+        Assert.Contains("has keys with this prefix", client.Text(add), StringComparison.Ordinal);
+        _ = redis.Text("RENAME", "k:1", "j:1");
+        Assert.Equal("+OK", client.Text(add));
+
+        Assert.Equal("+OK", client.Text([.. add, "BOTH"]));
+        Assert.Equal("+OK", redis.Text("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru"));
+        Assert.Contains("the other site evicts", client.Text([.. add, "BOTH"]), StringComparison.Ordinal);
+        Until(() => Figure("problem").Contains("the other site evicts", StringComparison.Ordinal));
     }
 
     /// <summary>A Redis has the keys of its last file after a restart, or none.</summary>

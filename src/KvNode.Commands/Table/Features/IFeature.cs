@@ -81,6 +81,10 @@ internal interface IFeature
     /// <summary>Says in a sentence about "it" why the cluster's keys cannot be spread by this rule; null: they can. Any thread.</summary>
     string? ObjectToSpread(KeyspaceView view, SpreadRule rule) => null;
 
+    /// <summary>Names a setting that CONFIG SET must not change in this way, and says why; null: it may. The answer is a part of the log's meaning
+    /// from cluster level 7 on, so it may depend only on the view.</summary>
+    (string Name, string Reason)? ObjectToSettings(KeyspaceView view, ClusterSettings before, ClusterSettings after) => null;
+
     /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
     Task<string?> ObjectToBootstrapAsync() => Task.FromResult<string?>(null);
 

@@ -164,6 +164,12 @@ internal static class ConfigCommands
                 return;
             }
 
+            if (cx.Level >= ClusterLevel.Seventh && ObjectionOfFeatures(cx, changed) is var (name, reason))
+            {
+                RespError.SettingRefused(cx.Reply, name, reason);
+                return;
+            }
+
             if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
             {
                 RespError.SettingRefused(cx.Reply, "requirepass", problem);
@@ -187,6 +193,13 @@ internal static class ConfigCommands
 
             cx.Reply.Ok();
         }
+    }
+
+    private static (string Name, string Reason)? ObjectionOfFeatures(scoped in WriteContext cx, ClusterSettings changed)
+    {
+        var view = cx.Db;
+        var before = ClusterSettings.In(view);
+        return cx.State.Features.Select(feature => feature.ObjectToSettings(view, before, changed)).FirstOrDefault(static objection => objection is not null);
     }
 
     /// <summary>Only the gate asks this, so a node can still give an immutable setting to the log.</summary>
