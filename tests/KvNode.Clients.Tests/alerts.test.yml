@@ -68,6 +68,11 @@ tests:
       - { series: 'kvnode_shard_up{instance="ill", shard="s"}', values: 0x30 }
       - { series: 'kvnode_slots_without_owner{instance="well"}', values: 0x29 5 }
       - { series: 'kvnode_slots_without_owner{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_search_last_failure{instance="ill", key="k"}', values: 1x30 }
+      - { series: 'kvnode_mirror_last_set_aside_timestamp_seconds{instance="well"}', values: -86400x30 }
+      - { series: 'kvnode_mirror_last_set_aside_timestamp_seconds{instance="ill"}', values: 60x30 }
+      - { series: 'kvnode_mirror_has_problem{instance="well"}', values: 0x25 1x4 }
+      - { series: 'kvnode_mirror_has_problem{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_shards_differing{instance="well"}', values: 0x25 1x4 }
       - { series: 'kvnode_shards_differing{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_move_sealed_slots{instance="well"}', values: 0x29 100 }
@@ -87,6 +92,9 @@ tests:
           - { labels: '{alertname="KvNodeMemberWasCopied", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeStoreIsBad", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeStoreWasRepaired", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeIndexLeavesOutKeys", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeMirrorSkippedAKey", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeMirrorIsStopped", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeLogWasCut", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeScrubIsLate", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeIsSlow", instance="ill"}', value: 1 }

@@ -202,6 +202,25 @@ groups:
         annotations:
           summary: "The TLS files of {{ $labels.instance }} fail its check, and its log says why. Fix them before it restarts."
 
+      - alert: KvNodeIndexLeavesOutKeys
+        expr: kvnode_search_last_failure > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Queries of the index {{ $labels.index }} miss {{ $value }} keys. It left out {{ $labels.key }} last, and FT.INFO says why."
+
+      - alert: KvNodeMirrorSkippedAKey
+        expr: time() - kvnode_mirror_last_set_aside_timestamp_seconds < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The sites of the mirror {{ $labels.prefix }} differ in {{ $labels.key }}, whose value one of them cannot store. The log of {{ $labels.instance }} names more keys."
+
+      - alert: KvNodeMirrorIsStopped
+        expr: kvnode_mirror_has_problem == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The mirror {{ $labels.prefix }} of {{ $labels.instance }} exchanges no changes. RAFT MIRROR LIST has the problem."
+
       - alert: KvNodeShardIsDown
         expr: kvnode_shard_up == 0
         for: 2m

@@ -10,6 +10,8 @@ namespace KvNode.Search.Indexes;
 /// <summary>An index in FT.INFO and in the metrics. Any thread.</summary>
 internal static class IndexReport
 {
+    private const int ShownKeyBytesMax = 128;
+
     /// <summary>node-redis 4 reads the pairs by position, so their order is that of RediSearch 2.4. The figures of its structures in memory are 0.</summary>
     public static void WriteInfo(RespWriter reply, IndexView index)
     {
@@ -51,7 +53,16 @@ internal static class IndexReport
         if (indexes.Count > 0)
         {
             Gauge("kvnode_search_documents", "Documents in a search index.", static state => state.Documents);
-            Gauge("kvnode_search_failures", "Keys that a search index leaves out, because a field has the wrong form.", static state => state.Failures);
+            Gauge("kvnode_search_failures", "Keys that a search index leaves out, because they are too large or a field has the wrong form.", static state => state.Failures);
+        }
+
+        text.Begin("kvnode_search_last_failure", "gauge", "The same number, with the last key that the index has left out. Only indexes that leave out keys have it.");
+        foreach (var (name, state) in indexes.Where(static index => index.State.Failures > 0))
+        {
+            var failure = new Packed(new IndexItems(view, name).Get(Items.LastFailure));
+            var key = failure.HasMore ? failure.String() : default;
+            var shown = MetricsText.Show(key[..Math.Min(key.Length, ShownKeyBytesMax)].ToArray());
+            text.Add($"{MetricsText.Label("index", MetricsText.Show(name.ToBytes()))},{MetricsText.Label("key", shown)}", state.Failures);
         }
 
         void Gauge(string name, string meaning, Func<IndexState, long> value)
