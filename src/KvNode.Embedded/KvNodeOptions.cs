@@ -25,7 +25,8 @@ public sealed class KvNodeOptions
     /// <summary><c>--durability</c>: the log is fsynced by the OS (<c>low</c>), every second (<c>medium</c>), or before each reply (<c>high</c>, the default).</summary>
     public string? Durability { get; set; }
 
-    /// <summary><c>--memory</c>: the memory that the node may use, such as <c>512mb</c> or <c>30%</c>. The default is all that the process may use.</summary>
+    /// <summary><c>--memory</c>: the memory that the node may use, such as <c>512mb</c> or <c>30%</c>. The default is a quarter of what the process may use,
+    /// and at least <c>160mb</c>.</summary>
     public string? Memory { get; set; }
 
     /// <summary>Gets the node's log lines, in the category <c>KvNode</c>. The node does not dispose it. Without it, the node logs nothing.</summary>

@@ -444,6 +444,9 @@ internal static class Limits
     /// <summary>The address space that a guest's store begins with. A process has 128 TiB for itself and all its guests.</summary>
     public const long GuestMapBytes = 128L << 30;
 
+    /// <summary>Without <c>--memory</c>, a guest plans with one of so many parts of the memory that its process may use.</summary>
+    public const int GuestMemoryParts = 4;
+
     /// <summary><c>--write-buffer</c>: writes gathered in memory before they are flushed into LMDB in one commit.</summary>
     public static Bounds WriteBufferBytes { get; } = new(1 * MiB, 128 * MiB, 1024 * MiB);
 

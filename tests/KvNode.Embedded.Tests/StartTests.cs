@@ -110,6 +110,20 @@ public sealed class StartTests : IDisposable
         Assert.Equal("+PONG", client.Text("PING"));
     }
 
+    [Fact]
+    public async Task ANodeLeavesThreeQuartersOfTheMemoryToItsHost()
+    {
+        var limits = new List<long>();
+        foreach (var memory in (string?[])[null, "100%"])
+        {
+            await using var node = await KvNodeServer.StartTemporaryAsync(options => options.Memory = memory, TestContext.Current.CancellationToken);
+            using var client = new RespClient(node.EndPoint, Patience);
+            limits.Add(long.Parse(client.Call("INFO", "memory").Text.Split("\nmemory_limit:")[1].Split('\r')[0], CultureInfo.InvariantCulture) >> 20);
+        }
+
+        Assert.Equal(Math.Max(limits[1] / 4, 160), limits[0]);
+    }
+
     [Theory]
     [InlineData("--help")]
     [InlineData("a b=\"c\":d")]

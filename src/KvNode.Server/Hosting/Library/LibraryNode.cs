@@ -105,6 +105,14 @@ internal sealed class LibraryNode : IAsyncDisposable
     public static NodeOptions OptionsOf(string[] flags)
     {
         var options = NodeFlags.Parse(flags);
+        if (options.Memory.Limit is { Source: not MemoryLimit.OfFlag } ofProcess)
+        {
+            // The application needs the rest. The flag may be there with an empty value, and may stand only once.
+            var others = Array.IndexOf(flags, "--memory") is >= 0 and var at ? [.. flags[..at], .. flags[(at + 2)..]] : flags;
+            var bytes = Math.Max(ofProcess.Bytes / Limits.GuestMemoryParts, Limits.MemoryBytesMin);
+            options = NodeFlags.Parse([.. others, $"--memory={bytes >> 20}mb"]);
+        }
+
         if (!options.HasTcp)
         {
             throw NodeFlags.Refusal("a node in a library needs a TCP port; the address 127.0.0.1:0 takes a free one");
