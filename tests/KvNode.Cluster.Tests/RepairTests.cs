@@ -106,6 +106,16 @@ public sealed class RepairTests
         Assert.Contains("\"counter\"", Field(second, "store_finding"), StringComparison.Ordinal);
         Assert.All([node, second], static both => Assert.False(File.Exists(Path.Combine(both.Data, "repair"))));
 
+        // Clients see only the leader's value.
+        leader = cluster.WaitForLeader();
+        var follower = leader == node ? second : node;
+        Assert.Equal(ReadLocally(leader, "counter"), Harness.Cluster.Ask(leader, "GET", "counter").Text);
+        Assert.All<RespArgument[]>(
+            [["GET", "counter"], ["INCR", "counter"], ["SCAN", "0"], ["EVAL_RO", "return redis.call('GET', 'counter')", "0"]],
+            command => Assert.StartsWith("CORRUPT this member differs", Harness.Cluster.Ask(follower, command).Text, StringComparison.Ordinal));
+        Assert.Equal(["103", "3"], new[] { node, second }.Select(static both => ReadLocally(both, "counter")));
+        Assert.Equal("OK", Harness.Cluster.Ask(follower, "SET", "other", "1").Text);
+
         third.Start();
         cluster.WaitUntil(() => ScrubUntil(node, "The store is repaired"), "the third member does not decide");
         WaitForCleanPass(cluster, second);

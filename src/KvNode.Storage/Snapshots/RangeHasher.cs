@@ -45,6 +45,22 @@ public sealed class RangeHasher
         && BinaryPrimitives.ReadInt32BigEndian(bytes) is >= 0 and <= KeyspaceView.SystemDatabase
         && BinaryPrimitives.ReadUInt32BigEndian(bytes[sizeof(int)..]) <= bytes.Length - PositionHeadBytes);
 
+    /// <summary>Bytes that sort as the key does in the order of the scrub.</summary>
+    public static byte[] PlaceOf(int database, ReadOnlySpan<byte> key)
+    {
+        byte[] place = [.. new byte[sizeof(int)], .. key];
+        BinaryPrimitives.WriteInt32BigEndian(place, database);
+        return place;
+    }
+
+    /// <summary>The places of the key at a position, and of the first whole key from there on. They differ if the position is within a collection.</summary>
+    public static (byte[] Key, byte[] WholeKey) PlacesAround(ReadOnlySpan<byte> position)
+    {
+        var (database, key, item) = Parse(position);
+        var place = PlaceOf(database, key);
+        return (place, item.Length == 0 ? place : [.. place, 0]);
+    }
+
     /// <summary>Hashes the range that begins at a position. Pages that it reads from the disk leave the page cache again after the next range.</summary>
     /// <exception cref="IOException">It has met damage.</exception>
     public RangeDigest Hash(StoreReadView view, ReadOnlySpan<byte> start)

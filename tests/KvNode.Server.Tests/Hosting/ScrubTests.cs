@@ -66,6 +66,30 @@ public sealed class ScrubTests
         ulong SourceAt(ulong installed) => new StoreSource(directory.Path).Of(installed, self: 1);
     }
 
+    [Fact]
+    public void ADisputeLastsUntilALaterStepHasComparedItsKeys()
+    {
+        var disputes = new DisputedRanges();
+        disputes.Note(At("b"), At("f", "item"), agreeing: [1, 2]);
+        Assert.Equal(("bcdef", ""), (Differing(leader: 3), Differing(leader: 2)));
+        Assert.False(disputes.DiffersFrom(3, database: 1, "c"u8));
+
+        // The rest of the collection says nothing about its first items.
+        disputes.Note(At("f", "item"), [], agreeing: null);
+        disputes.Note(At("c"), At("e"), agreeing: null);
+        Assert.Equal("bef", Differing(leader: 3));
+
+        disputes.Note([], At("c"), agreeing: null);
+        disputes.Note(At("e"), [], agreeing: [1, 3]);
+        Assert.Equal(("", "efg"), (Differing(leader: 3), Differing(leader: 2)));
+        disputes.Note([], [], agreeing: null);
+        Assert.True(disputes.IsEmpty);
+
+        string Differing(ulong leader) => string.Concat("abcdefg".Where(key => disputes.DiffersFrom(leader, database: 0, [(byte)key])));
+
+        static byte[] At(string key, string item = "") => [0, 0, 0, 0, 0, 0, 0, (byte)key.Length, .. Wire.Bytes(key + item)];
+    }
+
     /// <param name="up">The other members that answer. Member 1 is damaged.</param>
     /// <param name="voters">The digits of each set of voters.</param>
     [Theory]

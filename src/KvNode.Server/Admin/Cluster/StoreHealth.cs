@@ -28,6 +28,8 @@ internal sealed class StoreHealth
     /// <summary>For people, and may name keys. Empty while the state is <see cref="HealthState.Ok"/>.</summary>
     public string Finding { get; private set; } = "";
 
+    public DisputedRanges Disputes { get; } = new();
+
     /// <summary>Counts each finding, also a repeated one.</summary>
     public long Findings => Interlocked.Read(ref _findings);
 
@@ -62,6 +64,7 @@ internal sealed class StoreHealth
             }
 
             (State, Finding) = (HealthState.Ok, "");
+            Disputes.Clear();
             return true;
         }
     }

@@ -107,7 +107,7 @@ internal sealed class ScrubSteps(
         }
 
         var own = new StepAnswer(StepState.Hashed, range.Value, time, source);
-        var (members, areAllEqual, cost) = isCompared ? await CompareAsync(index, own) : (1, false, new StepCost(time));
+        var (members, areAllEqual, cost) = isCompared ? await CompareAsync(index, own, start, range.End) : (1, false, new StepCost(time));
         _equalInstalled = areAllEqual && (start.Length == 0 || _equalInstalled == installed) ? installed : null;
         if (passes.NoteStep(start, range.End, range.Records, findings, members) is { IsClean: true } pass)
         {
@@ -123,16 +123,27 @@ internal sealed class ScrubSteps(
     }
 
     /// <returns>The number of members that have hashed the range, or 0 if that proves nothing. And whether all voters have this node's digest.</returns>
-    private async Task<(int Members, bool AreAllEqual, StepCost Cost)> CompareAsync(ulong index, StepAnswer own)
+    private async Task<(int Members, bool AreAllEqual, StepCost Cost)> CompareAsync(ulong index, StepAnswer own, byte[] start, byte[] end)
     {
         var status = engine.Status;
         var answers = await Task.WhenAll(status.Members.Where(member => member.Id != status.NodeId).Select(member => AskAsync(member.Id, index)));
         var hashed = answers.Where(static other => other.Answer.State == StepState.Hashed).ToDictionary(static other => other.Member, static other => other.Answer);
         hashed[status.NodeId] = own;
         var vote = RangeVote.Of(status.NodeId, hashed, status.VoterSets);
-        if (vote.Verdict is RangeVerdict.Outvoted or RangeVerdict.Disputed)
+        if (vote.Verdict == RangeVerdict.Outvoted)
         {
-            await ActAsync(vote, index, status.Members.First(member => member.Id == vote.Other).Address);
+            await outcomes.OnOutvotedAsync($"this node differs from a majority of the members at entry {index}", () => ranges.CompareKeysAsync(engine, vote.Other));
+        }
+        else if (vote.Verdict == RangeVerdict.Disputed)
+        {
+            var keys = await ranges.CompareKeysAsync(engine, vote.Other);
+            ulong[] agreeing = [.. hashed.Where(other => other.Value.Digest == own.Digest).Select(static other => other.Key)];
+            health.Disputes.Note(start, end, keys is [HashedRanges.OnlyRevision] ? null : agreeing);
+            ReportDispute(keys, index, status.Members.First(member => member.Id == vote.Other).Address);
+        }
+        else if (vote.Verdict == RangeVerdict.Agreed)
+        {
+            health.Disputes.Note(start, end, agreeing: null);
         }
 
         var slowest = answers.Select(static other => other.Answer.Time).Append(own.Time).Max();
@@ -141,15 +152,8 @@ internal sealed class ScrubSteps(
         return (vote.Verdict == RangeVerdict.Uncompared ? 0 : hashed.Count, areAllEqual, cost);
     }
 
-    private async Task ActAsync(RangeVote vote, ulong index, string address)
+    private void ReportDispute(List<string> keys, ulong index, string address)
     {
-        if (vote.Verdict == RangeVerdict.Outvoted)
-        {
-            await outcomes.OnOutvotedAsync($"this node differs from a majority of the members at entry {index}", () => ranges.CompareKeysAsync(engine, vote.Other));
-            return;
-        }
-
-        var keys = await ranges.CompareKeysAsync(engine, vote.Other);
         var finding = $"this node differs from {address} at entry {index}: {string.Join("; ", keys.Take(3))}{(keys.Count > 3 ? $"; and {keys.Count - 3} more" : "")}";
 
         // The last range follows those that have named keys.

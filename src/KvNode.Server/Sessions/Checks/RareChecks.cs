@@ -20,6 +20,7 @@ internal static class RareChecks
         new ReplicationCheck(),
         new MovesCheck(),
         new DamageCheck(),
+        new DisputeCheck(),
 
         // These two take the command as begun, so none behind them may hold it: CLIENT REPLY SKIP would drop another reply.
         new ReplyModeCheck(),
