@@ -439,7 +439,7 @@ internal sealed class LoneNode : IDisposable
 
         public int EntryLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
 
-        public int ClusterLevel => Math.Max(EntryLevel, KvNode.Commands.ClusterLevel.Sixth);
+        public int ClusterLevel => Math.Max(EntryLevel, KvNode.Commands.ClusterLevel.Minimum);
 
         public WriteMemory WriteMemory { get; set; }
 

@@ -281,7 +281,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     private bool IsKnownToAll(CommandSpec spec, RespWriter reply) =>
         HasLevelOf(spec) || !(spec is WriteCommand || spec.Acl.HasFlag(AclCategories.Write)) || RefuseLevel(spec, "", spec.Level, reply);
 
-    private bool HasLevelOf(CommandSpec spec) => spec.Level <= ClusterLevel.Sixth || spec.Level <= services.Engine.ClusterLevel;
+    private bool HasLevelOf(CommandSpec spec) => spec.Level <= ClusterLevel.Minimum || spec.Level <= services.Engine.ClusterLevel;
 
     /// <summary>A transaction with a write takes its reads into the log, where one that an older member does not know would stop it.</summary>
     private bool AreQueuedReadsKnownToAll(CommandSpec next, RespWriter reply)

@@ -4,7 +4,7 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Mirrors;
 
-/// <summary>What answers at the address of a mirror that is being added.</summary>
+/// <summary>The server that answers at the address of a mirror that is being added.</summary>
 /// <param name="Name">A cluster's name among the sites, or the run_id of a plain Redis.</param>
 /// <param name="Facts">Null: it does not tell them.</param>
 internal sealed record OtherSite(string Name, bool IsRedis, SiteFacts? Facts)

@@ -101,7 +101,7 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
     {
         for (var i = 0; i < _nodes.Length; i++)
         {
-            await StartAsync(i, ClusterLevel.Sixth, port: 0);
+            await StartAsync(i, ClusterLevel.Minimum, port: 0);
             await _nodes[i].SeesAsync(voters: i + 1);
         }
 
