@@ -137,14 +137,24 @@ public abstract class Proposal
     /// <see cref="IConsensusEngine.IsCommitLate"/>. Any thread.</summary>
     public virtual bool IsIndependent => false;
 
+    /// <summary>Of a sealed write: a client must learn its true outcome, however long that takes. If the engine gives the write up while it may be in a
+    /// log, it calls <see cref="OnDoubt"/>, and <see cref="Complete"/> only when the log has decided or can no longer tell. The applier reads it.</summary>
+    public virtual bool AwaitsOutcome => false;
+
+    /// <summary>Called in the place of <see cref="Complete"/> with an unknown outcome, if the write <see cref="AwaitsOutcome"/>. The write is not sent
+    /// again, and holds up no later proposal. Its own entry decides it, or that of a later write of this node or of a later leader.</summary>
+    public virtual void OnDoubt(ProposalOutcome unknown)
+    {
+    }
+
     /// <summary>For measuring its time. A step may be missing or come again. Within a turn, never after <see cref="Complete"/>; must be short.</summary>
     public virtual void OnStep(ProposalStep reached)
     {
     }
 
     /// <summary>
-    /// Tells the host how it ended. Called once, after Apply, in the order of the log (but see <see cref="IsIndependent"/>), by one of
-    /// the engine's threads at a time; must not block or throw.
+    /// Tells the host how it ended. Called once, after Apply, in the order of the log (but see <see cref="IsIndependent"/> and
+    /// <see cref="OnDoubt"/>), by one of the engine's threads at a time; must not block or throw.
     /// </summary>
     public abstract void Complete(ProposalOutcome outcome);
 }

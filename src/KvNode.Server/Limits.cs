@@ -341,6 +341,9 @@ internal static class Limits
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 
+    /// <summary>While a client waits for the outcome of a pop in doubt, the node tries so often to commit an entry that decides it.</summary>
+    public const int DoubtProbeMilliseconds = 250;
+
     /// <summary>A write that may return so much reserves the memory for its reply first.</summary>
     public const int ReservedReplyBytesMin = 1 * MiB;
 

@@ -92,7 +92,7 @@ public sealed class UnavailableNodeTests
         cluster.Links.Partition([leader.Index], cluster.Others(leader.Index));
 
         // The node takes the first writes, and never learns their fate. A reply to the PING would pass for that of the command before it.
-        string[] commands = ["INCR n", "BLPOP jobs 0", "GET n", "KEYS *", "WATCH n"];
+        string[] commands = ["INCR n", "BLPOP none 0", "LPOP jobs", "GET n", "KEYS *", "WATCH n"];
         var clients = commands.Select(command => Send(leader, command, "PING")).ToList();
         foreach (var client in clients)
         {

@@ -46,6 +46,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private ProposalOutcome _outcome;
     private bool _isUrgent;
     private bool _isIndependent;
+    private bool _isInDoubt;
     private BatchTimes _times;
 
     // Of the last run.
@@ -233,6 +234,8 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     public override bool IsIndependent => _isIndependent;
 
+    public override bool AwaitsOutcome => Array.FindIndex(_runs, 0, _runCount, static run => run.Sink.AwaitsOutcome) >= 0;
+
     public override bool ReadsAreLong => _readsLength > Limits.LongReadsBytes;
 
     /// <summary>Closes the batch. Under its lane's lock.</summary>
@@ -364,10 +367,46 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Replies.Reset();
     }
 
+    /// <summary>Answers the clients that do not wait for the true outcome. Their writes keep their places, and the replies to these are dropped.</summary>
+    /// <remarks>The pops of blocked clients are neither paced nor large, so the batch has no backlogs.</remarks>
+    public override void OnDoubt(ProposalOutcome unknown)
+    {
+        var awaiting = Array.ConvertAll(_runs[.._runCount], static run => run.Sink.AwaitsOutcome ? run.Sink : NoSink.Instance);
+        for (var i = 0; i < _runCount; i++)
+        {
+            if (awaiting[i] is not NoSink)
+            {
+                _runs[i].Sink = NoSink.Instance;
+            }
+        }
+
+        (_outcome, _isInDoubt) = (unknown, true);
+        owner.End(this, unknown);
+        owner.NoteBytes(-HeldBytes);
+        Lane.Deliveries.DeliverAll();
+        owner.Failures.Answer(this, unknown);
+        DeliverRuns();
+        Replies.Reset();
+        for (var i = 0; i < _runCount; i++)
+        {
+            _runs[i] = _runs[i] with { Sink = awaiting[i], ReplyEnd = 0 };
+            awaiting[i].NoteDoubt();
+        }
+    }
+
     public override void Complete(ProposalOutcome outcome)
     {
         _outcome = outcome;
-        owner.End(this, outcome);
+        if (_isInDoubt)
+        {
+            // The lane takes them off again.
+            owner.NoteBytes(HeldBytes);
+        }
+        else
+        {
+            owner.End(this, outcome);
+        }
+
         owner.Latency?.NoteIfSlow(this);
         var deliveries = Lane.Deliveries;
         if (_loop?.Index == lane && outcome.Status == ProposalStatus.Committed && _old.Count == 0)
@@ -461,6 +500,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         HasVerdicts = false;
         CreditBytes = 0;
         _isIndependent = false;
+        _isInDoubt = false;
         _times = default;
         _writesDatabase = 0;
         _readsDatabase = 0;

@@ -48,6 +48,12 @@ internal abstract class OwnReplies : IReplySink
 
     public bool HasKept => false;
 
+    public virtual bool AwaitsOutcome => false;
+
+    public virtual void NoteDoubt()
+    {
+    }
+
     public virtual bool MayRepeat(int reads) => false;
 
     public virtual bool TryMoveReads(int reads, CommandBatch target) => false;

@@ -20,6 +20,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     // Paced large writes have their own turns, because their bytes may cross a slow link.
     private readonly LoadInFlight _large = new(engine);
+    private DoubtfulWrites? _doubts;
     private long _bytesInFlight;
     private long _backlogBytes;
     private long _largeBytesInFlight;
@@ -48,6 +49,8 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public bool IsOverloaded(int receivedBytes) => receivedBytes < CommandLimits.LargeCommandBytes
         ? BytesInFlight > Limits.UncommittedBytesMax
         : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
+
+    public DoubtfulWrites Doubts => _doubts ?? Interlocked.CompareExchange(ref _doubts, new DoubtfulWrites(this), null) ?? _doubts;
 
     /// <summary>The paced batches of heavy connections.</summary>
     public LoadInFlight Heavy { get; } = new(engine);
@@ -150,6 +153,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped || HasUsedReserve(batch)))
         {
             _wasRefused = !_wasRefused;
+        }
+
+        if (batch.PayloadBytes > 0)
+        {
+            Doubts.Note(outcome.Status);
         }
 
         batch.CountedIn?.End(batch, outcome);

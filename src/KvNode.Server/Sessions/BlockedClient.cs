@@ -20,7 +20,6 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private const long WaitMillisecondsMax = uint.MaxValue - 1;
 
     private long _heldBytes;
-    private volatile Waiter? _waiter;
 
     /// <summary>The memory of the command that waits. Any thread.</summary>
     public long HeldBytes => Volatile.Read(ref _heldBytes);
@@ -28,7 +27,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     /// <summary>Ends the command that waits, because there is no leader. Any thread.</summary>
     public void Abandon()
     {
-        if (_waiter is { } waiter)
+        if (connection.Waiter is { } waiter)
         {
             using var failure = new RespWriter();
             OutcomeError.ClusterDown(failure, reason: null);
@@ -36,10 +35,23 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
     }
 
+    /// <summary>Ends the connection after the outcome of its pop, if one is in flight. Any thread.</summary>
+    public bool TryCloseAfterPop()
+    {
+        if (!connection.HasPopInFlight)
+        {
+            return false;
+        }
+
+        connection.CloseAfterReply();
+        Abandon();
+        return true;
+    }
+
     /// <summary>Gives the command that waits back to its front, which sends it to another member. Any thread.</summary>
     public void HandBack()
     {
-        if (_waiter is { } waiter)
+        if (connection.Waiter is { } waiter)
         {
             services.Waiting.End(waiter, RunOrder.Again.ToArray());
         }
@@ -49,7 +61,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     /// <param name="mark">Of an entry that was applied before this call.</param>
     public void TellIfIdle(byte[] mark)
     {
-        if (_waiter is { Spec: WriteCommand } waiter && services.Waiting.HasTakenNothing(waiter))
+        if (connection.Waiter is { Spec: WriteCommand } waiter && services.Waiting.HasTakenNothing(waiter))
         {
             client.Push(mark);
         }
@@ -244,7 +256,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         using var delayed = MayDelayBarrier(waiter) ? services.PopBarriers.Add(waiter.Loop!) : null;
         var delayedLook = delayed is null ? null : TryLookAfterAsync(delayed, command, waiter);
         Volatile.Write(ref _heldBytes, (2L * command.Raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
-        _waiter = waiter;
+        connection.Waiter = waiter;
 
         // The first look at its keys may be pending on another thread. Until then it is served as a new command, so it must not show as blocked.
         using var wait = new ClientWait(client.Info, () => !waiter.HasMissed, services.Stats.BlockedClientsShown);
@@ -254,7 +266,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
             : new WaitTimer(milliseconds, () => _ = TimeOutAsync(waiter, hasLooked, delayed));
         var reply = await waiter.Reply;
-        _waiter = null;
+        connection.Waiter = null;
         connection.Backlog?.NoteBlocked(false);
         Volatile.Write(ref _heldBytes, 0);
 
@@ -379,26 +391,5 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private readonly struct WokenRead(Executor executor, ReadCommand command, byte[] raw) : IRead
     {
         public void Run(StoreReadView view, RespWriter reply) => executor.Read(command, CommandReader.Parse(raw), view, reply);
-    }
-
-    /// <summary>The replies to the command of a client that waits, each time that it runs.</summary>
-    private sealed class WaitingReply(SessionServices services, ClientConnection connection, Reader reader, Waiter waiter)
-        : InnerReply(services, connection, reader)
-    {
-        private readonly WaitingClients _waiting = services.Waiting;
-
-        /// <summary>The wait for its keys is no latency. The command counts from the moment at which it can run.</summary>
-        public override long ArrivedAt => Stopwatch.GetTimestamp();
-
-        protected override void Take(ReadOnlySpan<byte> replies, int operations)
-        {
-            if (replies.Length < Limits.ReservedReplyBytesMin)
-            {
-                // The client may wait on for any time.
-                waiter.Connection?.ReleaseReplyRoom();
-            }
-
-            _waiting.Take(waiter, replies.ToArray());
-        }
     }
 }

@@ -107,6 +107,12 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Its part of the <see cref="ReplyRoom"/>. Any thread reads it.</summary>
     public long ReservedReplyBytes { get; private set; }
 
+    /// <summary>The blocking command that waits; null: there is none. Any thread reads it.</summary>
+    public Waiter? Waiter { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>The node has chosen the client's blocking command to take an element, and has no outcome yet. Any thread.</summary>
+    public bool HasPopInFlight => Waiter is { Spec: WriteCommand } waiter && !_services.Waiting.HasTakenNothing(waiter) && !waiter.IsOver;
+
     public bool ClosesAfterReply { get; private set; }
 
     public bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
@@ -275,9 +281,14 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>Ends the connection if the client should try another node after this failure.</summary>
     public void SendAwayAfter(ProposalOutcome outcome, CommandSpec? spec = null)
     {
-        if (FailureReplies.SendsAway(outcome, spec))
+        if (!FailureReplies.SendsAway(outcome, spec))
         {
-            CloseAfterReply();
+            return;
+        }
+
+        CloseAfterReply();
+        if (!HasPopInFlight)
+        {
             HangUp();
         }
     }

@@ -173,11 +173,12 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     }
 
     /// <summary>Ends some sessions, after the replies that they are owed.</summary>
-    public void SendAway(Func<ClientState, bool> isMeant)
+    /// <param name="awaitsPops">A client first gets the outcome of its pop in flight. False: this node will never learn it.</param>
+    public void SendAway(Func<ClientState, bool> isMeant, bool awaitsPops = true)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (isMeant(session.Client))
+            if (isMeant(session.Client) && !(awaitsPops && session.Blocked.TryCloseAfterPop()))
             {
                 session.Connection.Stop();
             }

@@ -289,7 +289,7 @@ internal sealed class ApplyStage
     }
 
     /// <summary>After <see cref="Abandon"/>, when nobody applies any more: the proposals that an exception has left without an answer.</summary>
-    public List<Proposal> ListUnanswered() => _answers[_answered..].ConvertAll(static answer => answer.Proposal);
+    public List<Proposal> ListUnanswered() => _answers[_answered..].FindAll(static answer => !answer.IsInterim).ConvertAll(static answer => answer.Proposal);
 
     /// <summary>Looks at an executed part of this node. A lost start may have had the same incarnation, and so the same sequences.</summary>
     /// <param name="precedesOwnWrites">The part was in the log before this start gave a write to a leader.</param>
@@ -308,16 +308,7 @@ internal sealed class ApplyStage
     private void NoteIfLost(EngineState state) => _ = NoteIfLost(state.IncarnationOf(_node), _pending.FirstGivenTerm == ulong.MaxValue);
 
     /// <summary>Proposals inside an installed state were executed elsewhere, so they have no results here.</summary>
-    private void GiveUpExecuted() =>
-        _pending.VisitWrites(_state.Executed(_node, _incarnation), static (executed, ref write) =>
-        {
-            if (write.Sequence <= executed && !write.IsFailed)
-            {
-                write.Fail(new ProposalOutcome(ProposalStatus.Unknown));
-            }
-
-            return true;
-        });
+    private void GiveUpExecuted() => _pending.GiveUpThrough(_state.Executed(_node, _incarnation), _answers);
 
     /// <summary>Applies the taken entries one by one. Even a short entry can fill the write buffer, for example with a COPY, so the next one may have to
     /// wait for a flush. A turn must not wait, and gives the rest to the apply thread.</summary>
@@ -393,6 +384,7 @@ internal sealed class ApplyStage
     private void Add(in LogEntry entry)
     {
         var before = _items.Count;
+        _pending.TakeOutlived(entry.Id.Term, _answers);
         if (entry.Kind == EntryKind.Normal)
         {
             var payload = entry.Payload;
@@ -471,7 +463,14 @@ internal sealed class ApplyStage
         while (_answered < _answers.Count)
         {
             var answer = _answers[_answered++];
-            answer.Proposal.Complete(answer.Outcome);
+            if (answer.IsInterim)
+            {
+                answer.Proposal.OnDoubt(answer.Outcome);
+            }
+            else
+            {
+                answer.Proposal.Complete(answer.Outcome);
+            }
         }
 
         _answers.Clear();

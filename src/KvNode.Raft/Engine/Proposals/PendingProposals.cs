@@ -2,7 +2,7 @@ namespace KvNode.Raft.Engine;
 
 /// <summary>
 /// The proposals for which this node's clients wait: writes on their way into the log, and reads that need a confirmed index. All are
-/// answered in the order in which they came, except for <see cref="TakeIndependent"/>.
+/// answered in the order in which they came, except for <see cref="TakeIndependent"/> and the writes that <see cref="Proposal.AwaitsOutcome"/>.
 /// </summary>
 /// <remarks>
 /// A turn adds, sends and confirms; the applying thread takes. The bytes of a write are only touched under the lock as long as it is in
@@ -13,6 +13,9 @@ internal sealed class PendingProposals
     private readonly Lock _gate = new();
     private readonly Ring<PendingWrite> _writes = new();
     private readonly Ring<PendingRead> _reads = new();
+
+    // Writes that were given up, and whose proposers wait for the log's decision. They are older than all others. Only the applier uses them.
+    private readonly Ring<PendingWrite> _doubted = new();
     private ulong _lastWrite;
     private int _longReads;
     private long _bytes;
@@ -95,6 +98,12 @@ internal sealed class PendingProposals
     {
         lock (_gate)
         {
+            if (_doubted.Count > 0 && _doubted.First.Sequence < sequence)
+            {
+                answer = new Answer(_doubted.Take().Proposal, new ProposalOutcome(ProposalStatus.Superseded));
+                return true;
+            }
+
             if (IsReadNext && _writes.Count > 0 && _writes.First.Sequence <= sequence)
             {
                 answer = TakeRead();
@@ -104,7 +113,7 @@ internal sealed class PendingProposals
             if (_writes.Count > 0 && _writes.First.Sequence < sequence)
             {
                 var write = TakeWrite();
-                answer = new Answer(write.Proposal, write.IsFailed ? write.Outcome : new ProposalOutcome(ProposalStatus.Superseded));
+                answer = new Answer(write.Proposal, write.IsFailed && !IsAwaited(write) ? write.Outcome : new ProposalOutcome(ProposalStatus.Superseded));
 #if PLANTED_BUGS
                 answer = Planted.Is(Bug.AnswersTheSuperseded) && !write.IsFailed
                     ? new Answer(write.Proposal, new ProposalOutcome(ProposalStatus.Committed))
@@ -123,8 +132,41 @@ internal sealed class PendingProposals
     {
         lock (_gate)
         {
+            if (_doubted.Count > 0 && _doubted.First.Sequence == sequence)
+            {
+                return _doubted.Take().Proposal;
+            }
+
             return _writes.Count > 0 && _writes.First.Sequence == sequence ? TakeWrite().Proposal : null;
         }
+    }
+
+    /// <summary>Takes the writes in doubt that only leaders before this term have had. The log has reached the term without them. The applier.</summary>
+    public void TakeOutlived(ulong term, List<Answer> into)
+    {
+        while (_doubted.Count > 0 && _doubted.First.GivenTerm < term)
+        {
+            into.Add(new Answer(_doubted.Take().Proposal, new ProposalOutcome(ProposalStatus.Superseded)));
+        }
+    }
+
+    /// <summary>Gives up the writes up to a sequence, which an installed state may contain. They have no results here. The applier.</summary>
+    public void GiveUpThrough(ulong sequence, List<Answer> into)
+    {
+        while (_doubted.Count > 0 && _doubted.First.Sequence <= sequence)
+        {
+            into.Add(_doubted.Take().End(default));
+        }
+
+        VisitWrites(sequence, static (sequence, ref write) =>
+        {
+            if (write.Sequence <= sequence && (!write.IsFailed || write.IsInDoubt))
+            {
+                write.Fail(new ProposalOutcome(ProposalStatus.Unknown));
+            }
+
+            return true;
+        });
     }
 
     /// <summary>Takes the oldest one if it can be answered now: it has failed, or it is a read whose index is applied.</summary>
@@ -142,9 +184,20 @@ internal sealed class PendingProposals
                 return isReady;
             }
 
-            var isFailed = _writes.Count > 0 && _writes.First.IsFailed;
-            answer = isFailed ? TakeWrite().End(default) : default;
-            return isFailed;
+            if (_writes.Count == 0 || !_writes.First.IsFailed)
+            {
+                answer = default;
+                return false;
+            }
+
+            var write = TakeWrite();
+            answer = write.End(default) with { IsInterim = IsAwaited(write) };
+            if (answer.IsInterim)
+            {
+                _doubted.Add(write);
+            }
+
+            return true;
         }
     }
 
@@ -197,6 +250,12 @@ internal sealed class PendingProposals
     {
         lock (_gate)
         {
+            if (_doubted.Count > 0)
+            {
+                answer = _doubted.Take().End(dropped);
+                return true;
+            }
+
             if (_writes.Count + _reads.Count == 0)
             {
                 answer = default;
@@ -211,6 +270,8 @@ internal sealed class PendingProposals
 
     /// <summary>The oldest one of all is a read.</summary>
     private bool IsReadNext => _reads.Count > 0 && (_writes.Count == 0 || _reads.First.After < _writes.First.Sequence);
+
+    private static bool IsAwaited(in PendingWrite write) => write.IsInDoubt && write.Proposal.AwaitsOutcome;
 
     private PendingWrite TakeWrite()
     {
@@ -229,4 +290,5 @@ internal sealed class PendingProposals
 
 /// <summary>How a proposal ends.</summary>
 /// <param name="MustRead">The state machine has to make the replies first.</param>
-internal readonly record struct Answer(Proposal Proposal, ProposalOutcome Outcome, bool MustRead = false);
+/// <param name="IsInterim">The final answer follows: see <see cref="Proposal.OnDoubt"/>.</param>
+internal readonly record struct Answer(Proposal Proposal, ProposalOutcome Outcome, bool MustRead = false, bool IsInterim = false);

@@ -25,6 +25,12 @@ internal struct PendingWrite
     /// <summary>A leader had it before the present one: a refusal says nothing about that time.</summary>
     public bool WasGivenTwice { get; private set; }
 
+    /// <summary>The term of the last leader that had it. No entry of a later term can hold it, unless it is given again.</summary>
+    public ulong GivenTerm { get; private set; }
+
+    /// <summary>It was given up, and this node may still apply it.</summary>
+    public bool IsInDoubt { get; private set; }
+
     /// <summary>To be answered with <see cref="Outcome"/>.</summary>
     public bool IsFailed { get; private set; }
 
@@ -33,8 +39,9 @@ internal struct PendingWrite
     /// <summary>It has to be brought to a leader.</summary>
     public readonly bool IsWaiting => !IsGiven && !IsFailed;
 
-    public void Give()
+    public void Give(ulong term)
     {
+        GivenTerm = term;
         IsGiven = true;
         WasGivenTwice = MayExist;
         MayExist = true;
@@ -57,13 +64,17 @@ internal struct PendingWrite
     public void Fail(ProposalOutcome outcome)
     {
         IsFailed = true;
+        IsInDoubt = false;
         Outcome = outcome;
     }
 
     /// <param name="refusal">The answer, unless the write may be in a log.</param>
     /// <param name="whyUnknown">The reason in that case. Null: the leader is lost to this node.</param>
-    public void GiveUp(ProposalOutcome refusal, string? whyUnknown = null) =>
+    public void GiveUp(ProposalOutcome refusal, string? whyUnknown = null)
+    {
         Fail(MayExist ? new ProposalOutcome(ProposalStatus.Unknown, Reason: whyUnknown) : refusal);
+        IsInDoubt = MayExist;
+    }
 
     /// <summary>Its answer when it will not be executed here any more.</summary>
     /// <param name="dropped">The outcome of what was certainly not executed.</param>

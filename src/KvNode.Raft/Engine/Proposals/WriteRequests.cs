@@ -230,14 +230,14 @@ internal sealed class WriteRequests(
 
     private void NoteGiving() => pending.FirstGivenTerm = Math.Min(pending.FirstGivenTerm, core.Term);
 
-    private void GiveThrough(ulong last) => pending.VisitWrites(last, static (last, ref write) =>
+    private void GiveThrough(ulong last) => pending.VisitWrites((last, term: core.Term), static (at, ref write) =>
     {
-        if (write.IsWaiting && write.Sequence <= last)
+        if (write.IsWaiting && write.Sequence <= at.last)
         {
-            write.Give();
+            write.Give(at.term);
         }
 
-        return write.Sequence < last;
+        return write.Sequence < at.last;
     });
 
     private bool Forward(ref PendingWrite write)
@@ -255,7 +255,7 @@ internal sealed class WriteRequests(
             return false;
         }
 
-        write.Give();
+        write.Give(core.Term);
         return true;
     }
 }

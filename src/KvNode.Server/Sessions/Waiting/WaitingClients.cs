@@ -208,6 +208,9 @@ internal sealed class WaitingClients : IAppliedKeys, INodeWorkItem, IDisposable
         }
     }
 
+    /// <summary>The client's pop may have no outcome for long. It holds up no other client's command meanwhile.</summary>
+    public void NoteDoubt(Waiter waiter) => RunsOf(waiter).End(waiter);
+
     /// <summary>The reply to a command that this node has run for a client.</summary>
     public void Take(Waiter waiter, byte[] reply)
     {
