@@ -341,6 +341,18 @@ internal static class Limits
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 
+    /// <summary>A node asks the other members for the cluster's pause at most so often.</summary>
+    public const int PauseLearnMilliseconds = 20;
+
+    /// <summary>A leader that has just started waits so long for a member that knows of a pause.</summary>
+    public static readonly TimeSpan PauseLearnPatience = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>A wait for the other members' part in a pause takes so much more than <c>--leader-wait</c>, which may be 0.</summary>
+    public static readonly TimeSpan PausePatienceMin = TimeSpan.FromSeconds(2);
+
+    /// <summary>A PAUSE or UNPAUSE that meets a later one at another member begins again so often.</summary>
+    public const int PauseAttemptsMax = 3;
+
     /// <summary>While a client waits for the outcome of a pop in doubt, the node tries so often to commit an entry that decides it.</summary>
     public const int DoubtProbeMilliseconds = 250;
 

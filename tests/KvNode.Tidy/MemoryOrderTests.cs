@@ -31,6 +31,7 @@ public sealed partial class MemoryOrderTests
         ["ApplyStage.cs", "void Close(", "_isClosed = true;", "WakeForFlag();"],
         ["ClientList.cs", "void Add(", "_sessions[", Fence, "_stopping"],
         ["ClientList.cs", "void StopAll(", "_stopping = true;", Fence, "_sessions"],
+        ["WriteDrain.cs", "public WriteDrain(", "Interlocked.MemoryBarrierProcessWide();", "clients.ForEach("],
         ["KvStateMachine.cs", "void ReleaseKeys(", Fence, "IsIdle"],
     ];
 

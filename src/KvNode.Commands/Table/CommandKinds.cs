@@ -169,7 +169,7 @@ internal sealed class LocalCommand(
     /// <summary>Runs in its place at <c>--balancer-addr</c>, where the command concerns all members. Null for most.</summary>
     public AsyncHandler? RunAtBalancerPort { get; init; }
 
-    /// <summary>Null for most. Only a row whose routing defers it may have one.</summary>
+    /// <summary>Null for most. A row that has one is always deferred.</summary>
     public MemberRelay? Relay { get; init; }
 }
 

@@ -119,6 +119,9 @@ internal interface INodeControl : IFeatureHost
 
     ClientPause Pause { get; }
 
+    /// <summary>Null: the node has no engine, so each pause is its own.</summary>
+    ClusterPause? ClusterPause => null;
+
     /// <summary><see cref="IFeatureHost.IsFull"/> may be outdated. Cheap.</summary>
     bool IsSizeUnsettled => false;
 

@@ -11,7 +11,8 @@ namespace KvNode.Server.Execution;
 /// <summary>The leader's work beyond <c>maxmemory</c>: it deletes as many of the keys that the policy names as the excess asks for.</summary>
 /// <remarks>The deletions go through the log, and each names the revision of its key. A key that has changed since stays.</remarks>
 /// <param name="state">A cluster that follows a Redis evicts nothing, because it must have all keys of its source.</param>
-internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state)
+/// <param name="isPaused">CLIENT PAUSE holds writes, so no key is evicted, as in Redis.</param>
+internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state, Func<bool>? isPaused)
 {
     private const int KeysAtOnce = 1000;
 
@@ -28,7 +29,8 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private (EvictionChoice Choice, string Policy, KeyUses? Uses, ulong Term)? _chosen;
 
     private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.BytesUnder(settings.MaxMemoryBytes) > settings.MaxMemoryBytes
-        && EvictableBytes(settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
+        && EvictableBytes(settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs)
+        && isPaused?.Invoke() != true;
 
     /// <summary>The bytes of the keys that the policy may evict, with their part of the indexes.</summary>
     public long EvictableBytes(ClusterSettings settings) => !settings.Evicts || state is { IsReadOnly: true } ? 0

@@ -51,10 +51,11 @@ internal sealed class SizeLimit
     // Writers have waited for eviction in vain at this count; 0: they have not.
     private long _stuckAtBytes;
 
-    public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state = null)
+    /// <param name="isPaused">CLIENT PAUSE holds writes.</param>
+    public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats, ClusterState? state = null, Func<bool>? isPaused = null)
     {
         (_size, _engine, _proposer, _stats) = (store.Size, engine, proposer, stats);
-        _evictor = new Evictor(store, engine, proposer, stats, state);
+        _evictor = new Evictor(store, engine, proposer, stats, state, isPaused);
         _size.Changed = NoteChange;
     }
 

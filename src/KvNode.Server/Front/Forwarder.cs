@@ -132,7 +132,7 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
 
         while (hasOtherShards && pause.Holds(hasWrites))
         {
-            _ = await channels.WaitAsync(pause.WaitAsync(session.Connection.Gone).AsTask());
+            _ = await channels.WaitAsync(pause.WaitAsync(hasWrites, session.Connection.Gone).AsTask());
         }
     }
 }

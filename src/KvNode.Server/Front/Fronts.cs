@@ -31,6 +31,7 @@ internal sealed class Fronts : IFronts, IDisposable
         Calls = new ShardCalls(this);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
+        services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
     }
 
     public SessionServices Services { get; }

@@ -63,6 +63,7 @@ internal static class MemberQuestions
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
             new(StartupWatch.Question, _ => startup.Answer()),
             new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
+            new(PauseState.Question, argument => control()?.ClusterPause?.Answer(argument) ?? []),
             new(StepAnswer.VoteQuestion, scrub.Ranges.AnswerVote),
             new(StoreSource.Question, repair.AnswerSource),
             new(UsersNote.Question, repair.AnswerUsers),

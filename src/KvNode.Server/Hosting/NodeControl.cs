@@ -88,7 +88,9 @@ internal sealed class NodeControl(
 
     public Monitors Monitors { get; } = new();
 
-    public ClientPause Pause { get; } = new();
+    public ClientPause Pause { get; init; } = new();
+
+    public ClusterPause? ClusterPause { get; init; }
 
     public ReplicaList Replicas { get; } = new();
 

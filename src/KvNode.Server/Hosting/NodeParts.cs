@@ -27,6 +27,7 @@ namespace KvNode.Server.Hosting;
 /// <see cref="Node"/> starts and stops them. The parts that need the cluster's state belong to <see cref="ServingNode"/>.</summary>
 internal sealed class NodeParts
 {
+    private readonly ClientPause _pause = new();
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ClusterEvents _events = new();
     private readonly Action _requestStop;
@@ -316,7 +317,9 @@ internal sealed class NodeParts
             BackupSource = () => NodeControl.LeaseSnapshot(Machine, Options.DataDirectory),
             IsDebugAllowed = Options.IsDebugAllowed,
             ConfigFile = Options.ConfigFile,
-            SizeLimit = new SizeLimit(Store, Engine, proposer, Stats, Executor.State),
+            SizeLimit = new SizeLimit(Store, Engine, proposer, Stats, Executor.State, isPaused: () => _pause.Holds(writes: true)),
+            Pause = _pause,
+            ClusterPause = new ClusterPause(Engine, _pause, () => new WriteDrain(Clients, proposer, Engine).IsOver, TimeSpan.FromMilliseconds(Options.LeaderWaitMs)),
             ValueBytesMax = Options.MaxValueBytes,
             Logger = Logger,
             Fail = Files.Fail,

@@ -70,6 +70,7 @@ internal sealed class ServingNode : Node
 
         var services = Parts.CreateServices(_settings, _admission.Rejoin);
         _alarm = new ExpiryAlarm(Parts.Store, Parts.Engine, services.Proposer, Parts.Executor.Channels);
+        _ = Control.ClusterPause!.Learn();
         await _admission.BeginAsync(services.Proposer, Control);
         await ListenAsync(loading, services with { Fronts = BeginFronts(services) });
         _admission.OnListening();
@@ -160,6 +161,7 @@ internal sealed class ServingNode : Node
             new OutageWatch(clients, executor.Channels, options.LeaderWaitMs).Poll,
             staleRoles.Poll,
             Parts.Replication.Poll,
+            status => Control.ClusterPause!.Poll(status),
             new RemovedGuestWatch(options, Parts.Stranded).Poll,
             Parts.Volume.Poll,
             _ => _fronts?.Poll(),

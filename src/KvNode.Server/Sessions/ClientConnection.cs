@@ -23,6 +23,7 @@ internal sealed class ClientConnection : IDisposable
     // Set when the client has ended its sending, too. It still gets replies, but nothing waits for it any more.
     private readonly CancellationTokenSource _ended;
     private volatile bool _stopping;
+    private volatile bool _hasPausedWrite;
     private bool _isPublisherSentAway;
     private long _endedAtMs = long.MaxValue;
     private SlowRead? _slowRead;
@@ -113,6 +114,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>The node has chosen the client's blocking command to take an element, and has no outcome yet. Any thread.</summary>
     public bool HasPopInFlight => Waiter is { Spec: WriteCommand } waiter && !_services.Waiting.HasTakenNothing(waiter) && !waiter.IsOver;
 
+    /// <summary>A write waits in <see cref="WhenUnpausedAsync"/>. Any thread.</summary>
+    public bool HasPausedWrite => _hasPausedWrite;
+
     public bool ClosesAfterReply { get; private set; }
 
     public bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
@@ -199,12 +203,20 @@ internal sealed class ClientConnection : IDisposable
         }
     }
 
-    /// <inheritdoc cref="IReplySink.WhenUnpausedAsync"/>
-    public async Task WhenUnpausedAsync()
+    /// <summary>Completes when no CLIENT PAUSE holds a write that has passed its checks. No other write of the client is in flight meanwhile. Any thread.</summary>
+    public async Task WhenUnpausedAsync(CancellationToken gone)
     {
         while (_services.Node.Pause.Holds(writes: true))
         {
-            _ = await _services.Node.Pause.WaitAsync(Gone);
+            _hasPausedWrite = true;
+            try
+            {
+                _ = await _services.Node.Pause.WaitAsync(writes: true, gone);
+            }
+            finally
+            {
+                _hasPausedWrite = false;
+            }
         }
     }
 

@@ -160,17 +160,22 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
-    /// <summary>Visits the sessions that serve the fronts of other shards.</summary>
-    public void ForEachOnLink(Action<Session> visit)
+    public void ForEach(Action<Session> visit)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (session.Connection.Channel?.Link is not null)
-            {
-                visit(session);
-            }
+            visit(session);
         }
     }
+
+    /// <summary>Visits the sessions that serve the fronts of other shards.</summary>
+    public void ForEachOnLink(Action<Session> visit) => ForEach(session =>
+    {
+        if (session.Connection.Channel?.Link is not null)
+        {
+            visit(session);
+        }
+    });
 
     /// <summary>Ends some sessions, after the replies that they are owed.</summary>
     /// <param name="awaitsPops">A client first gets the outcome of its pop in flight. False: this node will never learn it.</param>

@@ -104,7 +104,8 @@ internal sealed class DeferredRunner(
         {
             WarmIfSlow(command);
             StreamIfLong(command);
-            if (command.Spec is LocalCommand { IsAfterWrites: false, Routing: { CatchesUp: null, IsRepeatable: false, EndsWaits: false } } local && !invoker.AsksMembers(local))
+            if (command.Spec is LocalCommand { IsAfterWrites: false, Relay: null, Routing: { CatchesUp: null, IsRepeatable: false, EndsWaits: false } } local
+                && !invoker.AsksMembers(local))
             {
                 invoker.RunLocal(local, command.Args, reply);
             }

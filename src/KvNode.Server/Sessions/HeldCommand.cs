@@ -20,6 +20,9 @@ internal sealed class HeldCommand
     /// <summary>A bit for each of the <see cref="RareChecks"/> that the command has waited for, over all the times that it was held.</summary>
     public uint WaitedChecks { get; set; }
 
+    /// <summary>The command counts as a write for CLIENT PAUSE. Only <see cref="PauseCheck"/> sets it.</summary>
+    public bool IsWrite { get; set; }
+
     public void Hold(scoped CommandArgs args, IWait wait, ReadCommand? admitted = null)
     {
         if (_bytes.Length < args.Raw.Length)

@@ -64,7 +64,7 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
         return true;
     }
 
-    public Task WhenUnpausedAsync() => connection.WhenUnpausedAsync();
+    public Task WhenUnpausedAsync() => connection.WhenUnpausedAsync(connection.Gone);
 
     public void CutOff(string reason) => connection.CutOff(reason);
 

@@ -63,6 +63,7 @@ internal static class Router
         ReadCommand or LocalCommand when size.HasLongArguments || WalksMuch(spec, args, facts) => Route.Slow,
         ReadCommand { Cost.Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
+        LocalCommand { Relay: not null } => Route.Alone,
         LocalCommand { IsAfterWrites: false, Routing: { CatchesUp: null, EndsWaits: false } } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
         _ => Route.Alone,
     };

@@ -26,6 +26,7 @@ internal sealed class Session : IDisposable
 
     // The wait with which the last pass has ended, if any.
     private IWait? _wait;
+    private int _passSteps;
     private int _secondsBehind;
     private long _servedAtMs = long.MinValue;
     private long _sendsSeen;
@@ -61,6 +62,12 @@ internal sealed class Session : IDisposable
 
     /// <summary>The command that a pass has deferred, until it has run.</summary>
     public PendingCommand? Pending { get; set; }
+
+    /// <summary>The <see cref="Pending"/> command from its start until it has its reply or is outstanding. Any thread reads it.</summary>
+    public PendingCommand? Running { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
+    /// <summary>Counts the starts and the ends of passes, so it is odd during one. Any thread reads it.</summary>
+    public int PassSteps => Volatile.Read(ref _passSteps);
 
     public Gate Gate { get; }
 
@@ -106,6 +113,7 @@ internal sealed class Session : IDisposable
         }
         finally
         {
+            Running = null;
             Client.EndMonitor();
             Info.EndTracking();
             Connection.Output.Complete(keepsWriter: Connection.IsCarried);
@@ -130,7 +138,15 @@ internal sealed class Session : IDisposable
 
         Deferred++;
         command.Pipeline = _received.First;
+        Running = command;
+        if (Services.Node.Pause.IsOn && PauseCheck.CountsAsWrite(this, command.Spec, command.Args))
+        {
+            // The pause has begun while the command waited for the earlier replies.
+            await Connection.WhenUnpausedAsync(Info.Ended);
+        }
+
         await _deferred.RunAsync(command);
+        Running = null;
         Pending = null;
         Reader.EndCommand();
         await WhenDrainedAsync();
@@ -260,6 +276,7 @@ internal sealed class Session : IDisposable
     private Turn RunPass(long now)
     {
         Connection.Timer.Begin(now);
+        Volatile.Write(ref _passSteps, _passSteps + 1);
         var pass = new Pass(this, ref _received);
         var turn = Turn.Close;
         try
@@ -276,6 +293,7 @@ internal sealed class Session : IDisposable
             }
 
             pass.End();
+            Volatile.Write(ref _passSteps, _passSteps + 1);
         }
 
         if (Pending is { Spec.Routing.IsForSubscribers: false })

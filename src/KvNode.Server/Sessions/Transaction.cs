@@ -21,6 +21,9 @@ internal sealed class Transaction(
     private readonly QueuedTransaction _queued = client.Queued;
     private UserRights? _rightsAtMulti;
 
+    /// <summary>The logged commands of EXEC have run, and those about the node and the connection follow. Any thread reads it.</summary>
+    public bool RunsLocals { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid;
 
     private CallSize Size => _queued.SizeWith(services.Store.HoldsLongValues);
@@ -177,6 +180,7 @@ internal sealed class Transaction(
         }
         finally
         {
+            RunsLocals = false;
             if (!staysOpen)
             {
                 End();
@@ -339,6 +343,7 @@ internal sealed class Transaction(
 
         using var locals = connection.NewReply();
         var ends = new List<int>(_queued.Locals.Count);
+        RunsLocals = true;
         foreach (var local in _queued.Locals)
         {
             await RunLocalAsync(new PendingCommand(local.Spec, local.Raw), locals);

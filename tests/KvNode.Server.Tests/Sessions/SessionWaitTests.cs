@@ -23,6 +23,7 @@ public sealed class SessionWaitTests
         ("RoundWait", false, false),
         ("SlotWait", true, true),
         ("StartupCheck", true, false),
+        ("UnknownPauseCheck", true, false),
     ];
 
     private static IEnumerable<Type> Types => typeof(IWait).Assembly.GetTypes().Where(static type => !type.IsAbstract);

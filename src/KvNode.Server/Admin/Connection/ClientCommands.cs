@@ -38,7 +38,8 @@ internal static class ClientCommands
     /// <param name="flags">Beyond those of all.</param>
     public static LocalCommand Row(
         string name, int arity, string syntax, string since, string summary, LocalHandler run,
-        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null, bool endsWaits = false) =>
+        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null, AsyncHandler? atBalancerPort = null, bool endsWaits = false,
+        MemberRelay? relay = null) =>
         new($"CLIENT|{name}", arity, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | flags, "connection", summary, run)
         {
             Syntax = syntax,
@@ -47,6 +48,7 @@ internal static class ClientCommands
             HiddenFlags = flags & CommandFlags.NoMulti,
             Tips = tips ?? [],
             RunAtBalancerPort = atBalancerPort,
+            Relay = relay,
             Routing = new() { EndsWaits = endsWaits },
         };
 

@@ -15,46 +15,13 @@ internal static class ClientControlCommands
             ClientRequest.Run, CommandFlags.Admin, OfAllConnections, atBalancerPort: MemberClients.RunAsync),
         Row("NO-TOUCH", 3, "<ON | OFF>", "7.2.0", "Keeps this connection's reads from counting as a use for eviction, except TOUCH.",
             static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoTouch = isOn)),
-        Row("PAUSE", -3, "timeout [WRITE | ALL]", "3.0.0", "Lets this node's clients wait with their writes, or with all commands, for some milliseconds.",
-            Pause, CommandFlags.Admin, OfAllConnections),
+        Row("PAUSE", -3, "timeout [WRITE | ALL]", "3.0.0", "Lets clients wait with their writes, or with all commands. WRITE at the leader pauses all members.",
+            PauseCommands.Pause, CommandFlags.Admin, OfAllConnections, relay: PauseCommands.PauseOfCluster),
         Row("REPLY", 3, "<ON | OFF | SKIP>", "3.2.0", "Says whether this connection wants replies.", Reply, CommandFlags.NoMulti),
         Row("UNBLOCK", -3, "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends the wait of a blocking command.",
             ClientRequest.Run, CommandFlags.Admin, atBalancerPort: MemberClients.RunAsync, endsWaits: true),
-        Row("UNPAUSE", 2, "", "6.2.0", "Ends CLIENT PAUSE.", Unpause, CommandFlags.Admin, OfAllConnections),
+        Row("UNPAUSE", 2, "", "6.2.0", "Ends CLIENT PAUSE.", PauseCommands.Unpause, CommandFlags.Admin, OfAllConnections, relay: PauseCommands.UnpauseOfCluster),
     ];
-
-    private static void Pause(ref LocalContext cx)
-    {
-        var all = cx.Args.Count == 3 || Ascii.EqualsIgnoreCase(cx.Args[3], "ALL"u8);
-        if (cx.Args.Count > 4)
-        {
-            RespError.WrongSubcommandArity(cx.Reply, "CLIENT"u8, cx.Args[1]);
-        }
-        else if (!all && !Ascii.EqualsIgnoreCase(cx.Args[3], "WRITE"u8))
-        {
-            cx.Reply.Error("ERR CLIENT PAUSE mode must be WRITE or ALL"u8);
-        }
-        else if (!CommandNumbers.TryParse(cx.Args[2], out var milliseconds))
-        {
-            cx.Reply.Error(RespError.TimeoutNotInteger);
-        }
-        else if (milliseconds < 0)
-        {
-            cx.Reply.Error(RespError.TimeoutNegative);
-        }
-        else
-        {
-            cx.Control.Pause.Begin(milliseconds, all);
-            cx.Client.EndTurn();
-            cx.Reply.Ok();
-        }
-    }
-
-    private static void Unpause(ref LocalContext cx)
-    {
-        cx.Control.Pause.End();
-        cx.Reply.Ok();
-    }
 
     private static void Reply(ref LocalContext cx)
     {

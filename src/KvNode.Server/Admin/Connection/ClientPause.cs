@@ -1,6 +1,7 @@
 namespace KvNode.Server.Admin;
 
-/// <summary>CLIENT PAUSE: this node's clients wait with all their commands, or with their writes.</summary>
+/// <summary>CLIENT PAUSE: this node's clients wait with all their commands, or with their writes. The node may have a pause of its own, and at the same
+/// time the <see cref="ClusterPause"/>, which holds only writes.</summary>
 /// <remarks>Any thread.</remarks>
 internal sealed class ClientPause
 {
@@ -10,27 +11,36 @@ internal sealed class ClientPause
     /// <summary>There is a pause, or was one until a moment ago.</summary>
     public bool IsOn => _pause is not null;
 
-    /// <summary>Begins a pause. One that is under way is neither made shorter nor weaker.</summary>
+    /// <summary>The rest of the cluster's pause; 0: there is none.</summary>
+    public long ClusterMs => Math.Max(0, (_pause?.ClusterEndMs ?? 0) - Environment.TickCount64);
+
+    /// <summary>Begins a pause of this node. One that is under way is neither made shorter nor weaker.</summary>
     public void Begin(long milliseconds, bool holdsAll)
     {
         lock (_lock)
         {
-            var now = Environment.TickCount64;
-            var end = milliseconds > long.MaxValue - now ? long.MaxValue : now + milliseconds;
-            var before = _pause is { } old && old.EndMs > now ? old : null;
-            var next = new Pause(Math.Max(end, before?.EndMs ?? 0), holdsAll || before is { HoldsAll: true });
-            _pause = next;
-            before?.Over.TrySetResult();
+            var clusterEndMs = _pause?.ClusterEndMs ?? 0;
+            var before = _pause is { } old && old.OwnEndMs > Environment.TickCount64 ? old : null;
+            var endMs = Math.Max(EndAfter(milliseconds), before?.OwnEndMs ?? 0);
+            Replace(new Pause(endMs, holdsAll || before is { HoldsAll: true }, clusterEndMs));
         }
     }
 
+    /// <summary>Ends the pause of this node.</summary>
     public void End()
     {
         lock (_lock)
         {
-            var pause = _pause;
-            _pause = null;
-            pause?.Over.TrySetResult();
+            Replace(new Pause(OwnEndMs: 0, HoldsAll: false, _pause?.ClusterEndMs ?? 0));
+        }
+    }
+
+    /// <summary>Sets <see cref="ClusterMs"/>.</summary>
+    public void FollowCluster(long milliseconds)
+    {
+        lock (_lock)
+        {
+            Replace(new Pause(_pause?.OwnEndMs ?? 0, _pause is { HoldsAll: true }, EndAfter(milliseconds)));
         }
     }
 
@@ -43,9 +53,10 @@ internal sealed class ClientPause
             return false;
         }
 
-        if (pause.EndMs > Environment.TickCount64)
+        var nowMs = Environment.TickCount64;
+        if (pause.EndMs > nowMs)
         {
-            return writes || pause.HoldsAll;
+            return writes || pause.ReadsEndMs > nowMs;
         }
 
         lock (_lock)
@@ -57,11 +68,12 @@ internal sealed class ClientPause
     }
 
     /// <summary>Completes when the pause is over, or has changed.</summary>
+    /// <param name="writes">The command that waits may change something.</param>
     /// <returns>True: there may be another one.</returns>
     /// <exception cref="OperationCanceledException">The client is gone.</exception>
-    public async ValueTask<bool> WaitAsync(CancellationToken gone)
+    public async ValueTask<bool> WaitAsync(bool writes, CancellationToken gone)
     {
-        if (_pause is { } pause && pause.EndMs - Environment.TickCount64 is > 0 and var rest)
+        if (_pause is { } pause && (writes ? pause.EndMs : pause.ReadsEndMs) - Environment.TickCount64 is > 0 and var rest)
         {
             try
             {
@@ -76,8 +88,26 @@ internal sealed class ClientPause
         return IsOn;
     }
 
-    private sealed record Pause(long EndMs, bool HoldsAll)
+    private static long EndAfter(long milliseconds)
     {
+        var nowMs = Environment.TickCount64;
+        return milliseconds > long.MaxValue - nowMs ? long.MaxValue : nowMs + milliseconds;
+    }
+
+    // Under the lock.
+    private void Replace(Pause next)
+    {
+        var before = _pause;
+        _pause = next.EndMs > Environment.TickCount64 ? next : null;
+        before?.Over.TrySetResult();
+    }
+
+    private sealed record Pause(long OwnEndMs, bool HoldsAll, long ClusterEndMs)
+    {
+        public long EndMs => Math.Max(OwnEndMs, ClusterEndMs);
+
+        public long ReadsEndMs => HoldsAll ? OwnEndMs : 0;
+
         public TaskCompletionSource Over { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

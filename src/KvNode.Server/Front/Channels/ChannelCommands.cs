@@ -48,6 +48,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         Row(Mark, 1, "Returns the position of the messages after the session's subscriptions.", missed.MarkAsync),
         Row(Missed, 2, "position. Returns the messages for the session's subscriptions from there on.", missed.FindAsync),
         Row(Invalidate, 1, "Sends the session's client the invalidation of all keys.", InvalidateAll),
+        Row(PauseWrites, 2, "milliseconds. Pauses the writes at all members, or ends that with 0. Returns the problems.", ShardPauses.AnswerAsync),
     ];
 
     /// <summary>Reads the reply of <see cref="Tell"/> or <see cref="Cursor"/>.</summary>

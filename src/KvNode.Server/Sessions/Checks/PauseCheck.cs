@@ -16,8 +16,9 @@ internal sealed class PauseCheck : RareCheck, IWait
 
     public override Turn Run(ref Pass pass, CheckedCall call)
     {
-        var isPaused = call.Row is { } row && pass.Services.Node.Pause.Holds(CountsAsWrite(ref pass, row, call.Args));
-        return isPaused ? pass.Hold(call.Args, this) : call.Proceed(ref pass);
+        var isWrite = call.Row is { } row && CountsAsWrite(pass.Session, row, call.Args);
+        pass.Session.Held.IsWrite = isWrite;
+        return call.Row is not null && pass.Services.Node.Pause.Holds(isWrite) ? pass.Hold(call.Args, this) : call.Proceed(ref pass);
     }
 
     public async ValueTask WaitAsync(Session session)
@@ -26,24 +27,27 @@ internal sealed class PauseCheck : RareCheck, IWait
         session.Info.IsPaused = pause.IsOn;
 
         // The wait throws when the client leaves, which ends the session. That client may have written a newer value elsewhere, so its write must not run.
-        _ = await pause.WaitAsync(session.Info.Ended);
+        _ = await pause.WaitAsync(session.Held.IsWrite, session.Info.Ended);
         session.Info.IsPaused = false;
     }
 
+    /// <summary>The row has the flag or the category of a write.</summary>
+    public static bool IsWrite(CommandSpec spec) => (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write) || spec.Acl.HasFlag(AclCategories.Write);
+
     /// <summary>Redis holds up scripts and messages too: they may reach its replicas.</summary>
-    private static bool CountsAsWrite(ref Pass pass, CommandSpec spec, CommandArgs args)
+    public static bool CountsAsWrite(Session session, CommandSpec spec, CommandArgs args)
     {
-        if ((spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write) || spec.Acl.HasFlag(AclCategories.Write))
+        if (IsWrite(spec))
         {
             return true;
         }
 
         if (spec is WriteCommand && spec.RunsScript)
         {
-            using var view = pass.Services.Store.OpenView();
+            using var view = session.Services.Store.OpenView();
             return !ScriptCommands.DeclaresNoWrites(spec, args, view);
         }
 
-        return spec is TransactionCommand { Step: TransactionStep.Execute } && pass.Client.Queued.HasWrites;
+        return spec is TransactionCommand { Step: TransactionStep.Execute } && session.Client.Queued.HasWrites;
     }
 }

@@ -15,6 +15,7 @@ internal static class RareChecks
 
         // A check that may hold a command belongs into this group.
         new ColdCheck(),
+        new UnknownPauseCheck(),
         new PauseCheck(),
         new NodeStateCheck(),
         new ReplicationCheck(),

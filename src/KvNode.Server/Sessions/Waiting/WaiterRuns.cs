@@ -35,7 +35,11 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
 
     public void Begin(WaiterRun run)
     {
-        if (run.ReplyBytes >= Limits.ReservedReplyBytesMin)
+        if (run.Waiter is { Spec: WriteCommand, Connection: { } connection } && connection.WhenUnpausedAsync(connection.Info.Ended) is { IsCompletedSuccessfully: false } pause)
+        {
+            _ = BeginAfterAsync(pause, run);
+        }
+        else if (run.ReplyBytes >= Limits.ReservedReplyBytesMin)
         {
             _ = ProposeWithRoomAsync(run);
         }
@@ -124,6 +128,22 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
         {
             proposer.AddLoneRead(run.Waiter.Sink, run.Raw);
         }
+    }
+
+    /// <summary>A pop is a write, so CLIENT PAUSE holds it. The client keeps its element meanwhile, also beyond its timeout.</summary>
+    private async Task BeginAfterAsync(Task pause, WaiterRun run)
+    {
+        await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        if (pause.IsCompletedSuccessfully)
+        {
+            Begin(run);
+            return;
+        }
+
+        // The client has left, so its wait ends as if the command had not been chosen.
+        using var refusal = new RespWriter();
+        refusal.Error(OutcomeError.TryAgain);
+        refuse(run.Waiter, refusal.Written.ToArray());
     }
 
     /// <summary>See <see cref="ReplyRoom"/>.</summary>
