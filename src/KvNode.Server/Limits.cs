@@ -371,6 +371,12 @@ internal static class Limits
     /// <summary>A single node puts a large write up to this size into its log as any other. It has nobody to send the bytes ahead to, and their copy is quick.</summary>
     public const int InOrderCommandBytesMax = 1536 * KiB;
 
+    /// <summary>The replies to a client's writes go into a file beyond one in so many bytes of <c>--client-output-buffer</c>.</summary>
+    public const int ReplyMemoryShare = 8;
+
+    /// <summary>Such a file is read in pieces of this size.</summary>
+    public const int ReplyFilePieceBytes = 512 * KiB;
+
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>
     public const int HeldReplyBytes = 1 * MiB;
 

@@ -11,6 +11,8 @@ namespace KvNode.Protocol.Resp;
 /// <remarks>
 /// One thread at a time. The buffer comes from <see cref="BufferPool"/> and goes back on <see cref="Dispose"/>; one that grew
 /// past <see cref="KeepBytesMax"/> is given back at the next <see cref="Reset"/>.
+/// <para>After <see cref="AllowSpill"/> a long reply moves to the <see cref="Spill"/> piece by piece, and the buffer has only the bytes before and after
+/// that part. <see cref="Length"/> and all positions still count the whole reply, so a handler does not notice it.</para>
 /// </remarks>
 /// <param name="firstBytes">Size of the first buffer.</param>
 internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.InitialBytes) : IDisposable
@@ -31,6 +33,10 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     private int _writeAt = -1;
     private bool _isLost;
 
+    // The spilled bytes belong at this place of the buffer; -1: none may spill.
+    private int _spillAt = -1;
+    private int _spilledBytes;
+
     /// <summary>2 or 3: what the connection negotiated.</summary>
     public int Protocol { get; set; } = protocol;
 
@@ -50,7 +56,15 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public int ItemsMax { get; set; } = int.MaxValue;
 
     /// <summary>Bytes gathered so far.</summary>
-    public int Length => _length;
+    public int Length => _length + _spilledBytes;
+
+    /// <summary>Null: all replies stay in memory.</summary>
+    public IReplySpill? Spill { get; set; }
+
+    public bool MaySpill => _spillAt >= 0;
+
+    /// <summary>The position and the length of the part that the <see cref="Spill"/> has, and <see cref="Written"/> lacks.</summary>
+    public (int At, int Bytes) Spilled => (_spillAt, _spilledBytes);
 
     /// <summary>Errors written since the writer was made.</summary>
     public int Errors { get; private set; }
@@ -69,6 +83,8 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public void Reset()
     {
         _length = 0;
+        _spilledBytes = 0;
+        _spillAt = Math.Min(_spillAt, 0);
         if (_buffer.Length > KeepBytesMax)
         {
             Dispose();
@@ -76,17 +92,33 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     }
 
     /// <summary>Takes back everything after <paramref name="length"/>: a handler that must answer an error instead.</summary>
-    public void Truncate(int length) => _length = Math.Min(length, _length);
+    public void Truncate(int length)
+    {
+        if (length < _spillAt + _spilledBytes)
+        {
+            _spillAt = Math.Min(_spillAt, length);
+            _spilledBytes = length - _spillAt;
+        }
+
+        _length = Math.Min(length - _spilledBytes, _length);
+    }
+
+    /// <summary>Says whether the next replies may move to the <see cref="Spill"/>. None has so far.</summary>
+    public void AllowSpill(bool isAllowed) => _spillAt = isAllowed ? _length : -1;
 
     /// <summary>A write's reply follows. If it is too long, the writer loses it and does not throw, because the write must not end in the
     /// middle of its effects.</summary>
-    public void BeginWrite() => _writeAt = _length;
+    public void BeginWrite() => _writeAt = Length;
 
     /// <returns>False when the reply was lost. Nothing is left of it.</returns>
     public bool TryEndWrite()
     {
         var isLost = _isLost;
-        _length = isLost ? _writeAt : _length;
+        if (isLost)
+        {
+            Truncate(_writeAt);
+        }
+
         (_writeAt, _isLost) = (-1, false);
         return !isLost;
     }
@@ -238,7 +270,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <param name="start">The length before the first of them.</param>
     public void InsertArrayHeader(int start, long count)
     {
-        var end = _length;
+        var end = Length;
         ArrayHeader(count);
         MoveBack(end, start);
     }
@@ -252,6 +284,13 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
             return;
         }
 
+        if (to < _spillAt + _spilledBytes && _spilledBytes > 0)
+        {
+            MoveBackInSpill(from, to);
+            return;
+        }
+
+        (from, to) = (from - _spilledBytes, to - _spilledBytes);
         Span<byte> moved = stackalloc byte[64];
         var written = _buffer.AsSpan(from, _length - from);
         written.CopyTo(moved);
@@ -309,9 +348,9 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public bool TryExtend(int bytes, out Span<byte> added)
     {
         added = default;
-        if (_writeAt >= 0 && _buffer.Length - _length < bytes && (long)_length + bytes > PresentBytesMax)
+        if (_writeAt >= 0 && _buffer.Length - _length < bytes && !Fits(bytes) && !(TrySpill() && Fits(bytes)))
         {
-            (_isLost, _length) = (true, _writeAt);
+            Lose();
             return false;
         }
 
@@ -392,21 +431,57 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         return _buffer.AsSpan(_length);
     }
 
+    private bool Fits(int bytes) => (long)_length + bytes <= PresentBytesMax;
+
+    /// <summary>The reply is too long. That of a write is lost, and any other throws.</summary>
+    private void Lose()
+    {
+        if (_writeAt < 0)
+        {
+            throw new ReplyTooLargeException(BytesMax);
+        }
+
+        _isLost = true;
+        Truncate(_writeAt);
+    }
+
+    /// <summary>Moves the bytes behind the spilled ones to the <see cref="Spill"/>.</summary>
+    private bool TrySpill()
+    {
+        // A position must stay an int, also when the buffer then grows to its limit.
+        if (_spillAt < 0 || _isLost || Length > int.MaxValue - PresentBytesMax || !Spill!.TryWrite(_spilledBytes, _buffer.AsSpan(_spillAt.._length)))
+        {
+            return false;
+        }
+
+        _spilledBytes += _length - _spillAt;
+        _length = _spillAt;
+        return true;
+    }
+
+    private void MoveBackInSpill(int from, int to)
+    {
+        if (!TrySpill() || !Spill!.TryMoveBack(from - _spillAt, to - _spillAt, _spilledBytes))
+        {
+            Lose();
+        }
+    }
+
     private void Grow(int bytes)
     {
-        if ((long)_length + bytes > PresentBytesMax)
+        if (_spillAt >= 0 && (_length - _spillAt >= Spill!.FromBytes / 2 || !Fits(bytes)))
         {
-            if (_writeAt < 0)
-            {
-                throw new ReplyTooLargeException(BytesMax);
-            }
+            _ = TrySpill();
+        }
 
-            _isLost = true;
-            _length = _writeAt;
-            if (_buffer.Length - _length >= bytes)
-            {
-                return;
-            }
+        if (!Fits(bytes))
+        {
+            Lose();
+        }
+
+        if (_buffer.Length - _length >= bytes)
+        {
+            return;
         }
 
         // A last small step would need two buffers of almost the greatest size.

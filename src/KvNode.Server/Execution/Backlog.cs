@@ -80,6 +80,8 @@ internal sealed class Backlog(IReplySink client) : IReplySink
 
     public bool IsEnding => client.IsEnding;
 
+    public IFileSink? Files => client.Files;
+
     /// <summary>The load of all operations, if each has this price.</summary>
     public long LoadAt(long price) => Math.Max(price * Count, _estimatedLoad);
 

@@ -59,8 +59,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private int _writesDatabase;
     private int _readsDatabase;
 
-    /// <summary>Replies put aside, by run.</summary>
-    private readonly List<(int Run, byte[] Bytes, int Length)> _held = [];
+    private readonly HeldReplies _held = new(owner.ReplyDisk);
 
     /// <summary>For each connection whose reads have found an expired key: that run, and its later ones.</summary>
     private readonly Dictionary<IReplySink, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
@@ -283,6 +282,12 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void EndRun(int index, long load = 0, TimeSpan time = default)
     {
         ref var run = ref _runs[index];
+        if (Replies.Spilled.Bytes > 0 || (Replies is { Length: > Limits.HeldReplyBytes, MaySpill: true } && _held.BelongsInFile(run.Sink, Replies.Length)))
+        {
+            _ = HandOver(index);
+        }
+
+        Replies.AllowSpill(false);
         run.ReplyEnd = Replies.Length;
         run.Load = load;
         run.Time = time;
@@ -320,26 +325,38 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public bool HandOver(int index)
     {
         var start = 0;
-        var open = true;
-        for (var i = 0; i <= index; i++)
+        for (var i = 0; i < index; i++)
         {
             ref var run = ref _runs[i];
-            var end = i < index ? run.ReplyEnd : Replies.Length;
-            open = run.Sink.Hold(end - start);
-            if (open && end > start)
-            {
-                var piece = BufferPool.Rent<byte>(end - start);
-                Replies.Written[start..end].CopyTo(piece);
-                _held.Add((i, piece, end - start));
-            }
+            _ = _held.Add(i, run.Sink, Replies.Written[start..run.ReplyEnd], mayUseFile: false);
 
             // A run's end moves with the start of the buffer: those before this one have nothing left in it.
-            start = end;
+            start = run.ReplyEnd;
             run.ReplyEnd = 0;
         }
 
+        var sink = _runs[index].Sink;
+        if (Replies.Spilled is { Bytes: > 0 } spilled)
+        {
+            _ = _held.Add(index, sink, Replies.Written[start..spilled.At], mayUseFile: false);
+            _held.AddSpilled(index, spilled.Bytes);
+            start = spilled.At;
+        }
+
+        var isOpen = _held.Add(index, sink, Replies.Written[start..], mayUseFile: Replies.MaySpill);
+        _runs[index].ReplyEnd = 0;
         Replies.Reset();
-        return open;
+        return isOpen;
+    }
+
+    /// <summary>Prepares <see cref="Replies"/> for a run's operations.</summary>
+    /// <returns>True: the replies to its writes may go into a file.</returns>
+    public bool BeginRun(IReplySink sink)
+    {
+        Replies.Protocol = sink.Protocol;
+        Replies.Client = sink.Counter;
+        Replies.Spill = _held.File;
+        return Replies.Spill is not null && sink.Files is not null;
     }
 
     /// <summary>The end of all replies so far, for <see cref="TakeBack"/>.</summary>
@@ -350,21 +367,14 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void TakeBack(int index, in ReplyMark mark)
     {
         var kept = mark.Length - mark.RunStart;
-        var first = _held.FindIndex(mark.Pieces, held => held.Run == index);
-        if (first < 0)
+        if (_held.TryTakeBack(index, _runs[index].Sink, mark.Pieces, kept))
         {
-            // Nothing was put aside, unless the connection is over.
-            Replies.Truncate((index > 0 ? _runs[index - 1].ReplyEnd : 0) + kept);
+            Replies.Reset();
             return;
         }
 
-        for (var i = first; i < _held.Count; i++, kept = 0)
-        {
-            _runs[index].Sink.Drop(_held[i].Length - kept);
-            _held[i] = (index, _held[i].Bytes, kept);
-        }
-
-        Replies.Reset();
+        // Nothing was put aside, unless the connection is over.
+        Replies.Truncate((index > 0 ? _runs[index - 1].ReplyEnd : 0) + kept);
     }
 
     /// <summary>Answers the clients that do not wait for the true outcome. Their writes keep their places, and the replies to these are dropped.</summary>
@@ -437,29 +447,18 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     private void DeliverRuns()
     {
-        var (start, next) = (0, 0);
+        var start = 0;
         for (var i = 0; i < _runCount; i++)
         {
             ref var run = ref _runs[i];
-            if (_old.Count > 0 && TryRepeat(i))
+            var isRepeated = _old.Count > 0 && TryRepeat(i);
+            _held.Deliver(i, run.Sink, drops: isRepeated);
+            if (isRepeated)
             {
-                for (; next < _held.Count && _held[next].Run == i; next++)
-                {
-                    run.Sink.Drop(_held[next].Length);
-                    BufferPool.Return(_held[next].Bytes);
-                }
-
                 // The next batch counts its time.
                 run.ArrivedAt = 0;
                 start = run.ReplyEnd;
                 continue;
-            }
-
-            while (next < _held.Count && _held[next].Run == i)
-            {
-                var held = _held[next++];
-                run.Sink.Release(held.Bytes.AsSpan(0, held.Length));
-                BufferPool.Return(held.Bytes);
             }
 
             if (MeasuredPrice.IsBeyondPlain(run.Load, run.Writes, _payloadLength))

@@ -106,7 +106,7 @@ internal sealed partial class Executor
             {
                 replies.Writer.Reset();
             }
-            else if (replies.Writer.Length > Limits.HeldReplyBytes && replies.HasReceiver)
+            else if (replies.IsFull && replies.HasReceiver)
             {
                 hasReader &= replies.HandOver();
             }

@@ -271,8 +271,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             var sink = batch.Runs[r].Sink;
             var login = batch.Runs[r].Login;
             login?.ConfirmIfValid();
-            replies.Protocol = sink.Protocol;
-            replies.Client = sink.Counter;
+            var takesFiles = batch.BeginRun(sink);
             var open = sink is not NoSink;
             var replyTo = new Replies(replies, batch, r);
             var firstDatabase = _reads.Database;
@@ -288,12 +287,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
                     break;
                 }
 
-                if (replies.Length > Limits.HeldReplyBytes)
+                if (replyTo.IsFull)
                 {
                     open = batch.HandOver(r);
                 }
 
-                if (!batch.IsRead(operation++))
+                var isWrite = !batch.IsRead(operation++);
+                replies.AllowSpill(isWrite && takesFiles);
+                if (isWrite)
                 {
                     ApplyNext(ref rest, writes!, replyTo, level);
                 }

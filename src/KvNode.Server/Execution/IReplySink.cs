@@ -37,6 +37,9 @@ internal interface IReplySink
     /// <summary>Null: its writes are never paced.</summary>
     Backlog? Backlog => null;
 
+    /// <summary>Null: all its replies must be in memory.</summary>
+    IFileSink? Files => null;
+
     /// <summary>The client has left, or the node ends its connection. Any thread.</summary>
     bool IsEnding => false;
 

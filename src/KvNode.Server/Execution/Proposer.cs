@@ -29,8 +29,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <summary>Answers what does not get executed.</summary>
     public FailureReplies Failures { get; } = failures;
 
-    /// <summary>The node has no memory for a longer reply of one operation. Its client is cut off.</summary>
+    /// <summary>The node has no memory for a longer reply of one operation. Its client is cut off, unless the reply goes to the <see cref="ReplyDisk"/>.</summary>
     public int ReplyBytesMax { get; init; } = int.MaxValue;
+
+    /// <summary>Null: the replies of writes stay in memory, however long they are.</summary>
+    public ReplyDisk? ReplyDisk { get; init; }
 
     /// <summary>Null: batches claim no credit.</summary>
     public WorkerCredit? Credit { get; init; }

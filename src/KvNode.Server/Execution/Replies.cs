@@ -10,6 +10,9 @@ internal readonly record struct Replies(RespWriter Writer, CommandBatch? Batch =
     /// <summary>False: they are dropped, or the caller reads them in the writer.</summary>
     public bool HasReceiver => Batch is not null || Keeper is not null;
 
+    /// <summary>The writer has enough for <see cref="HandOver"/>, which must come before the next operation.</summary>
+    public bool IsFull => Writer.Length > Limits.HeldReplyBytes || Writer.Spilled.Bytes > 0;
+
     /// <summary>Empties the writer within a long reply. Only if it <see cref="HasReceiver"/>.</summary>
     /// <returns>False: nobody wants the rest.</returns>
     public bool HandOver()

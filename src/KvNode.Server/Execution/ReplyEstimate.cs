@@ -10,6 +10,7 @@ namespace KvNode.Server.Execution;
 internal static class ReplyEstimate
 {
     private const int SampledItems = 4;
+    private const int ItemFrameBytes = 16;
     private const KeyAccess Pops = KeyAccess.Access | KeyAccess.Delete;
 
     /// <summary>Its reply may be the only copy of what it removes.</summary>
@@ -44,6 +45,25 @@ internal static class ReplyEstimate
             // The reply will most likely be an error.
             return 0;
         }
+    }
+
+    /// <summary>As <see cref="Of"/>, for a refusal, so it must not be far too high. A script may return anything, and counts nothing.</summary>
+    public static long OfTaken(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var estimate = spec.RunsScript ? 0 : Of(spec, args, view);
+        if (estimate < Limits.ReservedReplyBytesMin || spec.Group.Values != GroupValues.Collections)
+        {
+            return estimate;
+        }
+
+        // The work of a pop has a price for each item, which is more than the reply of a short one.
+        var most = 0L;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            most = Math.Max(most, view.CountItems(args[at]));
+        }
+
+        return Math.Min(estimate, most * (OfOneItem(spec, args, view) + ItemFrameBytes));
     }
 
     /// <summary>A string counts as one item.</summary>

@@ -305,6 +305,7 @@ internal sealed class NodeParts
         return new Proposer(Engine, failures)
         {
             ReplyBytesMax = Math.Max(Options.OutputBufferBytes, Options.Memory.BufferBytesMax),
+            ReplyDisk = new ReplyDisk(Options.DataDirectory, () => Store.Reserve.KeptFreeBytesIn(Options.DataDirectory), Options.OutputBufferBytes),
             Latency = new BatchLatency(CommandTable.Default, Stats),
             Credit = Executor.Credit,
         };

@@ -132,10 +132,12 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     {
         _scanner.Begin(count);
         SequencePosition? scanned = null;
+        var isReserved = false;
         while (true)
         {
             var result = await _replies.Reader.ReadAsync();
-            Hold(result.Buffer.Length);
+            isReserved |= _session.Connection.ReservedReplyBytes > 0;
+            memory.Hold(ref _held, result.Buffer.Length, isReserved);
             if (_scanner.TryScan(result.Buffer.Slice(scanned ?? result.Buffer.Start), out var end))
             {
                 _taken = result.Buffer.Slice(result.Buffer.Start, end);

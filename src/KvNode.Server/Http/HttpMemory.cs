@@ -12,8 +12,9 @@ internal sealed class HttpMemory(Func<long> largest)
 
     /// <summary>Counts what one request holds. Short ones are not counted.</summary>
     /// <param name="held">The bytes that it held before, and then those that it holds.</param>
+    /// <param name="isReserved">The bytes are the reply of a write that has waited for its memory, so other requests do not refuse it.</param>
     /// <exception cref="BadHttpRequestException">There is no room: 503, and the connection ends.</exception>
-    public void Hold(ref long held, long bytes)
+    public void Hold(ref long held, long bytes, bool isReserved = false)
     {
         bytes = bytes > Limits.HttpShortBytesMax ? bytes : 0;
         if (bytes == held)
@@ -24,7 +25,7 @@ internal sealed class HttpMemory(Func<long> largest)
         var all = Interlocked.Add(ref _bytes, bytes - held);
         var isMore = bytes > held;
         held = bytes;
-        if (isMore && (bytes > largest() || (all > Limits.HttpLongBytesMax && all > bytes)))
+        if (isMore && (bytes > largest() || (all > Limits.HttpLongBytesMax && all > bytes && !isReserved)))
         {
             throw new BadHttpRequestException("too many long requests at one time", StatusCodes.Status503ServiceUnavailable);
         }

@@ -59,7 +59,7 @@ internal sealed class FlagTable
         QueryBuffer = AddSize("--query-buffer", Limits.QueryBufferBytes,
             "Longest command, and most unread input of one client; 1mb more than `--max-value` at least.");
         OutputBuffer = AddSize("--client-output-buffer", Limits.OutputBufferBytes,
-            "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
+            "Most unsent replies of one client in memory before it is closed; 1mb more than `--max-value` at least.");
 
         _group = "Memory and storage";
         (Memory, WriteBuffer) = AddMemory();

@@ -26,6 +26,7 @@ internal sealed class ClientConnection : IDisposable
     private volatile bool _hasPausedWrite;
     private bool _isPublisherSentAway;
     private long _endedAtMs = long.MaxValue;
+    private long _promisedFileBytes;
     private SlowRead? _slowRead;
 
     // When this client last let others run.
@@ -117,6 +118,12 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>A write waits in <see cref="WhenUnpausedAsync"/>. Any thread.</summary>
     public bool HasPausedWrite => _hasPausedWrite;
 
+    /// <summary>The reply of a write whose estimate is higher is measured before the write is proposed. Over HTTP all long replies share their memory.</summary>
+    public long PlainReplyBytesMax => Math.Max(Limits.ReservedReplyBytesMin, IsOverHttp ? 0 : _services.Options.OutputBufferBytesMax / Limits.ReplyMemoryShare);
+
+    /// <summary>A single write may return more than the output buffer holds. Otherwise every member refuses such a write for its memory.</summary>
+    public bool MayOutgrowOutput => _services.Node.WriteMemory.Bytes > _services.Options.OutputBufferBytesMax;
+
     public bool ClosesAfterReply { get; private set; }
 
     public bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
@@ -194,8 +201,41 @@ internal sealed class ClientConnection : IDisposable
         return true;
     }
 
+    /// <summary>For a deferred write: sees to a place for a reply beyond the output buffer. The session releases it with the <see cref="ReplyRoom"/>.</summary>
+    /// <param name="isWhole">The session takes the reply itself, so that cannot wait in a file.</param>
+    /// <param name="code">The start of the error.</param>
+    /// <returns>False after the reply says that the write must not run, because its reply would be lost.</returns>
+    public bool TryPlaceReply(long bytes, bool isWhole, string code, RespWriter reply)
+    {
+        var bytesMax = _services.Options.OutputBufferBytesMax;
+        if (bytes <= bytesMax || _promisedFileBytes > 0)
+        {
+            return true;
+        }
+
+        var mayUseFile = !isWhole && !IsOverHttp;
+        if (mayUseFile && _services.Proposer.ReplyDisk?.TryPromise(bytes) != false)
+        {
+            _promisedFileBytes = bytes;
+            return true;
+        }
+
+        var reason = mayUseFile ? "the disk has no room for it" : IsOverHttp ? "an answer over HTTP must fit into it" : "this reply must fit into it";
+        RespError.Say(
+            reply,
+            $"{code} the reply of about {bytes} bytes is longer than --client-output-buffer ({bytesMax}), and {reason}, so nothing was changed; "
+            + "take the data in smaller steps, or raise that limit");
+        return false;
+    }
+
     public void ReleaseReplyRoom()
     {
+        if (_promisedFileBytes > 0)
+        {
+            _services.Proposer.ReplyDisk?.EndPromise(_promisedFileBytes);
+            _promisedFileBytes = 0;
+        }
+
         if (ReservedReplyBytes > 0)
         {
             _services.ReplyRoom.Release(ReservedReplyBytes);

@@ -6,6 +6,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -151,7 +152,7 @@ internal sealed class DeferredRunner(
     private async ValueTask WriteAsync(PendingCommand command)
     {
         using var refusal = connection.NewReply();
-        if (!await connection.TryReserveReplyAsync(command.Size.ReplyBytes, refusal))
+        if (!await TryPlaceReplyAsync(command, refusal))
         {
             connection.Replies.Answer(refusal.Written);
             return;
@@ -175,6 +176,23 @@ internal sealed class DeferredRunner(
             await connection.Replies.WhenDrainedAsync();
             services.ReplyRoom.Scripts.Note(command.Args, sink.HasHadLongReply);
         }
+    }
+
+    /// <returns>False after the refusal says that there is no place for the write's reply.</returns>
+    private async ValueTask<bool> TryPlaceReplyAsync(PendingCommand command, RespWriter refusal)
+    {
+        var takenBytes = 0L;
+        if (Math.Max(command.Size.Estimate, command.Size.ReplyBytes) > connection.PlainReplyBytesMax && !command.Spec.RunsScript)
+        {
+            takenBytes = await connection.RunAsync(isSlow: true, () =>
+            {
+                using var view = reader.OpenView();
+                return ReplyEstimate.OfTaken(command.Spec, command.Args, view);
+            });
+        }
+
+        return (!connection.MayOutgrowOutput || connection.TryPlaceReply(takenBytes, isWhole: false, "ERR", refusal))
+            && await connection.TryReserveReplyAsync(Math.Max(command.Size.ReplyBytes, connection.IsOverHttp ? takenBytes : 0), refusal);
     }
 
     private async ValueTask AnswerAsync(PendingCommand command)

@@ -98,7 +98,7 @@ internal static class PassTransactions
     private static bool TryWrite(ref Pass pass, QueuedTransaction transaction, long estimate)
     {
         if (estimate > CommandLimits.PipelinedCostMax || pass.Services.Proposer.ExpectsRefusal
-            || pass.Session.Transaction.ReplyBytesOf(estimate) >= Limits.ReservedReplyBytesMin)
+            || pass.Session.Transaction.ReplyBytesOf(estimate) >= Limits.ReservedReplyBytesMin || pass.Session.Transaction.NeedsRehearsal(estimate))
         {
             return false;
         }

@@ -118,7 +118,7 @@ internal static class PassWrites
         }
 
         var estimate = size.EstimateOn(pass.Estimates(), spec, args);
-        if (estimate > CommandLimits.PipelinedCostMax)
+        if (estimate > CommandLimits.PipelinedCostMax || (estimate > pass.Connection.PlainReplyBytesMax && ReplyEstimate.IsPop(spec) && !spec.RunsScript))
         {
             return pass.Defer(spec, args, isSlow: !spec.Cost.AppliesSlowly);
         }

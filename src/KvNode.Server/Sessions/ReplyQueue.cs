@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -139,6 +140,21 @@ internal sealed class ReplyQueue(SessionOutput output)
         {
             _isStreaming = true;
             output.Send(Wanted(piece));
+        }
+    }
+
+    /// <inheritdoc cref="Stream(ReadOnlySpan{byte})"/>
+    public void Stream(FilePart piece)
+    {
+        lock (_lock)
+        {
+            _isStreaming = true;
+            if (piece.Length > 0)
+            {
+                _unwanted = null;
+            }
+
+            output.Send(piece);
         }
     }
 

@@ -6,7 +6,7 @@ namespace KvNode.Server.Sessions;
 
 /// <summary>Takes the replies to a client's outstanding operations from the apply thread to the client.</summary>
 /// <param name="loop">Null: the node has a single loop, or the connection has none.</param>
-internal sealed class ReplySink(ClientConnection connection, Reader reader, SocketLoop? loop) : IReplySink
+internal sealed class ReplySink(ClientConnection connection, Reader reader, SocketLoop? loop) : IReplySink, IFileSink
 {
     private readonly ReplyQueue _replies = connection.Replies;
     private readonly RequestTimer _timer = connection.Timer;
@@ -38,6 +38,10 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
     public Backlog Backlog => field ??= new Backlog(this);
 
     public bool IsEnding => connection.IsEnding;
+
+    public IFileSink Files => this;
+
+    public long UnsentBytes => connection.Output.KeptBytes;
 
     /// <summary>About what the writes add to the size of the data, since nothing was outstanding. The session's thread.</summary>
     public long WrittenBytes { get; set; }
@@ -79,6 +83,12 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
         HasHadLongReply |= replies.Length >= Limits.ReservedReplyBytesMin;
         connection.Output.Release(replies.Length);
         _replies.Stream(replies);
+    }
+
+    public void Release(FilePart part)
+    {
+        HasHadLongReply |= part.Length >= Limits.ReservedReplyBytesMin;
+        _replies.Stream(part);
     }
 
     public void NoteCommitted(int operations) => _barrier.NoteCommitted(operations);

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -11,6 +13,7 @@ namespace KvNode.Server.Sessions;
 /// <remarks>
 /// <para>Any thread may send. A flush that the client's slowness keeps pending is finished by its own continuation,
 /// which also flushes what was added meanwhile.</para>
+/// <para>A reply in a file leaves piece by piece from the thread pool, each after the flush of the last one. The client is behind for all that time.</para>
 /// </remarks>
 internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long bytesMax, Action<string> abort)
 {
@@ -22,6 +25,9 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     private bool _hasGathered;
     private bool _completed;
     private long _heldBytes;
+
+    // Null: no reply waits in a file.
+    private SpooledOutput? _spooled;
 
     /// <summary>CONFIG SET may raise their limit above the one with which the connection began; null: nobody can.</summary>
     public SessionSettings? Settings { get; init; }
@@ -38,6 +44,9 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     /// <summary>Bytes answered and not yet handed to the socket since the client fell behind.</summary>
     public long UnsentBytes { get; private set; }
 
+    /// <summary>All bytes in memory that count for the client's limit.</summary>
+    public long KeptBytes => UnsentBytes + _heldBytes + (_spooled?.MemoryBytes ?? 0);
+
     /// <summary>The hard limit of the class <c>pubsub</c>.</summary>
     public long SubscriberBytesMax => stats.Settings.OutputLimits.Subscriber.HardBytes is > 0 and var bytes ? bytes : long.MaxValue;
 
@@ -50,6 +59,27 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
         if (!bytes.IsEmpty && (!IsMuted || isMessage))
         {
             Write(bytes, waits);
+        }
+    }
+
+    /// <summary>Sends a reply from a file, and releases that.</summary>
+    public void Send(FilePart part)
+    {
+        lock (_lock)
+        {
+            if (_completed || Closed || IsMuted || part.Length == 0)
+            {
+                part.File.Release();
+                return;
+            }
+
+            _ = stats.NetOutputBytes.Add(part.Length);
+            (_spooled ??= new SpooledOutput()).Add(part);
+            if (!_flushing)
+            {
+                Volatile.Write(ref _flushing, true);
+                NodeWork.Queue(static output => output.SendSpooled(), this);
+            }
         }
     }
 
@@ -160,6 +190,13 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
 
             _ = stats.NetOutputBytes.Add(bytes.Length);
             _ = stats.NetWrites.Add();
+            if (_spooled is not null)
+            {
+                _spooled.Add(bytes);
+                CheckOwnLimit();
+                return;
+            }
+
             UnsentBytes += bytes.Length;
             CheckOwnLimit();
             if (Closed)
@@ -192,7 +229,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     // Under the lock.
     private void CheckOwnLimit()
     {
-        if (UnsentBytes + _heldBytes > bytesMax)
+        if (KeptBytes > bytesMax)
         {
             CheckLimit(Settings?.OutputBufferBytesMax ?? bytesMax);
         }
@@ -201,7 +238,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     // Under the lock.
     private void CheckLimit(long unsentBytesMax)
     {
-        if (!Closed && UnsentBytes + _heldBytes > unsentBytesMax)
+        if (!Closed && KeptBytes > unsentBytesMax)
         {
             Closed = true;
             Interlocked.Increment(ref stats.ClientsClosedByLimit);
@@ -246,14 +283,79 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
         }
     }
 
+    /// <summary>Sends the next piece of a file, and the bytes in memory behind it. No flush is pending.</summary>
+    private void SendSpooled()
+    {
+        FilePart piece;
+        lock (_lock)
+        {
+            piece = _spooled!.NextPiece;
+        }
+
+        var buffer = BufferPool.Rent<byte>(Limits.ReplyFilePieceBytes);
+        if (!piece.File.TryRead(piece.Offset, buffer.AsSpan(0, piece.Length)))
+        {
+            Abort("the temporary file with its reply cannot be read");
+        }
+
+        var isPending = TrySendPiece(piece, buffer);
+        BufferPool.Return(buffer);
+        if (!isPending)
+        {
+            OnFlushed();
+        }
+    }
+
+    /// <returns>False: no flush is pending.</returns>
+    private bool TrySendPiece(FilePart piece, byte[] buffer)
+    {
+        using var locked = _lock.EnterScope();
+        _flush = default;
+        if (_completed || Closed)
+        {
+            return false;
+        }
+
+        writer.Write(buffer.AsSpan(0, piece.Length));
+        _spooled!.Advance(piece);
+        while (_spooled.TakeBytes() is { } bytes)
+        {
+            writer.Write(bytes);
+        }
+
+        if (_spooled.IsEmpty)
+        {
+            _spooled = null;
+        }
+
+        _hasGathered = false;
+        UnsentBytes = writer.UnflushedBytes;
+        Closed |= !TryFlush(out _flush);
+        if (_flush.IsCompleted)
+        {
+            return false;
+        }
+
+        _flush.GetAwaiter().UnsafeOnCompleted(_onFlushed ??= NodeWork.Guard(OnFlushed));
+        return true;
+    }
+
     private void OnFlushed()
     {
         TaskCompletionSource? waiter;
         lock (_lock)
         {
-            Volatile.Write(ref _flushing, false);
             UnsentBytes = 0;
             Closed |= FlushEnded(_flush);
+            if (_spooled is not null && !Closed && !_completed)
+            {
+                NodeWork.Queue(static output => output.SendSpooled(), this);
+                return;
+            }
+
+            _spooled?.Clear();
+            _spooled = null;
+            Volatile.Write(ref _flushing, false);
             if (!Closed && !_completed && writer.UnflushedBytes > 0)
             {
                 StartFlush(writer.UnflushedBytes);

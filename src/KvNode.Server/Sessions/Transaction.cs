@@ -6,6 +6,7 @@ using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
+using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -146,6 +147,10 @@ internal sealed class Transaction(
     /// <summary>The stored bytes that the queued commands may return. The estimate of a script is its time, and says nothing about that.</summary>
     public long ReplyBytesOf(long estimate) => services.Store.HoldsLongValues && !_queued.AppliesSlowly ? estimate - _queued.CostOfArguments : 0;
 
+    /// <summary>The reply may be so long that it must be measured first. An estimate looks at few items, so it is not trusted where no file can make up for it.</summary>
+    public bool NeedsRehearsal(long estimate) =>
+        estimate - _queued.CostOfArguments > connection.PlainReplyBytesMax || ((connection.IsOverHttp || _queued.Locals.Count > 0) && !Size.IsBounded);
+
     public void End() => client.DiscardTransaction();
 
     /// <param name="staysOpen">The caller repeats EXEC, or calls <see cref="End"/>.</param>
@@ -252,10 +257,42 @@ internal sealed class Transaction(
         return TransactionCost.Estimate(services.Table, _queued.Commands, view, costMax + _queued.CostOfArguments);
     }
 
+    private ReplyRehearsal Rehearse()
+    {
+        using var view = reader.OpenView();
+        var rehearsal = new ReplyRehearsal(services.Executor, client.Protocol, Math.Min(services.Proposer.ReplyBytesMax, ProtocolLimits.ReplyBytesMax));
+        rehearsal.Run(_queued.Commands, view);
+        return rehearsal;
+    }
+
+    /// <returns>False after the reply says that there is no place for the transaction's own.</returns>
+    private async ValueTask<bool> TryPlaceReplyAsync(long cost, RespWriter reply)
+    {
+        var bytesInMemory = ReplyBytesOf(cost);
+        if (NeedsRehearsal(cost))
+        {
+            var rehearsal = await connection.RunAsync(isSlow: true, Rehearse);
+            if (rehearsal.Refusal is { } refusal)
+            {
+                return reply.Refuse(refusal);
+            }
+
+            var isWhole = _queued.Locals.Count > 0;
+            if (!connection.TryPlaceReply(rehearsal.Bytes, isWhole, "EXECABORT Transaction discarded because of:", reply))
+            {
+                return false;
+            }
+
+            bytesInMemory = Math.Max(bytesInMemory, isWhole || connection.IsOverHttp ? rehearsal.Bytes : 0);
+        }
+
+        return await connection.TryReserveReplyAsync(bytesInMemory, reply);
+    }
+
     /// <returns>False after the reply says why the transaction is not proposed.</returns>
     private async ValueTask<bool> TryPrepareWriteAsync(long cost, RespWriter reply)
     {
-        if (!await connection.TryReserveReplyAsync(ReplyBytesOf(cost), reply))
+        if (!await TryPlaceReplyAsync(cost, reply))
         {
             return false;
         }

@@ -70,7 +70,7 @@ internal sealed class SpaceTally
         }
         else if (use == SpaceUse.Takes && writtenBytes > 0)
         {
-            var reply = cx.Reply.HasLostWrite ? default : cx.Reply.Written[replyAt..];
+            var reply = cx.Reply.HasLostWrite || cx.Reply.Spilled.Bytes > 0 ? default : cx.Reply.Written[replyAt..];
             _hasTaken = true;
             _leftBytes += CopiesOfJob * ((long)cx.Args.Raw.Length + (cx.IsInScript ? reply.Length : 0));
             Jobs?.NoteTaken(command, cx.Args, reply);

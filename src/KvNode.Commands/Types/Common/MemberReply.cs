@@ -2,11 +2,11 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Common;
 
-/// <summary>Gathers members, with their scores or without, and answers them all as one array.</summary>
+/// <summary>Answers members, with their scores or without, as one array whose length is known only at its end.</summary>
 /// <remarks>In RESP3 a member and its score are an array of their own.</remarks>
-internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposable
+internal sealed class MemberReply(RespWriter reply, bool hasScores)
 {
-    private readonly RespWriter _found = new(reply.Protocol) { BytesMax = reply.BytesMax, FollowsRedis70 = reply.FollowsRedis70 };
+    private readonly int _start = reply.Length;
     private long _members;
 
     public static void WriteHeader(RespWriter reply, long members, bool hasScores) =>
@@ -40,16 +40,15 @@ internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposabl
             throw new ReplyTooLargeException(reply.BytesMax);
         }
 
-        Write(_found, member, score, hasScores);
+        Write(reply, member, score, hasScores);
     }
 
     public void End()
     {
+        var end = reply.Length;
         WriteHeader(reply, _members, hasScores);
-        reply.Raw(_found.Written);
+        reply.MoveBack(end, _start);
     }
-
-    public void Dispose() => _found.Dispose();
 }
 
 /// <summary>Writes the value of a field, or the score of a member, as one element of a reply.</summary>

@@ -76,16 +76,17 @@ internal static class SetAlgebraCommands
             return;
         }
 
-        using var found = new RespWriter(cx.Reply.Protocol) { BytesMax = cx.Reply.BytesMax };
+        var start = cx.Reply.Length;
         using var members = new SetWalk(operation, sets, cx.Db.Meter);
         var count = 0L;
         for (; members.MoveNext(); count++)
         {
-            found.Bulk(members.Current);
+            cx.Reply.Bulk(members.Current);
         }
 
+        var end = cx.Reply.Length;
         cx.Reply.SetHeader(count);
-        cx.Reply.Raw(found.Written);
+        cx.Reply.MoveBack(end, start);
     }
 
     /// <summary>The number of members stands before them. So it counts them first, and walks over the sets again.</summary>

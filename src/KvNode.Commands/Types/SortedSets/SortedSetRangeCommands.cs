@@ -129,7 +129,7 @@ internal static class SortedSetRangeCommands
         }
 
         using var members = new MemberWalk(set, range);
-        using var found = new MemberReply(cx.Reply, range.HasScores);
+        var found = new MemberReply(cx.Reply, range.HasScores);
         while (members.MoveNext())
         {
             found.Add(members.Member, members.Score);

@@ -116,6 +116,7 @@ internal sealed class EntryOrigins
             return;
         }
 
+        _isReplyLost |= replies.Writer.Spilled.Bytes > 0;
         var reply = _isReplyLost ? default : replies.Writer.Written[_replyAt..];
         if (_isReplyLost || !IsRepeatable(reply))
         {

@@ -19,7 +19,8 @@ internal readonly record struct WaiterRun(Waiter Waiter, byte[] Raw, long Cost, 
             return new WaiterRun(waiter, raw, cost, ReplyBytes: cost);
         }
 
-        return new WaiterRun(waiter, raw, cost, holdsLongValues ? ReplyEstimate.Of(waiter.Spec, command, view) : 0);
+        var mayBeLong = holdsLongValues || cost >= Limits.ReservedReplyBytesMin;
+        return new WaiterRun(waiter, raw, cost, mayBeLong ? ReplyEstimate.OfTaken(waiter.Spec, command, view) : 0);
     }
 }
 
@@ -150,7 +151,9 @@ internal sealed class WaiterRuns(Proposer proposer, Action<Waiter, byte[]> refus
     private async Task ProposeWithRoomAsync(WaiterRun run)
     {
         using var refusal = new RespWriter();
-        if (run.Waiter.Connection is not { } connection || await connection.TryReserveReplyAsync(run.ReplyBytes, refusal))
+        if (run.Waiter.Connection is not { } connection
+            || ((!connection.MayOutgrowOutput || connection.TryPlaceReply(run.ReplyBytes, isWhole: true, "ERR", refusal))
+                && await connection.TryReserveReplyAsync(run.ReplyBytes, refusal)))
         {
             Propose(run);
         }
