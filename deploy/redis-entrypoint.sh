@@ -15,6 +15,7 @@ is_of_server() {
         replicas.tail | replicas.expired | repair | refused | rejoin | rescue | unconfirmed | files-lost | skipped-*@* | loading-* | restoring-* | outgoing-*) ;;
         held | identity.copy | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
         aside-* | unfinished-aside-* | begun-alone) ;;
+        redis-exported | redis-before-* | temp-export.*) ;;
         source | fallback) ;;
         *) return 1 ;;
     esac

@@ -147,6 +147,13 @@ groups:
         annotations:
           summary: "Less than a tenth of the disk of {{ $labels.instance }} is free."
 
+      - alert: KvNodeRdbExportFails
+        expr: kvnode_rdb_export_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its RDB file, so backup jobs copy an old one. rdb_export_error in INFO persistence has the reason."
+
       - alert: KvNodeArchiveFails
         expr: kvnode_archive_failed == 1
         for: 5m

@@ -16,6 +16,7 @@ public static class DataFiles
     public const string ConfigApplied = "config-applied";
     public const string Dump = "dump.kvnode";
     public const string EmptyRevision = "empty-revision";
+    public const string ExportDraftPrefix = "temp-export.";
     public const string Fallback = "fallback";
     public const string FilesLost = "files-lost";
     public const string FilesLostOfMember = "files-lost.member";
@@ -33,6 +34,8 @@ public static class DataFiles
     public const string OutgoingPrefix = "outgoing-";
     public const string Port = "port";
     public const string Position = "position";
+    public const string RedisExported = "redis-exported";
+    public const string RedisKeptPrefix = "redis-before-";
     public const string RedisLoaded = "redis-loaded";
     public const string RedisOwner = "redis-owner";
     public const string Refused = "refused";
@@ -86,6 +89,7 @@ public static class DataFiles
         // Backups.
         new(Snapshots + "/", "SnapshotDirectory", Keeps, Keeps, Keeps, Keeps, "the backups of `SAVE` and `BGSAVE`"),
         new(Dump + "*", "DumpFile", Keeps, Keeps, Keeps, Keeps, "the newest backup as one file"),
+        new(RedisKeptPrefix + "*/", "ExportFiles", Keeps, Keeps, Keeps, Keeps, "the files of Redis that an export has replaced; only you delete them"),
         new(Rescue + "/", "FileWatch", Keeps, Keeps, Keeps, Keeps, "the last backup of a single node that has lost files"),
         new(AsidePrefix + "*/", "AsideFolder", Keeps, Keeps, Keeps, Keeps, "a state or a damaged log that was set aside; only you delete it, except after `--rejoin`"),
         new(Origin, "Origin", Keeps, Writes, Writes, Keeps, "the cluster from which this one was restored or recovered"),
@@ -97,7 +101,8 @@ public static class DataFiles
         new(LogPlace, "LogPlace", Keeps, Keeps, Keeps, Keeps, "the path of a separate `--log-dir`"),
         new(Port, "PortChoice", Keeps, Keeps, Keeps, Keeps, "the port that the library has chosen"),
         new(RedisOwner, "DirectoryOwner", Keeps, Keeps, Keeps, Keeps, "the `redis-server` to which the directory belongs"),
-        new(RedisLoaded, "LoadedFiles", Keeps, Keeps, Keeps, Keeps, "the files of Redis that the node has loaded"),
+        new(RedisLoaded, "LoadedFiles", Keeps, Keeps, Keeps, Keeps, "the files of Redis that the node has loaded or exported"),
+        new(RedisExported, "ExportNote", Keeps, Keeps, Keeps, Keeps, "the node's own exports, and the RDB version of the server that it has replaced"),
         new(UnusedRevision, "UnusedState", Keeps, Keeps, Keeps, Keeps, "the revision up to which no client has written"),
         new(EmptyRevision, "UnusedState", Keeps, Keeps, Keeps, Keeps, "the revision at which the node had no keys"),
         new(ReplicasTail, "ReplicaTail", Keeps, Keeps, Keeps, Keeps, "the replication backlog, between a stop and a start"),
@@ -107,6 +112,7 @@ public static class DataFiles
         new(Lock, "DirectoryLock", Writes, Writes, Writes, Writes, "the id of the process that holds the directory"),
         new(IncomingStore + "/", "StoreFiles", Keeps, Keeps, Keeps, Keeps, "a snapshot that the node is receiving"),
         new(OutgoingPrefix + "*", "OutgoingTransfers", Keeps, Keeps, Keeps, Keeps, "a snapshot that the node is sending"),
+        new(ExportDraftPrefix + "*", "ExportFiles", Keeps, Keeps, Keeps, Keeps, "an RDB file that the node is exporting"),
         new("IDID.tmp", "NamelessFile", Keeps, Keeps, Keeps, Keeps, "temporary data; its name is deleted at once"),
         new(StoreReserve, "StoreReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for its store"),
         new(LogReserve, "LogReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for its log") { IsBesideLog = true },

@@ -235,6 +235,24 @@ internal static class Limits
     /// <summary>The time between two lines of a restore's progress.</summary>
     public const int RestoreProgressMilliseconds = 2000;
 
+    /// <summary>After an RDB export, its schedule rests so many times as long. So it takes at most a tenth of the time.</summary>
+    public const int ExportRestsOfRun = 9;
+
+    /// <summary>With less room than this, the draft of an export is deleted at once, and not in paced steps.</summary>
+    public const int ExportUrgentSpareBytes = 64 << 20;
+
+    /// <summary>The addresses of the members end within so many bytes of an export.</summary>
+    public const int ExportHeadBytesMax = 64 << 10;
+
+    /// <summary>The rest doubles with each further export that fails, at most so many times. One that lacks room fills the disk before it fails.</summary>
+    public const int ExportRestDoublingsMax = 5;
+
+    /// <summary>As in Redis, the schedule repeats a failed export no sooner.</summary>
+    public static readonly TimeSpan ExportRetryTimeMin = TimeSpan.FromSeconds(5);
+
+    /// <summary>A follower that stops waits so long for the committed entries, before its last export.</summary>
+    public static readonly TimeSpan ExportCatchUpTimeMax = TimeSpan.FromSeconds(2);
+
     /// <summary>A restore or a recovery warns when the machine's clock is so far behind the old cluster's.</summary>
     public const int ClockBehindMilliseconds = 10_000;
 

@@ -354,8 +354,25 @@ internal static partial class Log
     [LoggerMessage(5902, LogLevel.Warning, "Loading Redis's files: {Text}")]
     public static partial void RedisFilesWarning(ILogger logger, string text);
 
-    [LoggerMessage(5903, LogLevel.Information, "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. Redis's files stay as they are, and get no later write")]
+    [LoggerMessage(5903, LogLevel.Information,
+        "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. Later writes reach Redis's files only if the command line begins with redis-server")]
     public static partial void LoadedRedisFiles(ILogger logger, long keys, string path, long milliseconds);
+
+    [LoggerMessage(5920, LogLevel.Information, "Exported the keys to '{Paths}' in {Milliseconds} ms")]
+    public static partial void Exported(ILogger logger, string paths, long milliseconds);
+
+    [LoggerMessage(5921, LogLevel.Warning, "The RDB file is not written, so Redis's files lack the later writes: {Reason}")]
+    public static partial void ExportFailed(ILogger logger, string reason);
+
+    [LoggerMessage(5922, LogLevel.Warning, "The RDB file {Gaps}. The backup dump.kvnode of SAVE has everything")]
+    public static partial void ExportHasGaps(ILogger logger, string gaps);
+
+    [LoggerMessage(5923, LogLevel.Information, "The files that the export replaces stay in '{Folder}'. Delete that folder when you no longer need them")]
+    public static partial void RedisFilesKept(ILogger logger, string folder);
+
+    [LoggerMessage(5924, LogLevel.Error,
+        "The node keeps all writes, but Redis's files lack the later ones. Before you start Redis on them, start the node and send SAVE: {Reason}")]
+    public static partial void StoppedWithoutExport(ILogger logger, string reason);
 
     [LoggerMessage(2703, LogLevel.Information, "Backups are in '{Folder}', and '{Link}' is a link to that folder")]
     public static partial void BackupsLinked(ILogger logger, string folder, string link);

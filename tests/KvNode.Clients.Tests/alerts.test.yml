@@ -52,6 +52,8 @@ tests:
       - { series: 'kvnode_disk_size_bytes{instance="ill"}', values: 1000x30 }
       - { series: 'kvnode_disk_free_bytes{instance="well"}', values: 101x30 }
       - { series: 'kvnode_disk_free_bytes{instance="ill"}', values: 99x30 }
+      - { series: 'kvnode_rdb_export_failed{instance="well"}', values: 0x28 1 1 }
+      - { series: 'kvnode_rdb_export_failed{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_archive_failed{instance="well"}', values: 0x28 1 1 }
       - { series: 'kvnode_archive_failed{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_archive_age_seconds{instance="well"}', values: 60x30 }
@@ -101,6 +103,7 @@ tests:
           - { labels: '{alertname="KvNodeLogSyncIsSlow", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeDiskLimitsWrites", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeDiskIsNearlyFull", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeRdbExportFails", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeArchiveFails", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeArchiveIsLate", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeBackupIsOld", instance="ill"}', value: 1 }

@@ -77,6 +77,16 @@ internal ref struct RdbTimedFields : IDisposable
         RdbWriter.WriteString(to, value);
     }
 
+    /// <summary>Writes a field of a value of type 22.</summary>
+    public static void WriteForValkey(RespWriter to, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, long timeMs)
+    {
+        RdbWriter.WriteString(to, name);
+        RdbWriter.WriteString(to, value);
+        Span<byte> time = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(time, timeMs == 0 ? -1 : timeMs);
+        to.Raw(time);
+    }
+
     /// <inheritdoc cref="RdbValue.Measure"/>
     public static (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes)
     {

@@ -43,6 +43,9 @@ internal interface INodeControl : IFeatureHost
     /// <summary>Null while the node repairs its store.</summary>
     IOwnSettings? OwnSettings { get; }
 
+    /// <summary>Null unless the node stands in for <c>redis-server</c>, and has its state.</summary>
+    IRdbExport? Export => null;
+
     /// <summary>Null without <c>--backup-to</c>.</summary>
     IArchiveReport? Archive { get; }
 

@@ -31,7 +31,7 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
     /// <summary>Completes when a guest has met a fatal error. Its owner then disposes it.</summary>
     public Task<Exception> Failed => _scope.Failed;
 
-    /// <summary>The node has stopped, and no feature has work left on its log.</summary>
+    /// <summary>The node has stopped, no feature has work left on its log, and no last export has failed.</summary>
     public bool IsDrained { get; private set; }
 
     /// <summary>The node is stranded with a state that nobody needs. Ask after the stop, because a leader may send it a write until then.</summary>
@@ -116,6 +116,10 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
 
     /// <summary>Ends all work in the background. The engine still runs.</summary>
     protected abstract Task StopJobsAsync(StopSteps steps);
+
+    /// <summary>The node has handed over its leadership and applied its last entry, and its store is still open.</summary>
+    /// <returns>False: some of its work has failed, and it has logged why.</returns>
+    protected virtual Task<bool> AfterEngineStopsAsync() => Task.FromResult(true);
 
     /// <summary>Writes files for the next start, when the engine has stopped. A guest that has failed skips it.</summary>
     protected virtual void BeforeStoreCloses()
@@ -203,6 +207,7 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
         await steps.RunAsync(Parts.Engine);
         await _failing.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
+        await steps.RunAsync(async () => IsDrained &= await AfterEngineStopsAsync());
         await steps.RunBlockingAsync(() => UnlessFailed(BeforeStoreCloses), Parts.Machine.Dispose, Parts.Store.Dispose);
         await steps.RunBlockingAsync(LogEnd, () => UnlessFailed(AfterStoreCloses));
         Array.ForEach(Parts.Locks, static held => held.Dispose());

@@ -58,6 +58,8 @@ internal sealed class NodeControl(
 
     public required MemberCondition? Condition { get; init; }
 
+    public IRdbExport? Export { get; set; }
+
     public RaftEngine Engine => engine;
 
     public IArchiveReport? Archive => State.Feature<ArchiveFeature>().Archiver;

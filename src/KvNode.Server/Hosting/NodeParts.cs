@@ -184,6 +184,20 @@ internal sealed class NodeParts
         return NewServices(proposer, Control, clientsMax);
     }
 
+    /// <summary>Call it once, after <see cref="CreateServices"/>.</summary>
+    /// <returns>Null: the node does not stand in for <c>redis-server</c>.</returns>
+    public RdbExport? CreateExport()
+    {
+        if (Options.AsRedis is not { } redis)
+        {
+            return null;
+        }
+
+        var export = new RdbExport(Control!, redis, new ExportFiles(Options.DataDirectory, Options.RedisFiles, _snapshots.RoomIn, Logger));
+        Control!.Export = export;
+        return export;
+    }
+
     private Store OpenStore(Func<StoreOptions, Store> open, Stack<IDisposable?> opened)
     {
         var options = PartOptions.OfStore(Options, Fail) with

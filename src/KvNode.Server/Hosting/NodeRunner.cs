@@ -194,7 +194,8 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
 
     private void WarnOfSettings()
     {
-        string[] ignored = [.. options.IgnoredSettings.Except(options.RedisFiles.SettingsInUse(options.DataDirectory), StringComparer.Ordinal)];
+        string[] inUse = [.. options.RedisFiles.SettingsInUse(options.DataDirectory), .. options.AsRedis is null ? [] : RedisProcessOptions.ExportNames];
+        string[] ignored = [.. options.IgnoredSettings.Except(inUse, StringComparer.Ordinal)];
         if (ignored.Length > 0)
         {
             Server.Log.IgnoredSettings(Log, string.Join(", ", ignored));

@@ -19,19 +19,22 @@ internal sealed class ServingNode : Node
     private readonly Scrub _scrub;
     private readonly LogScrub _logScrub;
     private readonly Periodic _periodic;
+    private readonly Task<string> _stopping;
 
     // Null until the node has replayed its log.
     private ExpiryAlarm? _alarm;
     private Fronts? _fronts;
+    private RdbExport? _export;
 
-    private ServingNode(NodeParts parts, SettingChanges changes)
+    private ServingNode(NodeParts parts, NodeOwner owner)
         : base(parts)
     {
         var (options, engine, store, log) = (parts.Options, parts.Engine, parts.Store, parts.Logger);
         parts.Features.Open(options.DataDirectory);
         var settings = new SettingsWatch(options, store, parts.Executor.State, log);
         _admission = new Admission(parts, settings);
-        _settings = new OwnSettings(options, changes, parts, settings);
+        _settings = new OwnSettings(options, owner.Changes, parts, settings);
+        _stopping = owner.Stopping;
         _compaction = new AutoCompaction(engine, store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repairOrder = new RepairOrder(parts.Repair, engine, store, parts.Machine, parts.Executor.State.Users, parts.Gate, parts.Restart, log);
         _scrub = new Scrub(engine, store, parts.Repair.Passes, parts.Repair.Health, parts.Repair.Source, _repairOrder, options.ScrubSharePercent, engine.Fail, log);
@@ -50,7 +53,7 @@ internal sealed class ServingNode : Node
     public static ServingNode Open(NodeStart start, RepairContext repair, Stack<IDisposable?> opened)
     {
         repair.Position.Resume();
-        return new ServingNode(new NodeParts(start, repair, OpenStore, opened), start.Owner.Changes);
+        return new ServingNode(new NodeParts(start, repair, OpenStore, opened), start.Owner);
 
         Store OpenStore(StoreOptions options) => Store.Open(start.Options.DataDirectory, options with { Damaged = repair.OnDamage, MadeDurable = repair.Position.Write });
     }
@@ -69,6 +72,7 @@ internal sealed class ServingNode : Node
         }
 
         var services = Parts.CreateServices(_settings, _admission.Rejoin);
+        _export = Parts.CreateExport();
         _alarm = new ExpiryAlarm(Parts.Store, Parts.Engine, services.Proposer, Parts.Executor.Channels);
         _ = Control.ClusterPause!.Learn();
         await _admission.BeginAsync(services.Proposer, Control);
@@ -89,6 +93,7 @@ internal sealed class ServingNode : Node
 
         await _admission.StopDiskCheckAsync(steps);
         await _periodic.DisposeAsync();
+        await (_export?.BeginStopAsync() ?? Task.CompletedTask);
         await steps.RunAsync(_compaction.Rounds.StopAsync);
         await steps.RunAsync(_scrub.StopAsync);
         await steps.RunAsync(_logScrub.StopAsync);
@@ -96,6 +101,9 @@ internal sealed class ServingNode : Node
         await _admission.StopWaitsAsync(steps);
         _alarm?.Dispose();
     }
+
+    protected override async Task<bool> AfterEngineStopsAsync() =>
+        _export is null || await _export.EndStopAsync(_stopping.IsCompleted && !Parts.Files.HasLoss ? await _stopping : null);
 
     protected override void BeforeStoreCloses()
     {
@@ -164,6 +172,7 @@ internal sealed class ServingNode : Node
             status => Control.ClusterPause!.Poll(status),
             new RemovedGuestWatch(options, Parts.Stranded).Poll,
             Parts.Volume.Poll,
+            _ => _export?.Poll(),
             _ => _fronts?.Poll(),
         ];
     }

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
 using KvNode.Raft.Transport;
 using KvNode.Server.Options;
 #if !WITHOUT_TRANSFER
@@ -65,6 +66,10 @@ internal static class TransferFeatures
 
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => FileLoad.Run(order, store);
 
+    /// <inheritdoc cref="FullSyncWriter.Export"/>
+    public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) =>
+        FullSyncWriter.Export(view, format, fields, send.Invoke);
+
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
     public static int PrintRefusals(ServerReply refusals) => ForecastReport.Parse(refusals).Print(Console.Out);
@@ -111,6 +116,8 @@ internal sealed class TransferFeatures : IFeature
     public static List<string> PathsOfLoad(string path) => throw new IOException(Missing);
 
     public static void LoadFiles(FileLoadOrder order, Storage.Store store) => throw new IOException(Missing);
+
+    public static HashSet<string> WriteRdb(Storage.KeyspaceView view, RdbFormat format, byte[] fields, Action<ReadOnlySpan<byte>> send) => throw new IOException(Missing);
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
 

@@ -201,6 +201,7 @@ internal static class Metrics
             text.Gauge("kvnode_snapshot_age_seconds", "Age of the newest backup on this node's disk, as SAVE writes them.", ageMs / 1000.0);
         }
 
+        text.Gauge("kvnode_rdb_export_failed", "1 while rdb_export_error of INFO says why Redis's files are not written.", node.Export?.Status.Error is [_, ..] ? 1 : 0);
         if (node.Archive is not { Status: var status, Losses: var losses, IsPostponed: var isPostponed })
         {
             return;

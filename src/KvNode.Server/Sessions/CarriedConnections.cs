@@ -46,6 +46,21 @@ internal sealed class CarriedConnections
         return next;
     }
 
+    /// <summary>Keeps the connection of SHUTDOWN open for as long as the process lives, because scripts use Redis's files once it has closed.</summary>
+    /// <param name="error">The client gets its result, unless that is null.</param>
+    public async Task HoldAsync(ConnectionContext connection, Task<string?> error)
+    {
+        _ = Interlocked.Increment(ref _count);
+        if (await error is { } reason)
+        {
+            using var reply = new RespWriter();
+            RespError.Because(reply, reason);
+            _ = await connection.Transport.Output.WriteAsync(reply.Written.ToArray());
+        }
+
+        await Task.Delay(Timeout.Infinite, NodeScope.Current.Ending);
+    }
+
     /// <summary>A learner that copies much data has joined well enough.</summary>
     private static async Task<string?> WhyNotJoinedAsync(IConsensusEngine engine)
     {

@@ -106,6 +106,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>The session ends, and the connection goes on at the process's next node.</summary>
     public bool IsCarried { get; set; }
 
+    /// <summary>The error for a carried connection whose process ends, or null. Null: another node takes the connection.</summary>
+    public Task<string?>? LastError { get; set; }
+
     /// <summary>Its part of the <see cref="ReplyRoom"/>. Any thread reads it.</summary>
     public long ReservedReplyBytes { get; private set; }
 

@@ -231,6 +231,14 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         return _connection.IsCarried;
     }
 
+    /// <summary>Ends the session, and leaves its connection open until the process ends.</summary>
+    /// <param name="error">The client gets its result, unless that is null.</param>
+    public void HoldUntilExit(Task<string?> error)
+    {
+        _connection.LastError = error;
+        _ = TryCarry();
+    }
+
     /// <summary>Takes the user and the protocol of a carried client.</summary>
     public void Resume(ClientState? earlier)
     {

@@ -85,6 +85,10 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         {
             await (RefusesPeers ? RefusePeerAsync(connection) : ServePeerAsync(connection));
         }
+        else if (session.Connection is { IsCarried: true, LastError: { } error })
+        {
+            await Carried.HoldAsync(connection, error);
+        }
         else if (session.Connection.IsCarried)
         {
             await (await Carried.CarryAsync(connection)).ServeAsync(connection, session.Client);

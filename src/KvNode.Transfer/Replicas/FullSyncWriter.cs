@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
@@ -40,6 +41,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
 
     private readonly RespWriter _piece = new() { BytesMax = int.MaxValue };
     private readonly Crc64 _checksum = new(RdbPayload.Jones);
+    private readonly HashSet<string> _gaps = new(StringComparer.Ordinal);
     private long _bytes;
 
     /// <summary>The file has only the keys of these slots; null: all.</summary>
@@ -51,13 +53,36 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     /// <summary>The error that says why nobody may get the file; null: there is none.</summary>
     public string? Refusal { get; private set; }
 
+    /// <summary>The version of an <see cref="Export"/>; null: the oldest one that holds the parts.</summary>
+    private RdbFormat? Format { get; init; }
+
+    private byte[] Fields { get; init; } = [];
+
+    /// <summary>Writes all that a file of this version can hold, in one run. A shard's file has the keys that it serves.</summary>
+    /// <param name="fields">Encoded auxiliary fields, which follow the version.</param>
+    /// <returns>A phrase for each kind of data that the file lacks, or that not every server of its version loads.</returns>
+    /// <exception cref="InvalidDataException">No file may have one of the values.</exception>
+    public static HashSet<string> Export(KeyspaceView view, RdbFormat format, byte[] fields, CopyPiece send)
+    {
+        using var writer = new FullSyncWriter(view, send, isReal: true) { Format = format, Fields = fields, Slots = SlotTable.In(view)?.SlotsIn(SlotState.Served) };
+        var parts = CopyParts.Keys | CopyParts.NewerKeys | (format.HasFieldTimes ? CopyParts.FieldTimes : CopyParts.None);
+        _ = writer.WriteFile(format.HasFunctions ? parts | CopyParts.Functions : parts);
+        if (!format.HasFunctions && FunctionStore.Names(view).Count > 0)
+        {
+            _ = writer._gaps.Add("lacks functions");
+        }
+
+        return writer.Refusal is { } refusal ? throw new InvalidDataException(refusal["ERR ".Length..]) : writer._gaps;
+    }
+
     public void Dispose() => _piece.Dispose();
 
     /// <param name="parts">They decide the version, so the real run asks only for what the counting one has <see cref="Found"/>.</param>
     /// <returns>The length of the file.</returns>
     public long WriteFile(CopyParts parts)
     {
-        _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : parts.HasFlag(CopyParts.FieldTimes) ? "REDIS0012"u8 : "REDIS0010"u8);
+        _piece.Raw((Format ?? OldestFormatOf(parts)).Head);
+        _piece.Raw(Fields);
         if (parts.HasFlag(CopyParts.Functions))
         {
             var names = FunctionStore.Names(view);
@@ -128,6 +153,13 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
     }
 
+    private static RdbFormat OldestFormatOf(CopyParts parts) => parts switch
+    {
+        CopyParts.None or CopyParts.Keys => new RdbFormat(6),
+        _ when parts.HasFlag(CopyParts.FieldTimes) => RdbFormat.Redis74,
+        _ => RdbFormat.Redis7,
+    };
+
     private static CopyParts PartOf(ValueKind kind) => kind == ItemTimes.Tag ? CopyParts.FieldTimes
         : DataType.Of(kind).Rdb?.Encodings[0].Type <= RdbTypes.OldestMax ? CopyParts.Keys : CopyParts.NewerKeys;
 
@@ -163,7 +195,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
 
     private void WriteKey(KeyCursor key, in KeyInfo info, Action step)
     {
-        if (!isReal && ValueDump.RefusalOf(view, key.Key, info.Kind, step) is { } refusal)
+        if ((!isReal || Format is not null) && ValueDump.RefusalOf(view, key.Key, info.Kind, step) is { } refusal)
         {
             Refusal = $"{refusal}. Its key is '{MoveAddress.NameOf(key.Key[..Math.Min(key.Key.Length, NameBytesMax)].ToArray())}', in database {view.Database}";
             return;
@@ -178,7 +210,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
 
         var codec = DataType.Of(info.Kind).Rdb!;
-        RdbWriter.WriteType(_piece, codec.Encodings[0].Type);
+        var type = Format is { } format ? ChooseType(format, codec, key, info.Kind) : codec.Encodings[0].Type;
+        RdbWriter.WriteType(_piece, type);
         RdbWriter.WriteString(_piece, key.Key);
         if (info.Kind == ValueKind.String)
         {
@@ -187,8 +220,30 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
         else
         {
-            codec.Write(_piece, view, key.Key, step);
+            codec.WriteAs(type, _piece, view, key.Key, step);
         }
+    }
+
+    /// <summary>Also notes the gaps. A key stays in the file even if the server cannot load it, because the file may be the only backup.</summary>
+    /// <param name="kind">As the value is written.</param>
+    private byte ChooseType(RdbFormat format, IRdbCodec codec, KeyCursor key, ValueKind kind)
+    {
+        var type = codec.TypeIn(format, view, key.Key, out var gap);
+        if (kind != key.Info.Kind && key.Info.Kind == ItemTimes.Tag)
+        {
+            gap = "the TTLs of hash fields";
+        }
+
+        if (gap is not null)
+        {
+            _ = _gaps.Add($"lacks {gap}");
+        }
+        else if (type == RdbTypes.Module || (RdbTypes.IsStream(type) && !format.HasStreams))
+        {
+            _ = _gaps.Add($"needs a server with the type {Encoding.ASCII.GetString(DataType.Of(kind).Name)}");
+        }
+
+        return type;
     }
 
     /// <summary>Some steps write nothing. The receiver hears of them too, so that it can keep its connection alive.</summary>

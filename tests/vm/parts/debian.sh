@@ -36,5 +36,5 @@ expect "no restart" 0 "$(systemctl show --value --property NRestarts redis-serve
 
 rm $drop_in
 restart
-expect "Redis starts with the rewritten file, on its old data" "Berlin maxmemory 104857600" "$(send 'GET city' 'CONFIG GET maxmemory')"
+expect "Redis starts with the rewritten file and has the later write" "Paris maxmemory 104857600" "$(send 'GET city' 'CONFIG GET maxmemory')"
 expect "the unit runs Redis" /usr/bin/redis-check-rdb "$(program)"

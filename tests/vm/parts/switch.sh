@@ -21,7 +21,11 @@ contents() {
     redis-cli -p 6380 GET page
 }
 
-files_of_redis() { sha256sum cache/dump.rdb /var/lib/docker/volumes/application_data/_data/{dump.rdb,appendonlydir/*}; }
+# files_of_redis [folder]: the hashes of the files, or of those that a node has kept in this folder.
+files_of_redis() {
+    local volume=/var/lib/docker/volumes/application_data/_data
+    find cache "$volume" -type f -path "*/${1-}*" \( -name dump.rdb -o -name 'appendonly.aof.*' \) -exec sha256sum {} + | cut -d ' ' -f 1 | sort
+}
 
 need_image redis
 switch_to redis:8.8
@@ -41,8 +45,8 @@ expect "the sessions work" "OK 1 name city age cart OK OK 3" "$(send 'SELECT 20'
 new=$(contents)
 switch_to "$image-redis"
 expect "a new container loads nothing again" "$new" "$(contents)"
-expect "the files of Redis are unchanged" "$files" "$(files_of_redis)"
+expect "the files of Redis are kept" "$files" "$(files_of_redis redis-before-)"
 
 switch_to redis:8.8
-expect "Redis has its old data" "$old" "$(contents)"
-expect "Redis can write its files" "4 OK" "$(send 'RPUSH queue e' SAVE)"
+expect "Redis has the later writes" "$new" "$(contents)"
+expect "Redis can write its files" "3 OK" "$(send 'RPUSH queue e' SAVE)"

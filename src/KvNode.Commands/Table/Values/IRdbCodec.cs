@@ -22,6 +22,17 @@ internal interface IRdbCodec
     /// <param name="step">Called after each small step. It may take the bytes out of the writer.</param>
     void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step);
 
+    /// <summary>The type byte of a value in a file of this version.</summary>
+    /// <param name="gap">The part of the value that this type cannot hold, for people; null: none.</param>
+    byte TypeIn(RdbFormat format, KeyspaceView db, ReadOnlySpan<byte> key, out string? gap)
+    {
+        gap = null;
+        return Encodings[0].Type;
+    }
+
+    /// <summary>As <see cref="Write"/>, for a result of <see cref="TypeIn"/>.</summary>
+    void WriteAs(byte type, RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => Write(to, db, key, step);
+
     /// <summary>Writes a value with its type byte, which may depend on what the value holds and on who reads it.</summary>
     void WritePayload(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, PayloadReader reader)
     {

@@ -6,7 +6,8 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Hashes;
 
-/// <summary>Payloads of hashes whose fields have times: see <see cref="RdbTimedFields"/>. It writes the form that Redis reads since 7.4.</summary>
+/// <summary>Payloads of hashes whose fields have times: see <see cref="RdbTimedFields"/>.
+/// It writes the form that Redis reads since 7.4, and for a file of Valkey that server's form.</summary>
 internal sealed class TimedHashCodec : IRdbCodec
 {
     public IReadOnlyList<RdbEncoding> Encodings { get; } =
@@ -25,6 +26,30 @@ internal sealed class TimedHashCodec : IRdbCodec
         while (fields.MoveNext())
         {
             RdbTimedFields.Write(to, leastMs, fields.Name, fields.Value, db.ClockOffset.ToWall(hash.TimeOf(fields.Name)));
+            step?.Invoke();
+        }
+    }
+
+    public byte TypeIn(RdbFormat format, KeyspaceView db, ReadOnlySpan<byte> key, out string? gap)
+    {
+        gap = null;
+        return format.IsValkey ? RdbTypes.ValkeyTimedHash : RdbTypes.TimedHash;
+    }
+
+    public void WriteAs(byte type, RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
+    {
+        if (type != RdbTypes.ValkeyTimedHash)
+        {
+            Write(to, db, key, step);
+            return;
+        }
+
+        var hash = db.Hash(key);
+        RdbWriter.WriteLength(to, hash.Count);
+        using var fields = hash.Scan();
+        while (fields.MoveNext())
+        {
+            RdbTimedFields.WriteForValkey(to, fields.Name, fields.Value, db.ClockOffset.ToWall(hash.TimeOf(fields.Name)));
             step?.Invoke();
         }
     }

@@ -17,6 +17,7 @@ namespace KvNode.Commands.Types.Streams;
 /// producers   from type 26 on, see <see cref="RdbStreamProducers"/>
 /// </code>
 /// Ids of 16 bytes are big-endian, times of 8 little-endian. Before type 27 the released entries belong to a consumer with an empty name.
+/// Type 15 lacks the first id, the greatest deleted id, the entries added and the entries read.
 /// </remarks>
 internal static class RdbStreamWriter
 {
@@ -64,7 +65,7 @@ internal static class RdbStreamWriter
     }
 
     /// <summary>Writes the value without its type byte.</summary>
-    /// <param name="type">19, 21 or 27.</param>
+    /// <param name="type">15, 19, 21 or 27.</param>
     /// <param name="written">Called after each small step, and may take the bytes out of the writer. Then only one node is in memory, and the
     /// entries are read twice, because the number of nodes stands first.</param>
     public static void Write(RespWriter to, ref StreamValue stream, byte type, Action? written)
@@ -130,16 +131,20 @@ internal static class RdbStreamWriter
     {
         RdbWriter.WriteLength(to, stream.Length);
         WriteId(to, stream.LastId);
-        WriteId(to, stream.FirstId);
-        WriteId(to, stream.GreatestDeletedId);
-        RdbWriter.WriteLength(to, stream.EntriesAdded);
+        if (type != RdbTypes.FirstStream)
+        {
+            WriteId(to, stream.FirstId);
+            WriteId(to, stream.GreatestDeletedId);
+            RdbWriter.WriteLength(to, stream.EntriesAdded);
+        }
+
         RdbWriter.WriteLength(to, stream.GroupCount);
         using var groups = stream.ScanGroups();
         while (groups.MoveNext())
         {
             RdbWriter.WriteString(to, groups.Name);
             var group = stream.GroupAt(groups.Number);
-            WriteGroup(to, stream, group, written);
+            WriteGroup(to, stream, group, type, written);
             WriteConsumers(to, ref stream, group, type, written);
             written?.Invoke();
         }
@@ -173,10 +178,14 @@ internal static class RdbStreamWriter
         node.Reset();
     }
 
-    private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group, Action? written)
+    private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group, byte type, Action? written)
     {
         WriteId(to, group.LastId);
-        RdbWriter.WriteNumber(to, unchecked((ulong)group.EntriesRead));
+        if (type != RdbTypes.FirstStream)
+        {
+            RdbWriter.WriteNumber(to, unchecked((ulong)group.EntriesRead));
+        }
+
         RdbWriter.WriteLength(to, group.PendingCount);
         using var pending = stream.ScanPending(group, default, StreamId.Last);
         while (pending.MoveNext())

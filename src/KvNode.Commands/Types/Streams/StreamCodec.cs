@@ -21,10 +21,20 @@ internal sealed class StreamCodec : IRdbCodec
         new(RdbTypes.StreamWithReleasedEntries, RdbForm.Stream),
     ];
 
-    public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
+    public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => WriteAs(RdbTypes.Stream, to, db, key, step);
+
+    public byte TypeIn(RdbFormat format, KeyspaceView db, ReadOnlySpan<byte> key, out string? gap)
     {
         var stream = db.Stream(key);
-        RdbStreamWriter.Write(to, ref stream, RdbTypes.Stream, step);
+        var needed = RdbStreamWriter.TypeOf(ref stream);
+        gap = needed == RdbTypes.StreamWithReleasedEntries && needed > format.StreamType ? "the state of IDMP and XNACK in streams" : null;
+        return Math.Min(needed, format.StreamType);
+    }
+
+    public void WriteAs(byte type, RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
+    {
+        var stream = db.Stream(key);
+        RdbStreamWriter.Write(to, ref stream, type, step);
     }
 
     /// <summary>Only a stream that uses XNACK or IDMP needs Redis 8.8. Active times alone must not keep a stream from Redis 7.0.</summary>

@@ -1,11 +1,14 @@
 using System.Diagnostics;
+using System.Text;
+using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>Redis's commands for its files. Here every acknowledged write is on disk already, so SAVE writes a backup.</summary>
+/// <summary>Redis's commands for its files. Here every acknowledged write is on disk already, so SAVE writes a backup.
+/// A node that stands in for <c>redis-server</c> leaves them to its <see cref="IRdbExport"/>.</summary>
 internal static class PersistenceCommands
 {
     private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoAsyncLoading;
@@ -14,7 +17,7 @@ internal static class PersistenceCommands
     [
         new AsyncCommand("SAVE", 1, KeySpec.None, Admin | CommandFlags.NoMulti, "server",
             "Writes a backup of this node's state, and answers when it is complete.",
-            static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Control)))
+            static async cx => MemberCommands.Answer(cx.Reply, await (cx.Control.Export?.SaveAsync() ?? WriteBackupAsync(cx.Control))))
         {
             Complexity = "O(N) where N is the number of keys.",
             Routing = new() { CatchesUp = static _ => true, Crossing = Crossing.DataPort },
@@ -41,9 +44,15 @@ internal static class PersistenceCommands
 
     private static void SaveLater(ref LocalContext cx)
     {
-        if (cx.Args.Count > 2 || (cx.Args.Count == 2 && !System.Text.Ascii.EqualsIgnoreCase(cx.Args[1], "SCHEDULE"u8)))
+        if (cx.Args.Count > 2 || (cx.Args.Count == 2 && !Ascii.EqualsIgnoreCase(cx.Args[1], "SCHEDULE"u8)))
         {
             cx.Reply.Error(RespError.Syntax);
+            return;
+        }
+
+        if (cx.Control.Export is { } export)
+        {
+            AnswerWords(cx.Reply, export.SaveLater(maySchedule: cx.Args.Count == 2));
             return;
         }
 
@@ -73,32 +82,54 @@ internal static class PersistenceCommands
         }
     }
 
-    /// <summary>Writes a backup, whichever command asks for it, and notes for INFO what became of it.</summary>
-    internal static async ValueTask<AdminOutcome> WriteBackupAsync(INodeControl node)
+    /// <summary>Writes a backup, whichever command asks for it. At a node with an export, LASTSAVE moves only with Redis's files.</summary>
+    internal static Task<AdminOutcome> WriteBackupAsync(INodeControl node) =>
+        node.Export is null ? CountSaveAsync(node.Stats, () => node.SnapshotAsync().AsTask()) : node.SnapshotAsync().AsTask();
+
+    /// <summary>Runs a save, and notes for INFO and LASTSAVE what became of it.</summary>
+    internal static async Task<AdminOutcome> CountSaveAsync(ServerStats stats, Func<Task<AdminOutcome>> save)
     {
         var began = Stopwatch.GetTimestamp();
-        var changes = node.Stats.Entries.Changes;
-        var outcome = await node.SnapshotAsync();
-        Volatile.Write(ref node.Stats.HasSaveFailed, !outcome.Ok);
+        var changes = stats.Entries.Changes;
+        var outcome = await save();
+        Volatile.Write(ref stats.HasSaveFailed, !outcome.Ok);
         if (outcome.Ok)
         {
-            node.Stats.Entries.NoteSave(changes);
-            _ = Interlocked.Increment(ref node.Stats.Saves);
-            _ = Interlocked.Exchange(ref node.Stats.LastSaveSeconds, (long)Stopwatch.GetElapsedTime(began).TotalSeconds);
-            _ = Interlocked.Exchange(ref node.Stats.LastSave, DateTimeOffset.UtcNow.ToUnixTimeSeconds());
+            stats.Entries.NoteSave(changes);
+            _ = Interlocked.Increment(ref stats.Saves);
+            _ = Interlocked.Exchange(ref stats.LastSaveSeconds, (long)Stopwatch.GetElapsedTime(began).TotalSeconds);
+            _ = Interlocked.Exchange(ref stats.LastSave, DateTimeOffset.UtcNow.ToUnixTimeSeconds());
         }
 
         return outcome;
     }
 
+    private static void AnswerWords(RespWriter reply, AdminOutcome outcome)
+    {
+        if (outcome.Ok)
+        {
+            reply.SimpleString(Encoding.ASCII.GetBytes(outcome.Detail));
+        }
+        else
+        {
+            RespError.Because(reply, outcome.Detail);
+        }
+    }
+
     private static void ShrinkLater(ref LocalContext cx)
     {
+        if (cx.Control.Export is { HasAppendOnlyFiles: true } export)
+        {
+            AnswerWords(cx.Reply, export.RewriteLater());
+            return;
+        }
+
         _ = ShrinkAsync(cx.Control);
         cx.Reply.SimpleString("Background append only file rewriting started"u8);
     }
 
     /// <summary>A failure shows in INFO: the disk is full, and the log stays as it is.</summary>
-    private static async Task ShrinkAsync(INodeControl node)
+    internal static async Task ShrinkAsync(INodeControl node)
     {
         var stats = node.Stats;
         _ = Interlocked.Increment(ref stats.LogRewrites);

@@ -140,11 +140,12 @@ internal static class ConfigCommands
         var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Where(static row => !row.IsHidden)
             .Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
 
-        // Some can also be set by a flag, which counts until CONFIG SET says something else.
+        // Some can also be set by a flag, which counts until CONFIG SET says something else. For save, an empty value says so too.
+        var flags = node.Settings.Where(flag => !ofCluster.Idle.ContainsKey(flag.Key)).ToArray();
         return
         [
-            .. node.Settings.Where(flag => !Array.Exists(rows, row => row.Key == flag.Key && row.Value.Length > 0)),
-            .. rows.Where(row => row.Value.Length > 0 || !node.Settings.Any(flag => flag.Key == row.Key)),
+            .. flags.Where(flag => !Array.Exists(rows, row => row.Key == flag.Key && row.Value.Length > 0)),
+            .. rows.Where(row => row.Value.Length > 0 || !Array.Exists(flags, flag => flag.Key == row.Key)),
         ];
     }
 

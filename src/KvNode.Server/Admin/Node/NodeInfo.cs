@@ -205,11 +205,11 @@ internal static class NodeInfo
         to.Add("aof_base_size", node.Stats.LogBaseBytes);
         to.Add("aof_last_write_status", status.WriteRefusal is null ? "ok" : "err");
         to.Add("aof_current_size", status.LogBytes);
+        ExportInfo.Write(to, node.Export?.Status);
 
-        // Nothing forks, and the log is shortened without being rewritten.
+        // Nothing forks.
         to.AddConstants(
-            "aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_rewrite_time_sec:-1 aof_current_rewrite_time_sec:-1"
-            + " aof_last_bgrewrite_status:ok aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0"
+            "aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0"
             + " aof_pending_rewrite:0 current_cow_peak:0 current_cow_size:0 current_cow_size_age:0 current_fork_perc:0.00");
 
         // The log's thread writes and syncs by itself, and a start leaves out no key.

@@ -60,6 +60,8 @@ internal static class RedisNames
     /// <summary>Says why CONFIG SET refuses one of these names with any value.</summary>
     public static string RefusalOf(string name) => name switch
     {
+        "dbfilename" => "can't set protected config",
+        "appendfilename" or "appenddirname" => "can't set immutable config",
         "preload-file" => "a running node loads no file: copy its keys with kvnode sync",
         "backup-sealed-ttl" or "backupdirname" => "KvNode has backups of its own: start the node with --backup-to and --backup-keep-days",
         "cluster-bus-port-protected-mode" => "nodes have no bus port: --cluster-secret or --tls-ca protects their links",

@@ -78,8 +78,9 @@ internal static class ServerCommands
         }
         else
         {
-            // Everything acknowledged is on disk already, so SAVE and NOSAVE, NOW and FORCE are all the same clean
-            // stop. As in Redis there is no reply: the client sees the connection close.
+            // Everything acknowledged is on disk already, so SAVE and NOSAVE only decide about an export, and NOW and FORCE
+            // change nothing. As in Redis there is no reply: the client sees the connection close.
+            cx.Control.Export?.PrepareShutdown(save || noSave ? save : null, cx.Client);
             cx.Control.RequestShutdown();
             cx.Client.CloseAfterReply();
         }

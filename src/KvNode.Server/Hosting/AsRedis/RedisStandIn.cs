@@ -64,7 +64,7 @@ internal sealed class RedisStandIn : IDisposable
 
     /// <summary>Launchers take the path of a program, and no further word. So a link with one of Redis's names stands for that word.</summary>
     public static string[] ArgumentsOf(string[] arguments) => RedisArguments.IsServerName(OwnProgram.CalledName) && !RedisArguments.IsServerName(arguments.FirstOrDefault())
-        ? ["redis-server", .. arguments]
+        ? [OwnProgram.CalledName!, .. arguments]
         : arguments;
 
     /// <summary>The answer of such a link to <c>--version</c>, from which launchers read Redis's version. Null for any other call.</summary>

@@ -43,8 +43,8 @@ internal static class DumpFile
         }
     }
 
-    /// <summary>For backups that lie on another disk.</summary>
-    private static void Copy(string state, string draft, DiskRoom room)
+    /// <summary>For a file that cannot get a hard link, as on another disk. The copy is durable, but its name is not yet.</summary>
+    public static void Copy(string state, string draft, DiskRoom room)
     {
         using var source = File.OpenRead(state);
         if (room.SpareBytes < source.Length)

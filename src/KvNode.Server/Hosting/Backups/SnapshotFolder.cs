@@ -71,7 +71,8 @@ internal sealed class SnapshotFolder : ISnapshotStore
         return info.Id;
     }
 
-    private DiskRoom RoomIn(string directory) => DiskRoom.Of(Path.GetFullPath(directory)).Leaving(() => _reserve.KeptFreeBytesIn(directory));
+    /// <summary>The room that a backup or an export may take.</summary>
+    public DiskRoom RoomIn(string directory) => DiskRoom.Of(Path.GetFullPath(directory)).Leaving(() => _reserve.KeptFreeBytesIn(directory));
 
     /// <returns>The folder for new backups.</returns>
     private static string JoinPlaces(NodeOptions options, ILogger log)

@@ -4,43 +4,68 @@ using KvNode.Raft.Identity;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The files of a Redis as a node has loaded them. If one differs later, that Redis has run again, and each of both has writes of its own.</summary>
+/// <summary>Redis's files as a node has loaded or exported them. If one differs later, that Redis has run again, and each of both has writes of its own.</summary>
 /// <remarks>PERSISTED, in the data directory. A copy of the directory may have other times, so the hash decides then.
 /// <code>
 /// redis-loaded:  for each file: bytes, blank, time of its last write in ticks, blank, XXH128 in hexadecimal, blank, path from here, line feed
-/// </code></remarks>
+/// </code>
+/// While an export replaces a file, that file has a line for each version, and their paths end with <c>/either</c>. Release 1.5.0 finds no file
+/// of such a path, so it checks neither line, and starts.</remarks>
 internal sealed class LoadedFiles(string directory)
 {
+    private const string Either = "/either";
+
     public string NotePath { get; } = Path.Combine(directory, DataFiles.RedisLoaded);
+
+    public static bool IsLine(string line) => line.Split(' ', 4).Length == 4;
 
     /// <summary>Empty: the node has loaded none.</summary>
     public string[] Read() => File.Exists(NotePath) ? File.ReadAllLines(NotePath) : [];
 
     /// <summary>The line for a file as it is now.</summary>
-    public string Describe(string path)
+    public string Describe(string path) => Describe(path, HashOf(path), path);
+
+    /// <summary>The line for a file that is about to be renamed.</summary>
+    public string Describe(string path, string hash, string target)
     {
         var file = new FileInfo(path);
-        return $"{file.Length} {file.LastWriteTimeUtc.Ticks} {HashOf(path)} {Path.GetRelativePath(directory, path)}";
+        return $"{file.Length} {file.LastWriteTimeUtc.Ticks} {hash} {Path.GetRelativePath(directory, target)}";
     }
 
-    /// <returns>The path of a file that differs from its line; null: none does. A deleted one does not count.</returns>
-    public string? FindChanged(string[] lines)
+    /// <summary>One of the lines is that of this file, which exists.</summary>
+    public bool Describes(string[] lines, string path)
     {
-        foreach (var line in lines)
+        var file = new FileInfo(path);
+        var candidates = lines.Where(line => IsOf(line, path)).Select(static line => line.Split(' ', 4)).Where(words => words[0] == $"{file.Length}").ToList();
+        if (candidates.Exists(words => words[1] == $"{file.LastWriteTimeUtc.Ticks}"))
         {
-            if (line.Split(' ', 4) is not [var bytes, var ticks, var hash, var name])
-            {
-                throw new InvalidDataException($"'{NotePath}' is damaged. To go on with the node's own data, delete '{Path.GetFullPath(NotePath)}'");
-            }
-
-            var file = new FileInfo(Path.Combine(directory, name));
-            if (file.Exists && ($"{file.Length}" != bytes || ($"{file.LastWriteTimeUtc.Ticks}" != ticks && HashOf(file.FullName) != hash)))
-            {
-                return file.FullName;
-            }
+            return true;
         }
 
-        return null;
+        return candidates.Count > 0 && HashOf(path) is var hash && candidates.Exists(words => words[2] == hash);
+    }
+
+    /// <returns>The path of a file that differs from its lines; null: none does. A deleted one does not count.</returns>
+    public string? FindChanged(string[] lines)
+    {
+        if (!Array.TrueForAll(lines, IsLine))
+        {
+            throw new InvalidDataException($"'{NotePath}' is damaged. To go on with the node's own data, delete '{Path.GetFullPath(NotePath)}'");
+        }
+
+        return lines.Select(line => Path.GetFullPath(Path.Combine(directory, NameOf(line)))).FirstOrDefault(path => File.Exists(path) && !Describes(lines, path));
+    }
+
+    public IEnumerable<string> Without(string[] lines, string[] paths) => lines.Where(line => !Array.Exists(paths, path => IsOf(line, path)));
+
+    /// <summary>The note for the time in which each of these paths may have its present content or the next one.</summary>
+    /// <param name="next">The lines of the new files.</param>
+    public string[] AllowBoth(string[] lines, string[] paths, string[] next)
+    {
+        string[] others = [.. Without(lines, paths)];
+        var unnoted = paths.Where(path => File.Exists(path) && !Describes(lines, path)).Select(Describe);
+        var versions = lines.Except(others, StringComparer.Ordinal).Concat(unnoted).Concat(next);
+        return [.. others, .. versions.Select(static line => line.EndsWith(Either, StringComparison.Ordinal) ? line : line + Either)];
     }
 
     /// <summary>This file has a line, or a file of this directory has.</summary>
@@ -49,6 +74,12 @@ internal sealed class LoadedFiles(string directory)
 
     public void Save(string[] lines) => DurableFile.Replace(directory, DataFiles.RedisLoaded, Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
 
+    private static string NameOf(string line)
+    {
+        var name = line.Split(' ', 4)[^1];
+        return name.EndsWith(Either, StringComparison.Ordinal) ? name[..^Either.Length] : name;
+    }
+
     private static string HashOf(string path)
     {
         using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
@@ -56,4 +87,6 @@ internal sealed class LoadedFiles(string directory)
         hash.Append(file);
         return Convert.ToHexStringLower(hash.GetCurrentHash());
     }
+
+    private bool IsOf(string line, string path) => NameOf(line) == Path.GetRelativePath(directory, path);
 }

@@ -13,7 +13,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>A data directory that has the files of a Redis. A new single node loads them once, before it starts, and never changes them.</summary>
+/// <summary>A data directory that has the files of a Redis. A new single node loads them once, before it starts. Only an <see cref="RdbExport"/> replaces them.</summary>
 /// <remarks>The load builds a cluster of one as a restore does. PERSISTED: its mark is <c>loading-ID</c>, see <see cref="RestoreTarget"/>.</remarks>
 internal sealed class RedisVolume(NodeOptions options, ILogger log)
 {
@@ -82,6 +82,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         }
         else if (files.Choose(options.DataDirectory, out var isAppendOnly) is { } path)
         {
+            RefuseOwnExport(path, isAppendOnly);
             return (path, isAppendOnly);
         }
         else
@@ -259,9 +260,31 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
     {
         if (_loaded.FindChanged(noted) is { } changed)
         {
-            throw new TextFileException($"'{changed}' has changed since this node loaded it, so Redis may have newer keys. "
+            throw new TextFileException($"'{changed}' has changed since this node loaded it or wrote it, so Redis may have newer keys. "
                 + $"To go on with the node's own data, and without those keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
                 + $"To load Redis's files again, and lose the node's writes, {DescribeClearing(noted)}");
+        }
+    }
+
+    /// <summary>A new cluster from such a file would lack the later writes, and would serve beside the members that still have them.</summary>
+    private void RefuseOwnExport(string path, bool isAppendOnly)
+    {
+        // With an increment that is not empty, Redis has gone on after the export.
+        var appended = new AppendOnlyFiles(options.DataDirectory, options.RedisFiles);
+        var parts = isAppendOnly ? Array.FindAll(appended.List(), file => file != appended.Manifest && new FileInfo(file).Length > 0) : [path];
+        if (parts is [var only] && MemberMark.Read(only) is var members && Array.Exists(members, options.IsOwnAddress))
+        {
+            throw new TextFileException($"'{path}' is an export of a cluster in which this node was a member, and a second cluster must not begin from it. "
+                + $"Start the node with --join {Array.Find(members, member => !options.IsOwnAddress(member))}. If all members are lost, run kvnode restore with a backup. "
+                + $"Without one, move away {QuoteRedisFiles()}, start the node with a new directory, and copy the export: kvnode sync FILE {options.Advertise}");
+        }
+
+        var exported = ExportNote.Read(options.DataDirectory).Files;
+        if (_loaded.Describes(exported, path) && _loaded.FindChanged(exported) is null)
+        {
+            throw new TextFileException($"'{path}' is an export of a node whose store is gone, and may lack acknowledged writes. "
+                + "If other members of its cluster are left, start this node with --join and the address of one. If you have a newer backup, run kvnode restore. "
+                + $"To begin a new cluster from the export, delete '{ExportNote.PathIn(options.DataDirectory)}'");
         }
     }
 

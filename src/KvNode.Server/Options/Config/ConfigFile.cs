@@ -133,7 +133,7 @@ internal sealed class ConfigFile
         {
             ConfigFile = named ?? options.ConfigFile,
             HasOnlyDefaultsFile = named is null && _hasDefaults,
-            AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines) : null,
+            AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey } : null,
             RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],

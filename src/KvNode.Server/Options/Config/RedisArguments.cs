@@ -9,6 +9,8 @@ internal sealed record RedisArguments(string[] Rest)
     /// <summary>The line begins with <c>redis-server</c> or <c>valkey-server</c>.</summary>
     public bool NamesRedis { get; private init; }
 
+    public bool NamesValkey { get; private init; }
+
     /// <summary>In the order in which they are read.</summary>
     public string[] Files { get; private init; } = [];
 
@@ -59,7 +61,9 @@ internal sealed record RedisArguments(string[] Rest)
             }
         }
 
-        return isRedisStyle ? new RedisArguments([.. rest]) { NamesRedis = namesRedis, Files = [.. files], Lines = lines } : new RedisArguments(arguments);
+        return isRedisStyle
+            ? new RedisArguments([.. rest]) { NamesRedis = namesRedis, NamesValkey = arguments is ["valkey-server", ..], Files = [.. files], Lines = lines }
+            : new RedisArguments(arguments);
     }
 
     /// <summary>A dash behind a flag is that flag's value.</summary>

@@ -26,14 +26,14 @@ internal sealed record RedisFiles
     /// <summary>Servers that share a directory differ in these.</summary>
     public string NamesText => $"dbfilename {DumpName}, appenddirname {AppendDirectory}, appendfilename {AppendName}";
 
+    public string DumpName { get; private init; } = "dump.rdb";
+
+    public string AppendName { get; private init; } = "appendonly.aof";
+
+    public string AppendDirectory { get; private init; } = "appendonlydir";
+
     /// <summary>Null: nothing tells how that Redis was started.</summary>
     private bool? IsAppendOnly { get; init; }
-
-    private string DumpName { get; init; } = "dump.rdb";
-
-    private string AppendName { get; init; } = "appendonly.aof";
-
-    private string AppendDirectory { get; init; } = "appendonlydir";
 
     /// <param name="isComplete">These are the command or the file of that Redis, so a missing line means Redis's default.</param>
     public static RedisFiles Of(ConfigLines lines, bool isComplete)
