@@ -200,7 +200,7 @@ groups:
         expr: kvnode_tls_certificate_days_left < 14 unless kvnode_tls_certificate_days_left > kvnode_tls_certificate_lifetime_seconds / 86400 / 4
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires in less than 14 days."
+          summary: "The certificate of {{ $labels.instance }}, or a CA above it, expires in less than 14 days. The node's log names it."
 
       - alert: KvNodeCertificateIsRefused
         expr: kvnode_tls_renewal_failed == 1

@@ -47,6 +47,9 @@ public interface IReplicatedStateMachine
     /// <summary>The same for another node, which reads it at once: its bytes may be more, if they are quicker to make.</summary>
     ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot();
 
+    /// <summary>The same for a backup file, which people copy around. It may leave out secrets, so no log may be replayed on it.</summary>
+    ISnapshotReader OpenBackup() => OpenSnapshot();
+
     /// <summary>
     /// Starts to receive a snapshot that will replace the whole state, beside the present one, which stays as it is and
     /// goes on being applied to until <see cref="ISnapshotWriter.Commit"/>. One at a time.

@@ -479,6 +479,10 @@ internal static partial class Log
     [LoggerMessage(4070, LogLevel.Warning, "The certificate authority changes: new connections with a node fail while it has the old files")]
     public static partial void AuthorityChanged(ILogger logger);
 
+    [LoggerMessage(4071, LogLevel.Warning,
+        "The CA '{Subject}' above this node's certificate is valid only until {Time}, and then no node or client accepts the chain. Rotate that CA on all nodes")]
+    public static partial void AuthorityExpires(ILogger logger, string subject, string time);
+
     [LoggerMessage(4004, LogLevel.Warning, "No connection with node {Peer} at {Address} any more: {Reason}")]
     public static partial void PeerDisconnected(ILogger logger, string peer, string address, string reason);
 }

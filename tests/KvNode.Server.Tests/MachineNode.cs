@@ -78,10 +78,11 @@ internal sealed class MachineNode : IDisposable
         [new CommittedEntry(id, EntryKind.Empty, default, Proposal: null, new EntryStamp(ClusterLevel.Fifth, wallMs + offsetMs) { OffsetMs = offsetMs })], "x"u8);
 
     /// <summary>The state as a <c>state.bin</c>.</summary>
-    public byte[] Backup()
+    /// <param name="open">Null: the whole state, as the archive and earlier releases save it.</param>
+    public byte[] Backup(Func<ISnapshotReader>? open = null)
     {
         using var file = new MemoryStream();
-        using var snapshot = Machine.OpenSnapshot();
+        using var snapshot = (open ?? Machine.OpenSnapshot)();
         var chunk = new byte[64 * 1024];
         for (int count; (count = snapshot.Read(chunk)) > 0;)
         {

@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub.Events;
 using KvNode.Protocol.Client;
 using KvNode.Scripts;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Commands.Settings;
 
@@ -17,6 +18,7 @@ internal sealed record ClusterSettings
 {
     public const string CollectionOrderName = "collection-order";
     public const string DatabasesName = "databases";
+    public const string ForeignPasswordName = "masterauth";
     public const string SpreadKeysName = "spread-keys";
 
     public static ClusterSettings Default { get; } = new();
@@ -202,7 +204,7 @@ internal sealed record ClusterSettings
             "masteruser", "User for replication from another Redis; empty for `default`.",
             static settings => settings.ForeignUser, static (settings, value) => settings with { ForeignUser = value }),
         ClusterSetting.Line(
-            "masterauth", "Password for that Redis, and for servers to which keys move; empty for none.",
+            ForeignPasswordName, "Password for that Redis, and for servers to which keys move; empty for none.",
             static settings => settings.ForeignPassword, static (settings, value) => settings with { ForeignPassword = value }),
         ClusterSetting.YesOrNo(
             "tls-replication", "Whether the cluster replicates from a Redis over TLS.",
@@ -386,6 +388,14 @@ internal sealed record ClusterSettings
     /// <summary>The <see cref="IdleSettings"/> that clients have set, by name. From cluster level 5 on it also has those that got their defaults,
     /// because a node's file may have other values, which CONFIG REWRITE must replace.</summary>
     public ImmutableDictionary<string, string> Idle { get; init; } = ImmutableDictionary<string, string>.Empty;
+
+    /// <summary>Removes the passwords for other servers from the stored settings, for a backup file.</summary>
+    public static RecordRewrite BackupRewrite => new(Key.ToArray(), IsPrefix: false, static text =>
+    {
+        var settings = Parse(text);
+        return settings is { ForeignPassword: "", SyncPairs: "" } ? text
+            : (settings with { ForeignPassword = "", SyncPairs = SyncPair.WithoutLogins(settings.SyncPairs) }).ToText();
+    });
 
     private ClassLimits? ChosenOutputLimits { get; init; }
 

@@ -81,6 +81,13 @@ internal sealed record SyncPair(string Source, string Target)
         return null;
     }
 
+    /// <summary>Reduces a stored value of the setting to the servers of each pair.</summary>
+    public static string WithoutLogins(string text)
+    {
+        _ = TryParseAll(text, out var pairs);
+        return string.Join(';', pairs.Select(static pair => $"{ServerAddress.WithoutLogin(pair.Source)} {ServerAddress.WithoutLogin(pair.Target)}"));
+    }
+
     /// <summary>Checks a new value of the setting.</summary>
     /// <returns>The first problem; null: there is none.</returns>
     public static string? ProblemAtLevel(string text, int level) => ProblemOfAddresses(text, level) ?? TryParseAll(text, out _, level);

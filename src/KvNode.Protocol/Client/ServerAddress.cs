@@ -53,6 +53,9 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
     /// <summary>Releases 1.0.0 and 1.1.0 read this address too.</summary>
     public static bool HasFirstForm(string text) => UriOf(text) is { Scheme: "redis" or "rediss", AbsolutePath: "" or "/" };
 
+    /// <summary>The scheme, host and port of an address that <see cref="Parse"/> reads. The options go too, because one of them may be a password.</summary>
+    public static string WithoutLogin(string text) => UriOf(text)!.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped);
+
     /// <summary>Checks an address that a person has written.</summary>
     /// <returns>The problem, without the password; null: there is none.</returns>
     public static string? ProblemOf(string text) =>

@@ -211,7 +211,7 @@ public sealed partial class RaftEngine
     /// <inheritdoc/>
     public ValueTask<AdminOutcome> SnapshotNowAsync() => RunAdminAsync(machine =>
     {
-        using var reader = machine.OpenSnapshot();
+        using var reader = machine.OpenBackup();
         return _snapshots.Save(reader, _end);
     });
 

@@ -40,11 +40,8 @@ public sealed class TlsMaterial : IDisposable
         _hasSecret = hasSecret;
     }
 
-    /// <summary>The present certificate is valid until then, in UTC.</summary>
-    public DateTime ExpiresAt => _now.Last;
-
-    /// <summary>The whole validity period of the present certificate.</summary>
-    public TimeSpan Lifetime => _now.Last - _now.First;
+    /// <summary>The end of the present certificate, or of a CA above it.</summary>
+    public ChainExpiry Expiry => _now.Expiry;
 
     /// <summary>The files with the content that is in use.</summary>
     public IReadOnlyList<PemFile> Files => _files;
@@ -278,6 +275,8 @@ public sealed class TlsMaterial : IDisposable
         public DateTime First { get; } = certificate.NotBefore.ToUniversalTime();
 
         public DateTime Last { get; } = certificate.NotAfter.ToUniversalTime();
+
+        public ChainExpiry Expiry { get; } = ChainExpiry.Of(certificate, intermediates, authorities);
 
         public CertificateTrust Trust { get; } = new(authorities);
 

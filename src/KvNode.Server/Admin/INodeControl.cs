@@ -90,11 +90,11 @@ internal interface INodeControl : IFeatureHost
 
     StoreStatus StoreStatus { get; }
 
-    /// <summary>Below 0 once the node's certificate has expired; null without TLS.</summary>
-    double? CertificateDaysLeft => (Tls?.ExpiresAt - DateTime.UtcNow)?.TotalDays;
+    /// <summary>Below 0 once the node's certificate or a CA above it has expired; null without TLS.</summary>
+    double? CertificateDaysLeft => (Tls?.Expiry.At - DateTime.UtcNow)?.TotalDays;
 
     /// <summary>0 without TLS.</summary>
-    double CertificateLifetimeSeconds => Tls?.Lifetime.TotalSeconds ?? 0;
+    double CertificateLifetimeSeconds => Tls?.Expiry.Lifetime.TotalSeconds ?? 0;
 
     /// <summary>The TLS files fail the node's check. It uses the old ones, unless it has started with these.</summary>
     bool HasFailedRenewal => Tls is { HasFailedRenewal: true } or { IsRefused: true };

@@ -4,6 +4,7 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Execution;
 
@@ -314,16 +315,19 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public void Checkpoint() => store.Checkpoint();
 
-    public ISnapshotReader OpenSnapshot() => OpenSnapshot(isForPeer: false);
+    public ISnapshotReader OpenSnapshot() => OpenSnapshot(isForPeer: false, rewrites: []);
 
-    public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true);
+    public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true, rewrites: []);
+
+    public ISnapshotReader OpenBackup() =>
+        OpenSnapshot(isForPeer: false, [ClusterSettings.BackupRewrite, .. executor.State.Features.Select(static feature => feature.BackupRewrite).OfType<RecordRewrite>()]);
 
     public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, () => NoteNewState(meta));
 
-    private StoreSnapshot OpenSnapshot(bool isForPeer)
+    private StoreSnapshot OpenSnapshot(bool isForPeer, RecordRewrite[] rewrites)
     {
         var view = store.OpenView(out var engineState);
-        return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState, isForPeer);
+        return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState, isForPeer, rewrites);
     }
 
     private void NoteNewState(SnapshotMeta snapshot)

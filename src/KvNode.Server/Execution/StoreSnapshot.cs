@@ -14,10 +14,12 @@ internal sealed class StoreSnapshot : ISnapshotReader
     private readonly SnapshotHeader _header;
     private readonly SnapshotMeta _meta;
     private readonly bool _isForPeer;
+    private readonly RecordRewrite[] _rewrites;
     private SnapshotStream _stream;
 
-    public StoreSnapshot(StoreReadView view, IReadOnlyList<string> members, ReadOnlyMemory<byte> engineState, bool isForPeer)
+    public StoreSnapshot(StoreReadView view, IReadOnlyList<string> members, ReadOnlyMemory<byte> engineState, bool isForPeer, RecordRewrite[] rewrites)
     {
+        _rewrites = rewrites;
         _isForPeer = isForPeer;
         _meta = new SnapshotMeta(new EntryId(view.Term, view.Index), Count: 0, members, engineState)
         {
@@ -47,7 +49,7 @@ internal sealed class StoreSnapshot : ISnapshotReader
         _view.Dispose();
     }
 
-    private SnapshotStream Open() => new(_header, new StoreRecordSource(_view), _isForPeer);
+    private SnapshotStream Open() => new(_header, new StoreRecordSource(_view) { Rewrites = _rewrites }, _isForPeer);
 }
 
 /// <summary>The store's install as the engine's writer. Owns the install.</summary>

@@ -242,7 +242,7 @@ internal sealed class FileWatch(string dataDirectory, Action<Exception> fatal, I
     {
         NodeOptions.CreateDirectories(_directory);
         Libc.SyncDirectory(Path.GetDirectoryName(_directory) ?? _directory);
-        using var state = machine.OpenSnapshot();
+        using var state = machine.OpenBackup();
         var backup = Path.Combine(Mark.RescueFolder, new SnapshotDirectory(Mark.RescueFolder, keep: int.MaxValue).Save(state).Id);
 
         // The deletion may still be under way.

@@ -162,7 +162,7 @@ internal sealed class NodeControl(
 
     /// <summary>The <see cref="BackupSource"/> of a running node: a client that hangs cannot fill its disk.</summary>
     public static Stream LeaseSnapshot(KvStateMachine machine, string dataDirectory) =>
-        new SnapshotLease(machine.OpenSnapshot, DiskRoom.Of(dataDirectory), TimeProvider.System);
+        new SnapshotLease(machine.OpenBackup, DiskRoom.Of(dataDirectory), TimeProvider.System);
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => engine.ShrinkLogAsync();
 

@@ -32,8 +32,8 @@ internal static class Metrics
         text.Gauge("kvnode_clock_offset_seconds", "How far the members' clocks have stepped back, in sum. Negative: ahead.", node.Store.ClockOffset.Ms / 1000.0);
         if (node.CertificateDaysLeft is { } days)
         {
-            text.Gauge("kvnode_tls_certificate_days_left", "Days until this node's certificate expires.", days);
-            text.Gauge("kvnode_tls_certificate_lifetime_seconds", "The whole validity period of that certificate.", node.CertificateLifetimeSeconds);
+            text.Gauge("kvnode_tls_certificate_days_left", "Days until this node's certificate or a CA above it expires.", days);
+            text.Gauge("kvnode_tls_certificate_lifetime_seconds", "The validity period of that certificate, and at least that of the node's.", node.CertificateLifetimeSeconds);
             text.Gauge("kvnode_tls_renewal_failed", "1 while the node's TLS files fail its check.", node.HasFailedRenewal ? 1 : 0);
         }
 

@@ -72,7 +72,7 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
             options.Security.Files.Keep(file.Path, Encoding.ASCII.GetBytes(file.Text));
         }
 
-        Log.CertificatesRenewed(log, $"{tls.ExpiresAt:u}");
+        Log.CertificatesRenewed(log, $"{tls.Expiry.At:u}");
     }
 
     private void Renew(DateTimeOffset now, NodeStatus status)
@@ -144,10 +144,20 @@ internal sealed class CertificateWatch(TlsMaterial tls, NodeOptions options, ILo
             Log.OwnCertificate(log, refusal);
         }
 
-        var left = tls.ExpiresAt - now.UtcDateTime;
-        if (dateFault is null && left < WarningBefore && left < tls.Lifetime / LifetimeParts)
+        var expiry = tls.Expiry;
+        var left = expiry.At - now.UtcDateTime;
+        if (dateFault is not null || left >= WarningBefore || left >= expiry.Lifetime / LifetimeParts)
         {
-            Log.CertificateExpires(log, $"{tls.ExpiresAt:u}");
+            return;
+        }
+
+        if (expiry.Authority is { } authority)
+        {
+            Log.AuthorityExpires(log, authority, $"{expiry.At:u}");
+        }
+        else
+        {
+            Log.CertificateExpires(log, $"{expiry.At:u}");
         }
     }
 }

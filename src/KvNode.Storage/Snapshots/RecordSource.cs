@@ -47,6 +47,10 @@ public interface IRecordSource : IDisposable
     ReadOnlySpan<byte> ItemValue { get; }
 }
 
+/// <summary>Gives another value in a snapshot to a string of the system database.</summary>
+/// <param name="IsPrefix">It covers all keys that begin with <paramref name="Key"/>.</param>
+public sealed record RecordRewrite(byte[] Key, bool IsPrefix, Func<byte[], byte[]> Rewrite);
+
 /// <summary>A view of the store as a snapshot's source. The view stays the caller's, and is disposed after it.</summary>
 public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 {
@@ -60,6 +64,11 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     // Null: the walk has all keys.
     private (int Database, byte[] Key)? _start;
 
+    // Null: the key has its stored value.
+    private byte[]? _rewritten;
+
+    public RecordRewrite[] Rewrites { get; init; } = [];
+
     public (long Records, long Bytes) Extent { get; } = view.Extent;
 
     public int Database => view.Database;
@@ -70,7 +79,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     public ValueLayout Layout => view.Layouts[Info.Kind];
 
-    public int ValueLength => _keys!.Value.Length;
+    public int ValueLength => _rewritten?.Length ?? _keys!.Value.Length;
 
     public long ItemCount => ValueHead.ItemCount(_keys!.Records.Stored);
 
@@ -105,6 +114,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
             _keys ??= ScanDatabase();
             if (_keys.MoveNext())
             {
+                _rewritten = view.Database == KeyspaceView.SystemDatabase ? RewriteValue() : null;
                 return true;
             }
 
@@ -119,7 +129,17 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         }
     }
 
-    public void CopyValue(int offset, Span<byte> target) => _keys!.Value.CopyTo(offset, target);
+    public void CopyValue(int offset, Span<byte> target)
+    {
+        if (_rewritten is null)
+        {
+            _keys!.Value.CopyTo(offset, target);
+        }
+        else
+        {
+            _rewritten.AsSpan(offset, target.Length).CopyTo(target);
+        }
+    }
 
     /// <exception cref="DiskFormatException">The walk has not found as many items as the key's head counts.</exception>
     public bool MoveNextItem()
@@ -145,6 +165,19 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         EndItems();
         _keys?.Dispose();
         view.Database = 0;
+    }
+
+    private byte[]? RewriteValue()
+    {
+        foreach (var (key, isPrefix, rewrite) in Rewrites)
+        {
+            if (Key.StartsWith(key) && (isPrefix || Key.Length == key.Length) && Info.Kind == ValueKind.String)
+            {
+                return rewrite([.. _keys!.Value.Join()]);
+            }
+        }
+
+        return null;
     }
 
     private KeyCursor ScanDatabase()

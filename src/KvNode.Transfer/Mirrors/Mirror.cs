@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Transfer.Mirrors;
 
@@ -110,6 +111,13 @@ internal sealed record Mirror(byte[] Prefix)
 
     /// <summary>The time of writes whose time nobody knows. The keys of the site that calls are the newer ones, as a rule.</summary>
     public long OldMs => IsOlder ? 0 : IsCaller ? 2 : 1;
+
+    /// <summary>Removes the login from the URL of each stored mirror, for a backup file.</summary>
+    public static RecordRewrite BackupRewrite { get; } = new(s_start, IsPrefix: true, static text =>
+    {
+        var mirror = Parse(prefix: [], text);
+        return (mirror with { Url = MirrorAddress.Parse(mirror.Url)?.ToString() ?? "" }).Text;
+    });
 
     private byte[] Text => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture,
         $"{Url}\n{(int)Direction}\n{(int)Winner}\n{Site}\n{OtherSite}\n{Pair}\n{Confirmed}\n{Settled}\n{ClearedAt}\n{ClearedSeen}\n{(int)Walk}\n{WalkSeen}\n"

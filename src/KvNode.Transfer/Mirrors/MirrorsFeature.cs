@@ -3,6 +3,7 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Transfer.Mirrors;
 
@@ -26,6 +27,8 @@ internal sealed class MirrorsFeature : IFeature, ITies
     public IKeyIndex KeyIndex => Tracker;
 
     public InfoSection[] InfoSections { get; } = [new("Mirrors", WriteInfo)];
+
+    public RecordRewrite BackupRewrite => Mirror.BackupRewrite;
 
     public void Load(KeyspaceView view) => Tracker.Load(view);
 

@@ -172,6 +172,24 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(warns, _log.Text.Contains("certificate expires", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void TheEarliestDateOfTheChainCountsAndItsCertificateIsNamed()
+    {
+        var (old, middle) = (Authority("old", days: 5), Authority("middle", _root, days: 7));
+        using var tls = Load(Leaf(_root), _root.Pem);
+        foreach (var (issuer, name, days) in new[] { (old, "CN=old", 5), (middle, "CN=middle", 7) })
+        {
+            Assert.True(Renew(tls, Leaf(issuer, days: 300), old.Pem + _root.Pem));
+            Assert.InRange((tls.Expiry.At - DateTime.UtcNow).TotalDays, days - 1, days);
+            Assert.Contains($"Warning The CA '{name}'", _log.Text, StringComparison.Ordinal);
+        }
+
+        // After a rotation, the old CA is only in the file.
+        Assert.True(Renew(tls, Leaf(_root, days: 60), old.Pem + _root.Pem));
+        Assert.InRange((tls.Expiry.At - DateTime.UtcNow).TotalDays, 59, 60);
+        Assert.DoesNotContain("Warning", _log.Text, StringComparison.Ordinal);
+    }
+
     private TlsMaterial Load(IssuedCertificate leaf, string authorities, bool hasSecret = true)
     {
         leaf.WriteTo(_folder, authorities);

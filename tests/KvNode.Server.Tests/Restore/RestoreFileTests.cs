@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
@@ -75,6 +76,41 @@ public sealed class RestoreFileTests : IDisposable
         // A recovered member has the newest state that is left, so all goes on there.
         _old.Machine.Apply([Entry(_old, new RevisionJump(BackupMs, 0).FirstWrite(isRestored: false), batch: null)], default);
         Assert.Equal([true, true, true, true, true], Exchanges(_old));
+    }
+
+    [Fact]
+    public void ABackupFileHasNoPasswordForAnotherServerAndARestoreDropsThoseOfOthers()
+    {
+        const string Pairs = "redis://u:secret1@source:1 rediss://[::1]:2?password=secret2 --only a; s:3 redis://:secret3@t";
+        Run(_old, "CONFIG", "SET", "masterauth", "secret4", "sync-pairs", Pairs, "maxmemory", "1000000000");
+        Run(_old, "MIRROR.BEGIN", "m:", "http://u:secret5@site", "0", "0", "here", "pair", "");
+        Assert.Equal(5, SecretsIn(_old.Backup(_old.Machine.OpenSnapshotForPeer)));
+
+        File.WriteAllBytes(Backup, _old.Backup(_old.Machine.OpenBackup));
+        Assert.Equal(0, SecretsIn(File.ReadAllBytes(Backup)));
+        Assert.Contains("from s:3 to t:6379", Restore("new"), StringComparison.Ordinal);
+
+        Save(_old);
+        Assert.Contains("switched off: the password masterauth", Restore("older"), StringComparison.Ordinal);
+        foreach (var name in new[] { "new", "older" })
+        {
+            using var node = new MachineNode(_directory.Sub(name));
+            Assert.Equal(0, SecretsIn(node.Backup()));
+            Assert.Equal(1_000_000_000, ClusterSettings.Of(node.Store).MaxMemoryBytes);
+        }
+
+        static int SecretsIn(byte[] file)
+        {
+            using var records = new SnapshotReader(new MemoryStream(file), KvNode.Commands.Types.DataTypes.Layouts);
+            var count = 0;
+            while (records.MoveNext())
+            {
+                var value = new byte[records.ValueLength];
+                count += Encoding.Latin1.GetString(value, 0, records.ReadValue(value)).Split("secret").Length - 1;
+            }
+
+            return count;
+        }
     }
 
     [Fact]

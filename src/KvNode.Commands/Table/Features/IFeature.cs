@@ -2,6 +2,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
+using KvNode.Storage.Snapshots;
 
 namespace KvNode.Commands.Table.Features;
 
@@ -22,6 +23,9 @@ internal interface IFeature
 
     /// <summary>Its sections of INFO at this moment. One with a name that the server has takes that section's place. Any thread.</summary>
     InfoSection[] InfoSections => [];
+
+    /// <summary>Removes the passwords for other servers from its records, for a backup file; null: they have none.</summary>
+    RecordRewrite? BackupRewrite => null;
 
     /// <summary>Called once, when all features of the node exist.</summary>
     void Attach(ClusterState state)

@@ -1,11 +1,14 @@
+using System.Text;
 using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
@@ -99,7 +102,16 @@ internal sealed class RestoredState : IDisposable
         var slots = SlotTable.Of(Store) is { } table ? table.SlotsIn(SlotState.Served).Union(table.SlotsIn(SlotState.Sealed)).Except(yielded) : SlotSet.All;
         var jump = new RevisionJump(nowMs, Math.Max(plan.OldClusterMs, lastMs), plan.History is { } old ? new ClockOffset(old.Clock.OffsetMs) : Store.ClockOffset);
         var heldBy = living is null ? null : living == plan.History?.Id ? string.Join(" or ", shard!.Members) : $"an address of history {living}";
-        var write = jump.FirstWrite(isRestored: true, shard is null ? [] : [.. ShardFeature!.FirstWrites(forgotten, yielded, _options.Detaches, heldBy)]);
+        List<byte[]> further = shard is null ? [] : [.. ShardFeature!.FirstWrites(forgotten, yielded, _options.Detaches, heldBy)];
+
+        // The other passwords go with their sync pairs and mirrors. This one needs a command of its own, because logs have NEWCLUSTER with its meaning.
+        if (ClusterSettings.Of(Store).ForeignPassword.Length > 0)
+        {
+            further.Add(CommandArgs.Encode("CONFIG"u8.ToArray(), "SET"u8.ToArray(), Encoding.ASCII.GetBytes(ClusterSettings.ForeignPasswordName), []));
+            switchedOff.Add($"the password {ClusterSettings.ForeignPasswordName}; set it again if this cluster needs it");
+        }
+
+        var write = jump.FirstWrite(isRestored: true, [.. further]);
         var cluster = _restore.BeginCluster(_target.DataDirectory, _target.LogDirectory, _target.NodeId, _options.Advertise, ClusterLevel.Minimum, write);
         if (plan.History is { } history)
         {

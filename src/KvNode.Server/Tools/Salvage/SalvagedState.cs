@@ -87,7 +87,7 @@ internal sealed class SalvagedState : IDisposable
         return [.. StoreSalvage.LossesIn(view, _lost).Select(Describe), .. _ofLog];
     }
 
-    public ISnapshotReader OpenSnapshot() => _machine.OpenSnapshot();
+    public ISnapshotReader OpenSnapshot() => _machine.OpenBackup();
 
     public void Dispose()
     {
