@@ -352,7 +352,12 @@ internal static class AclCommands
     {
         reply.MapHeader(10);
         reply.Pair("count"u8, entry.Count);
-        Pair(reply, "reason"u8, entry.Reason == Denial.Login ? "auth" : entry.Reason.ToString().ToLowerInvariant());
+        Pair(reply, "reason"u8, entry.Reason switch
+        {
+            Denial.Login => "auth",
+            Denial.Certificate => "tls-cert",
+            _ => entry.Reason.ToString().ToLowerInvariant(),
+        });
         Pair(reply, "context"u8, entry.Context);
         Pair(reply, "object"u8, entry.Subject);
         Pair(reply, "username"u8, entry.User);

@@ -14,6 +14,7 @@ internal enum Denial
     Key,
     Login,
     Channel,
+    Certificate,
 }
 
 /// <summary>Commands with the keys and the channels for which a user may run them. A user has one or more of these.</summary>

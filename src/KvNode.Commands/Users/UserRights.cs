@@ -14,6 +14,9 @@ namespace KvNode.Commands.Users;
 /// <remarks>Names, patterns and rules are text here, one character for each byte.</remarks>
 internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel.OfThisProgram)
 {
+    /// <summary>Stands for the password's hash in a login by a client's certificate. No password has it. ON THE WIRE.</summary>
+    public const string CertifiedHash = "certificate";
+
     private const string Sanitizes = "sanitize-payload";
     private const string SkipsSanitizing = "skip-sanitize-payload";
 
@@ -156,7 +159,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     }
 
     /// <summary>For a password that was accepted before; null: for a login without one.</summary>
-    public bool AcceptsHash(string? hash) => IsOpen || (IsOn && hash is not null && _passwords.Contains(hash));
+    public bool AcceptsHash(string? hash) => IsOpen || (IsOn && hash is not null && (hash == CertifiedHash || _passwords.Contains(hash)));
 
     /// <summary>Takes a rule.</summary>
     /// <returns>A <see cref="RuleProblem"/>, or null.</returns>

@@ -42,6 +42,20 @@ public sealed class CertificateTrust(X509Certificate2Collection? authorities)
     public SslPolicyErrors ErrorsOf(X509Chain? chain, SslPolicyErrors errors) =>
         IsAnchored(chain) ? errors & ~SslPolicyErrors.RemoteCertificateChainErrors : errors;
 
+    /// <summary>The same for a server that must have one of the expected names in place of the host that was called, if there are any.</summary>
+    public SslPolicyErrors ErrorsOf(X509Certificate? shown, X509Chain? chain, SslPolicyErrors errors, IReadOnlyList<string> expectedNames)
+    {
+        errors = ErrorsOf(chain, errors);
+        if (expectedNames.Count == 0)
+        {
+            return errors;
+        }
+
+        return shown is X509Certificate2 certificate && CertificateNames.HasAny(certificate, expectedNames)
+            ? errors & ~SslPolicyErrors.RemoteCertificateNameMismatch
+            : errors | SslPolicyErrors.RemoteCertificateNameMismatch;
+    }
+
     /// <summary>As the system names them: NotTimeValid, PartialChain, UntrustedRoot.</summary>
     public static string Describe(X509Chain? chain, SslPolicyErrors errors)
     {

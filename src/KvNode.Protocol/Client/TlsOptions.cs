@@ -22,6 +22,9 @@ internal sealed record TlsOptions
     /// <summary>The name that the server's certificate must have; empty: the host.</summary>
     public string ServerName { get; init; } = "";
 
+    /// <summary>The server's certificate must have one of these in place of the host. <see cref="ServerName"/> wins over them.</summary>
+    public string[] ExpectedNames { get; init; } = [];
+
     /// <summary>The file that the server itself uses, if it is this machine's node. That certificate is trusted, and any name in another one of the authorities.</summary>
     public string OwnCertificateFile { get; init; } = "";
 
@@ -73,7 +76,7 @@ internal sealed record TlsOptions
                 ClientCertificateContext = CertificateFile.Length > 0 ? Context() : KeyFile.Length > 0 ? throw new IOException("key needs cert") : null,
                 RemoteCertificateValidationCallback = (_, shown, chain, found) =>
                 {
-                    var errors = trust.ErrorsOf(chain, found);
+                    var errors = trust.ErrorsOf(shown, chain, found, ServerName.Length > 0 ? [] : ExpectedNames);
                     if (own is not null && shown is X509Certificate2 certificate && IsOwnNode(own, certificate, errors))
                     {
                         return true;
@@ -105,7 +108,9 @@ internal sealed record TlsOptions
     {
         if (errors == SslPolicyErrors.RemoteCertificateNameMismatch)
         {
-            return $"its certificate does not name '{name}'; sni=NAME gives the name that it has";
+            return ServerName.Length == 0 && ExpectedNames.Length > 0
+                ? "its certificate has no name of tls-expected-peer-name"
+                : $"its certificate does not name '{name}'; sni=NAME gives the name that it has";
         }
 
         return $"its certificate is not trusted ({CertificateTrust.Describe(chain, errors)}); "

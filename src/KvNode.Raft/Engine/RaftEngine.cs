@@ -61,7 +61,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         Action<PeerNotice> notice,
         Action<Exception> fatal)
         : this(
-            options,
+            options with { Security = security },
             snapshots,
             identity => new PeerTransport(new TransportOptions
             {
@@ -319,11 +319,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         }
 
         _isNewcomer = !state.Membership.Contains(start.NodeId);
-        Build(machine, log, apply, start with { Level = ReportedLevel(state.Membership.Level) }, state, new SeatFiles(data, identity));
+        Build(machine, log, apply, start with { Level = CallerRules.LevelToReport(_options, state.Membership, Note) }, state, new SeatFiles(data, identity));
     }
-
-    /// <summary>The level that the other nodes take for this program's. A hold that comes too late keeps the level in force.</summary>
-    private int ReportedLevel(int inForce) => _options.LevelHold == 0 ? _options.Level : Math.Min(_options.Level, Math.Max(_options.LevelHold, inForce));
 
     private WriteAheadLog OpenFiles(IDisk data, IReplicatedStateMachine machine, out NodeIdentity identity)
     {
@@ -355,7 +352,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _seats = new Seats(_options, seatFiles, seatHost, core, () => apply.Names);
 
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
-        _links.Start(new Sink(this));
+        _links.Start(new Sink(this, _options.Access is { } access ? new CallerRules(_options, access, seatHost, _seats.Book, start.Level, () => _joiner?.Inviter) : null));
         var driver = new RaftDriver(
             EngineOptions.OfDriver(_options),
             new DriverParts

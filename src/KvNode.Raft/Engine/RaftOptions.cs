@@ -58,6 +58,9 @@ public sealed record RaftOptions
     /// <summary>Asks the host to stop this engine and open another on the same files. It gets the reason for the log. Any thread.</summary>
     public Action<string> Restart { get; init; } = static _ => { };
 
+    /// <summary>Null: each certificate that can be a node's is one.</summary>
+    public IPeerAccess? Access { get; init; }
+
     /// <summary>Null: the host asks nothing of members.</summary>
     public MemberCondition? Condition { get; init; }
 
@@ -117,6 +120,12 @@ public sealed record RaftOptions
 
     /// <summary>How often a full disk is tried again.</summary>
     public TimeSpan ResumeInterval { get; init; } = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The engine's constructor sets it.</summary>
+    internal Transport.TransportSecurity Security { get; init; } = Transport.TransportSecurity.None;
+
+    /// <summary>The level that the other nodes take for this program's. A hold that comes too late keeps the level in force.</summary>
+    internal int ReportedLevel(int inForce) => LevelHold == 0 ? Level : Math.Min(Level, Math.Max(LevelHold, inForce));
 }
 
 /// <summary>A demand of the host on all members. A node that does not meet it refuses the invitation, so no quorum ever counts on it.</summary>

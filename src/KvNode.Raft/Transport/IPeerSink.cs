@@ -16,6 +16,9 @@ internal interface IPeerSink
     /// <summary>False: the node is a member, and its seat is at another address. Its connections then carry only requests.</summary>
     bool Admits(PeerIdentity peer) => true;
 
+    /// <summary>Null: each certificate that can be a node's is one.</summary>
+    ICallerRules? CallerRules => null;
+
     /// <summary>A node that <see cref="Admits"/> does not admit has called.</summary>
     void OnCallFromElsewhere(PeerIdentity caller)
     {

@@ -8,7 +8,7 @@ namespace KvNode.Raft.Transport;
 
 /// <summary>The proof that a caller's certificate gives. The default is that of a caller without one.</summary>
 /// <param name="IsClient">It is a client certificate of the cluster's authorities.</param>
-/// <param name="IsNode">It can be a node's. That caller must still prove the cluster's secret, if there is one.</param>
+/// <param name="IsNode">It can be a node's. That caller must still prove the cluster's secret, or pass the <see cref="CallerCheck"/>.</param>
 public readonly record struct CallerProof(bool IsClient, bool IsNode);
 
 /// <summary>This node's certificate and the authorities that sign those of its peers.</summary>
@@ -42,6 +42,9 @@ public sealed class TlsMaterial : IDisposable
 
     /// <summary>The end of the present certificate, or of a CA above it.</summary>
     public ChainExpiry Expiry => _now.Expiry;
+
+    /// <summary>A node's certificate must have one of these, and then needs no name of its host. Empty: none is expected.</summary>
+    public IReadOnlyList<string> ExpectedNames { get; set; } = [];
 
     /// <summary>The files with the content that is in use.</summary>
     public IReadOnlyList<PemFile> Files => _files;
@@ -166,9 +169,28 @@ public sealed class TlsMaterial : IDisposable
             : null;
     }
 
-    /// <summary>For connections to a peer: its certificate must be signed by an authority and name the host called.</summary>
+    /// <summary>This node's certificate names the host.</summary>
+    public bool HasHost(string host) => CertificateNames.HasHost(_now.Certificate, host);
+
+    /// <summary>For connections to a peer: its certificate must be signed by an authority, and name the host called or have one of the <see cref="ExpectedNames"/>.</summary>
     /// <param name="refused">Told what is wrong with the peer's certificate. Null: the exception says it.</param>
-    public SslClientAuthenticationOptions ClientOptions(string host, Action<string>? refused = null)
+    public SslClientAuthenticationOptions ClientOptions(string host, Action<string>? refused = null) => ClientOptions(host, refused, ExpectedNames);
+
+    /// <summary>For connections to a server that is no peer. They show the certificate only if it is one for clients.</summary>
+    public SslClientAuthenticationOptions OutsideOptions(string host)
+    {
+        var options = ClientOptions(host, refused: null, expectedNames: []);
+        if (!CertificateTrust.IsForClients(options.ClientCertificateContext!))
+        {
+            options.ClientCertificateContext = null;
+        }
+
+        return options;
+    }
+
+    public void Dispose() => _now.Certificate.Dispose();
+
+    private SslClientAuthenticationOptions ClientOptions(string host, Action<string>? refused, IReadOnlyList<string> expectedNames)
     {
         var now = _now;
         refused ??= static reason => throw new AuthenticationException(reason);
@@ -179,34 +201,24 @@ public sealed class TlsMaterial : IDisposable
             TargetHost = host,
             ClientCertificateContext = now.Context,
             CertificateChainPolicy = now.Trust.NewPolicy(),
-            RemoteCertificateValidationCallback = (_, _, chain, found) =>
+            RemoteCertificateValidationCallback = (_, shown, chain, found) =>
             {
-                var errors = now.Trust.ErrorsOf(chain, found);
-                if (errors != SslPolicyErrors.None)
+                var errors = now.Trust.ErrorsOf(shown, chain, found, expectedNames);
+                if (errors == SslPolicyErrors.RemoteCertificateNameMismatch)
                 {
-                    refused(errors == SslPolicyErrors.RemoteCertificateNameMismatch
-                        ? $"its certificate does not name '{host}': that must stand there as a subjectAltName"
-                        : $"its certificate is not accepted: {CertificateTrust.Describe(chain, errors)}");
+                    refused(expectedNames.Count > 0
+                        ? "its certificate has no name of tls-expected-peer-name"
+                        : $"its certificate does not name '{host}': that must stand there as a subjectAltName");
+                }
+                else if (errors != SslPolicyErrors.None)
+                {
+                    refused($"its certificate is not accepted: {CertificateTrust.Describe(chain, errors)}");
                 }
 
                 return errors == SslPolicyErrors.None;
             },
         };
     }
-
-    /// <summary>For connections to a server that is no peer. They show the certificate only if it is one for clients.</summary>
-    public SslClientAuthenticationOptions OutsideOptions(string host)
-    {
-        var options = ClientOptions(host);
-        if (!CertificateTrust.IsForClients(options.ClientCertificateContext!))
-        {
-            options.ClientCertificateContext = null;
-        }
-
-        return options;
-    }
-
-    public void Dispose() => _now.Certificate.Dispose();
 
     private static Content Read(PemFile[] files)
     {
@@ -232,7 +244,7 @@ public sealed class TlsMaterial : IDisposable
             return false;
         }
 
-        var candidate = new TlsMaterial([], Read(opened), _hasSecret);
+        var candidate = new TlsMaterial([], Read(opened), _hasSecret) { ExpectedNames = ExpectedNames };
         if (objection(candidate) is { } reason)
         {
             candidate.Dispose();
@@ -249,16 +261,18 @@ public sealed class TlsMaterial : IDisposable
     /// <returns>Null: the certificate proves nothing.</returns>
     private CallerProof? Judge(CertificateTrust trust, X509Certificate2 certificate, X509Chain chain, SslPolicyErrors errors, Action<string> refused)
     {
+        var names = ExpectedNames;
+        var isExpected = names.Count == 0 || CertificateNames.HasAny(certificate, names);
         if (trust.HasOwnAuthorities && trust.ErrorsOf(chain, errors) == SslPolicyErrors.None)
         {
-            return new CallerProof(IsClient: true, IsOfNode(certificate));
+            return new CallerProof(IsClient: true, isExpected && IsOfNode(certificate));
         }
 
         // Each web server of the same authority has such a certificate, so it is never enough by itself.
         var isOfServer = trust.AcceptsAsServer(certificate, chain);
         if (isOfServer && _hasSecret)
         {
-            return new CallerProof(IsClient: false, IsNode: true);
+            return new CallerProof(IsClient: false, IsNode: isExpected);
         }
 
         var subject = certificate.Subject[..Math.Min(certificate.Subject.Length, SubjectCharsMax)];

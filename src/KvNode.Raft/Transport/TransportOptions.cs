@@ -25,6 +25,9 @@ public sealed record TransportSecurity
     /// <summary>True when peers have no way to prove anything.</summary>
     public bool LoopbackOnly => Secrets.IsEmpty && Tls is null;
 
+    /// <summary>Nothing tells a node's certificate from a client's of the same authority, so the <see cref="CallerCheck"/> must.</summary>
+    internal bool NeedsCallerCheck => Secrets.IsEmpty && Tls is { ExpectedNames.Count: 0 };
+
     /// <summary>The secrets that a handshake may use; one empty one if there are none.</summary>
     internal IReadOnlyList<byte[]> Proofs => Secrets.IsEmpty ? [[]] : Secrets.All;
 }
@@ -109,6 +112,9 @@ internal static class TransportLimits
 
     /// <summary>The callers that an empty node remembers; a further one takes the place of the oldest.</summary>
     public const int CallersMax = 32;
+
+    /// <summary>A node that <see cref="IForeignTransport.Invite"/> has named may call for so long.</summary>
+    public const int InvitationSeconds = 60;
 
     /// <summary>After so many ping intervals of silence, a large proposal does not wait for the peer any more.</summary>
     public const int LatePingsMax = 3;

@@ -38,6 +38,9 @@ internal sealed class FirstUsers
 
     public bool HasDefault => _default is not null;
 
+    /// <summary>Of all these users, beginning with <c>default</c>.</summary>
+    public IEnumerable<UserRights> Rights => _listed.Select(static user => user.Rights).Prepend(_default).OfType<UserRights>();
+
     /// <exception cref="TextFileException">A line is wrong.</exception>
     public static FirstUsers Read(SecurityOptions options)
     {

@@ -272,6 +272,7 @@ internal sealed class NodeParts
         var options = PartOptions.OfRaft(Options) with
         {
             Condition = _condition,
+            Access = new PeerAccess(Executor.State.Users, users, Executor.State.Features.OfType<IOtherShards>().SingleOrDefault()),
             WhenOpenToMembers = () => WhenOpenToMembers(),
             FoundingObjection = async () => users.Objection ?? Options.Objection ?? await Features.ObjectToBootstrapAsync(),
             Restart = reason => Restart.TrySetResult(reason),
@@ -357,6 +358,7 @@ internal sealed class NodeParts
             Options.OutputBufferBytes, Options.Consistency, clientsMax, TimeSpan.FromSeconds(Options.KeepAliveSeconds), Options.Security.IsProtected, Options.HangsUp)
         {
             Loops = Options.Threads,
+            LogsInByCertificate = Options.Security.LogsInByCertificate,
             PortsOfOneAddress = Options.PortsOfOneAddress(),
             HandOverWait = TimeSpan.FromMilliseconds(Options.LeaderWaitMs),
         };

@@ -70,6 +70,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         _services!.Options.ClientsMax = clientsMax;
         _sentinelServices?.Options.ClientsMax = clientsMax;
         _services.Options.IsProtected = changed.Security.IsProtected;
+        _services.Options.LogsInByCertificate = changed.Security.LogsInByCertificate;
         _services.RespLimits.ValueBytesMax = changed.MaxValueBytes;
         _services.RespLimits.CommandBytesMax = changed.QueryBufferBytes;
         _services.Options.OutputBufferBytesMax = changed.OutputBufferBytes;

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using KvNode.Raft.Transport;
 using KvNode.Server.Sessions;
 using KvNode.Sockets;
@@ -45,7 +46,8 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
             useSynchronizationContext: false));
         var input = PipeReader.Create(stream, InputOptions);
         connection.Transport = new Duplex(input, output.Writer);
-        connection.Features.Set(new TlsState(proof.IsClient, proof.IsNode));
+        using var certificate = stream.RemoteCertificate as X509Certificate2;
+        connection.Features.Set(new TlsState(proof.IsClient, proof.IsNode, certificate));
         var pump = PumpAsync(output.Reader, stream);
         try
         {

@@ -247,6 +247,11 @@ internal sealed class FlagTable
             static (security, value) => security with { UserFile = value });
         AddSwitch("--tls-require-client-cert", "false", "Clients must present a certificate signed by `--tls-ca` (mTLS), on all ports.",
             static (options, value) => options with { Security = options.Security with { MustClientsShowCertificate = value } });
+        _ = Add<string>("--tls-auth-clients-user", "CN|off", "off", "With `CN`, a client's certificate logs it in as the user that its common name names.",
+            ValueParsers.UserField, static (options, value) => options with { Security = options.Security with { LogsInByCertificate = value == "CN" } });
+        _ = Add<string>("--tls-expected-peer-name", "NAMES", "",
+            "A certificate is a node's only if it has one of these names, with blanks between them. It then need not name its host.",
+            ValueParsers.PeerNames, static (options, value) => options with { Security = options.Security with { ExpectedPeerNames = value ?? "" } });
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
             static (options, value) => options with { IsDebugAllowed = value });
         AddSwitch("--protected-mode", "true", "While the user `default` has no password, only local clients are served; at a wildcard address, only over loopback.",

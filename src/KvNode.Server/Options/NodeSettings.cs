@@ -82,6 +82,8 @@ internal static class NodeSettings
         Setting("tls-key-file", options.Security.KeyFile),
         Setting("tls-ca-cert-file", options.Security.AuthorityFile),
         Setting("tls-auth-clients", options.Security.MustClientsShowCertificate ? "yes" : "no"),
+        Setting("tls-auth-clients-user", options.Security.LogsInByCertificate ? "CN" : "off"),
+        Setting("tls-expected-peer-name", options.Security.ExpectedPeerNames),
         Setting("aclfile", options.Security.UserFile),
         Setting("protected-mode", options.Security.IsProtected ? "yes" : "no"),
     ];

@@ -33,6 +33,12 @@ internal sealed record SecurityOptions
     /// <summary><c>--tls-require-client-cert</c>.</summary>
     public bool MustClientsShowCertificate { get; init; }
 
+    /// <summary><c>--tls-expected-peer-name</c>, with blanks between the names.</summary>
+    public string ExpectedPeerNames { get; init; } = "";
+
+    /// <summary><c>--tls-auth-clients-user CN</c>.</summary>
+    public bool LogsInByCertificate { get; init; }
+
     /// <summary><c>--requirepass</c>.</summary>
     public string Password { get; init; } = "";
 
@@ -86,6 +92,11 @@ internal sealed record SecurityOptions
             return "--tls-require-client-cert needs --tls-cert, --tls-key and --tls-ca";
         }
 
+        if (LogsInByCertificate && HasTls && AuthorityFile.Length == 0)
+        {
+            return "--tls-auth-clients-user CN needs --tls-ca, which signs the certificates of clients";
+        }
+
         if (AuthorityFile.Length > 0 && !HasTls)
         {
             return "--tls-ca needs --tls-cert and --tls-key";
@@ -119,7 +130,9 @@ internal sealed record SecurityOptions
     {
         try
         {
-            return TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret, path => new PemFile(path, files.ReadBytes(path)));
+            var tls = TlsMaterial.Load(CertificateFile, KeyFile, AuthorityFile, HasSecret, path => new PemFile(path, files.ReadBytes(path)));
+            tls.ExpectedNames = CertificateNames.ListOf(ExpectedPeerNames);
+            return tls;
         }
         catch (Exception e) when (e is CryptographicException or TextFileException)
         {

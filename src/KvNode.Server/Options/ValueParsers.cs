@@ -6,6 +6,7 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Options;
 
@@ -44,6 +45,24 @@ internal static class ValueParsers
 
     /// <summary>A script's variable that is not set must not leave a cluster without backups.</summary>
     public static string? ArchiveLocation(string text, out string value) => NotEmpty(text, out value) ?? ObjectStore.Problem(text);
+
+    /// <summary>Empty, or names with blanks between them.</summary>
+    public static string? PeerNames(string text, out string value)
+    {
+        value = text;
+        var names = CertificateNames.ListOf(text);
+        return text.Length > 0 && names.Length == 0 ? "it must have at least one name, or be empty"
+            : text.Any(static letter => letter != ' ' && (char.IsWhiteSpace(letter) || letter == ',')) ? "blanks separate the names, and no commas or other whitespace"
+            : names.Contains(".") ? "a dot is no name"
+            : null;
+    }
+
+    /// <summary>The field of a client's certificate that names its user.</summary>
+    public static string? UserField(string text, out string value)
+    {
+        value = text.ToUpperInvariant();
+        return value is "CN" or "OFF" ? null : "argument(s) must be one of the following: CN, off";
+    }
 
     /// <summary>Empty, or an address with a host.</summary>
     public static string? OptionalAddress(string text, out string value)

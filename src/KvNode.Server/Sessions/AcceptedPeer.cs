@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography.X509Certificates;
 using KvNode.Raft.Transport;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -28,6 +29,8 @@ internal sealed class AcceptedPeer(ConnectionContext connection) : PeerChannel
     public override EndPoint? Local => connection.LocalEndPoint;
 
     public override bool IsCertified { get; } = connection.Features.Get<TlsState>() is { IsNode: true };
+
+    public override bool HasHost(string host) => connection.Features.Get<TlsState>() is { Certificate: { } certificate } && CertificateNames.HasHost(certificate, host);
 
     public override int TrySend(ReadOnlySpan<byte> bytes) => _socket?.TrySend(bytes) ?? 0;
 
@@ -100,4 +103,5 @@ internal sealed class AcceptedPeer(ConnectionContext connection) : PeerChannel
 /// <summary>A feature of connections that are inside TLS.</summary>
 /// <param name="IsCertified">The other end has shown a client certificate that the cluster's authority signed.</param>
 /// <param name="IsNode">It has shown a certificate that can be a node's.</param>
-internal sealed record TlsState(bool IsCertified, bool IsNode);
+/// <param name="Certificate">The one that it has shown. It lives as long as the connection.</param>
+internal sealed record TlsState(bool IsCertified, bool IsNode, X509Certificate2? Certificate);

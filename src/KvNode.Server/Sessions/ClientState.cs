@@ -28,6 +28,9 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private ReplyMode _replyMode;
     private volatile bool _hasOtherRights;
 
+    // The user that the client's certificate names, until the first login. A node that starts or lags may not know that user yet.
+    private byte[]? _certifiedName;
+
     // It listens to something that its user has lost. It hears nothing more, also while its session is busy and cannot end.
     private volatile bool _isBarred;
 
@@ -132,7 +135,23 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         Refusals.Write(reply, denial, spec, Login.Name);
     }
 
-    public void Logout() => Become(FirstUser());
+    /// <summary>Before the first command. As in Redis, the client stays the user <c>default</c> if the certificate's user is missing or off.</summary>
+    public void LogInByCertificate(byte[] name)
+    {
+        _certifiedName = name;
+        if (!TryLoginAsCertified() && _services.Startup.IsOpen)
+        {
+            Users.Refusals.Add(Denial.Certificate, isWithinTransaction: false, subject: "", Encoding.Latin1.GetString(name), Info);
+        }
+    }
+
+    public void Logout()
+    {
+        if (!TryLoginAsCertified())
+        {
+            Become(FirstUser());
+        }
+    }
 
     /// <summary>Before commands are admitted. Ends a login that this node has accepted only because it lagged.</summary>
     /// <returns>True: users have changed since the last call.</returns>
@@ -245,9 +264,11 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         if (earlier is not null)
         {
             SetProtocol(earlier.Protocol);
+            _certifiedName = earlier._certifiedName;
             if (Users.Find(earlier.Login.Name) is { } user && !Users.IsPending && user.Rights.IsSameAs(earlier.Login.Rights))
             {
-                Become(user, user.Rights.Passwords is [var hash, ..] ? hash : null);
+                var isCertified = earlier._connection.Login.PasswordHash == UserRights.CertifiedHash;
+                Become(user, isCertified ? UserRights.CertifiedHash : user.Rights.Passwords.ElementAtOrDefault(0));
             }
         }
     }
@@ -384,8 +405,20 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         Push(message.Written);
     }
 
+    private bool TryLoginAsCertified()
+    {
+        if (_certifiedName is null || Users.IsPending || _connection.Output.Closed || Users.Find(_certifiedName) is not { Rights.IsOn: true } user)
+        {
+            return false;
+        }
+
+        LogIn(user, UserRights.CertifiedHash);
+        return true;
+    }
+
     private void LogIn(User user, string? passwordHash)
     {
+        _certifiedName = null;
         Become(user, passwordHash);
         if (Info.IsMonitor || IsSubscriber)
         {

@@ -62,6 +62,12 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             isPeer = earlier is null && (peers is not null || RefusesPeers) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
             if (!isPeer)
             {
+                if (earlier is null && services.Options.LogsInByCertificate && !services.IsSentinelPort
+                    && connection.Features.Get<TlsState>() is { IsCertified: true, Certificate: { } certificate } && CertificateNames.CommonName(certificate) is { } name)
+                {
+                    session.Client.LogInByCertificate(Encoding.UTF8.GetBytes(name));
+                }
+
                 AllowBacklog(session);
                 await (front?.RunAsync(session) ?? session.RunAsync());
             }

@@ -81,6 +81,9 @@ internal sealed record SessionSettings(
     /// <inheritdoc cref="ClientsMax"/>
     public bool IsProtected { get; set; } = IsProtected;
 
+    /// <inheritdoc cref="ClientsMax"/>
+    public bool LogsInByCertificate { get; set; }
+
     /// <summary>CONFIG SET raises it with the longest value.</summary>
     public long OutputBufferBytesMax { get; set; } = OutputBufferBytesMax;
 

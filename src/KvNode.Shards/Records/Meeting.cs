@@ -60,6 +60,8 @@ internal static class Meeting
     {
         try
         {
+            // The new shard calls back before it has this cluster's users.
+            host.ShardTransport!.Invite(string.Concat((await other.RequireAsync([ShardWords.Of(ShardServer.OwnAddress)], gone)).Texts()));
             _ = await other.RequireAsync([ShardWords.Of("INVITE"), ShardWords.Of(host.LeaderAddress ?? "")], gone, 2 * ShardLimits.ShardChangeMilliseconds);
             return ShardWords.Ok;
         }

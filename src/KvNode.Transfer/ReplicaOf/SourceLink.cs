@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
+using KvNode.Sockets;
 using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer.ReplicaOf;
@@ -236,7 +237,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         tls = tls.AuthorityFile.Length > 0 ? tls : tls with { AuthorityFile = _host.Setting("tls-ca-cert-file") ?? "" };
         tls = tls is { CertificateFile: "", KeyFile: "" }
             ? tls.WithNodeCertificate(_host.Setting("tls-cert-file") ?? "", _host.Setting("tls-key-file") ?? "") : tls;
-        return address with { HasTls = true, Tls = tls };
+        var names = CertificateNames.ListOf(_host.Setting("tls-expected-peer-name") ?? "");
+        return address with { HasTls = true, Tls = tls with { ExpectedNames = names } };
     }
 
     /// <returns>Null: the file has had all keys.</returns>

@@ -49,7 +49,7 @@ public sealed class PeerHandshakeTests
         using var called = new TestNode(1, security: Secret);
         using var caller = new TestNode(2, security: OtherSecret);
         Assert.Equal(
-            "no proof of belonging to the cluster: check secret and certificate on both ends",
+            "no proof of belonging to the cluster: check secret, certificate and tls-expected-peer-name on both ends",
             await CallAsync(caller, called, expected: 1));
         AssertUntouched(called);
         while (called.Notices.IsEmpty)

@@ -39,6 +39,8 @@ internal sealed class RecordingSink : IPeerSink
 
     public byte[]? Greeting { get; set; }
 
+    public ICallerRules? CallerRules { get; init; }
+
     /// <summary>Set: messages are counted and not kept.</summary>
     public bool CountsOnly { get; init; }
 
@@ -163,9 +165,10 @@ internal sealed class TestNode : IDisposable
         TransportSecurity? security = null,
         Func<TransportOptions, TransportOptions>? configure = null,
         Func<PeerChannel, PeerChannel>? wrap = null,
-        bool countsOnly = false)
+        bool countsOnly = false,
+        ICallerRules? rules = null)
     {
-        Sink = new RecordingSink { CountsOnly = countsOnly };
+        Sink = new RecordingSink { CountsOnly = countsOnly, CallerRules = rules };
         _security = security ?? TransportSecurity.None;
         _listener = new TcpListener(IPAddress.Loopback, 0);
         _listener.Start();

@@ -15,7 +15,7 @@ namespace KvNode.Server.Tests;
 public sealed class CertificateTests : IDisposable
 {
     private readonly TempDirectory _folder = new("certificates");
-    private readonly IssuedCertificate _root = Authority("root");
+    private readonly IssuedCertificate _root = Authority("root", days: 365);
     private readonly TextLog _log = new();
 
     public void Dispose() => _folder.Dispose();
@@ -188,6 +188,24 @@ public sealed class CertificateTests : IDisposable
         Assert.True(Renew(tls, Leaf(_root, days: 60), old.Pem + _root.Pem));
         Assert.InRange((tls.Expiry.At - DateTime.UtcNow).TotalDays, 59, 60);
         Assert.DoesNotContain("Warning", _log.Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("DNS:a.example,DNS:b.example", "B.example", true)]
+    [InlineData("DNS:a.example", "node", false)]
+    [InlineData("IP:10.0.0.1", "node", true)]
+    [InlineData("IP:10.0.0.1", "10.0.0.1", true)]
+    [InlineData("DNS:*.kv.example", "a.kv.example", true)]
+    [InlineData("DNS:*.kv.example", "a.b.kv.example", false)]
+    [InlineData("DNS:a*.kv.example", "ab.kv.example", false)]
+    [InlineData("DNS:*.example", "a.example", false)]
+    [InlineData("DNS:a.b.example", ".example", true)]
+    [InlineData("DNS:anexample", ".example", false)]
+    public void AnExpectedNameIsAnAlternativeNameOrTheCommonNameOfACertificateWithoutDnsNames(string names, string expected, bool isNode)
+    {
+        using var tls = Load(Leaf(_root, names: names), _root.Pem, hasSecret: false);
+        tls.ExpectedNames = ["other.invalid", expected];
+        Assert.Equal(isNode, TrialHandshake.AsPeer(tls, tls, "unnamed.invalid") is null);
     }
 
     private TlsMaterial Load(IssuedCertificate leaf, string authorities, bool hasSecret = true)

@@ -218,6 +218,7 @@ public sealed class CommandLineTests
             "--hold-cluster-level 6 --threads 63 --backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f --backup-addressing path " +
             "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
+            "--tls-auth-clients-user CN --tls-expected-peer-name kv.example " +
             "--peer-compression never --auto-compact false --disk-reserve 7 --scrub-interval 7 --scrub-share 7 " +
             "--cluster-mode true --hang-up true --compression false --flush-bridges never --flush-extents false --store-slack 7% --config f --unix-socket s --enable-debug-command true "
             + "--requirepass x --acl-file f --protected-mode false --http :1 --sync-http :2 --tls-require-client-cert true --http-config " + settings;

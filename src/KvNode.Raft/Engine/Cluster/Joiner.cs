@@ -29,6 +29,7 @@ internal sealed class Joiner(
     private readonly JoinNotices _notices = new(host.Note, TimeProvider.System);
     private volatile SeedList? _list;
     private volatile string? _obstacle;
+    private volatile string? _inviter;
     private volatile bool _isRemoved;
     private volatile bool _isBootstrapped;
     private string[] _found = [];
@@ -38,6 +39,9 @@ internal sealed class Joiner(
     private bool _hasServed;
 
     public bool IsRemoved => _isRemoved;
+
+    /// <summary>The address of the leader whose invitation this start has accepted.</summary>
+    public string? Inviter => _inviter;
 
     /// <inheritdoc cref="NodeStatus.Waiting"/>
     public string? Waiting => identity.IsJoining && !driver.Membership.IsVoter(identity.NodeId) ? _obstacle ?? "it has no vote yet"
@@ -471,6 +475,7 @@ internal sealed class Joiner(
             }
 
             identity.Note(isJoining: toVote, isMember: false);
+            _inviter = ask.First;
             EnterCluster(ask.Node);
             _hint = ask.First;
             return AskAnswer.Done("");

@@ -60,7 +60,7 @@ public sealed partial class RaftEngine
     {
         if (_options is { Join: null, JoinList.Count: 0 } && !identity.IsJoining)
         {
-            EngineStart.Bootstrap(log, identity.NodeId, _options.Address, ReportedLevel(inForce: 1));
+            EngineStart.Bootstrap(log, identity.NodeId, _options.Address, _options.ReportedLevel(inForce: 1));
             HasBootstrappedAlone = true;
         }
         else if (_options.Join is not (null or RaftOptions.WaitToBeAdded) || _options.JoinList.Count > 0)
@@ -218,8 +218,10 @@ public sealed partial class RaftEngine
         }
     }
 
-    private sealed class Sink(RaftEngine engine) : MailboxSink(engine._mailbox), IPeerSink
+    private sealed class Sink(RaftEngine engine, CallerRules? callers) : MailboxSink(engine._mailbox), IPeerSink
     {
+        public ICallerRules? CallerRules => callers;
+
         public bool IsSeated => engine._seats!.Book.IsSeated;
 
         public bool Admits(PeerIdentity peer) => engine._seats!.Witness.Admits(peer.NodeId, peer.Address);

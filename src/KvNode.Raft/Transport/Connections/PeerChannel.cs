@@ -17,6 +17,9 @@ public abstract class PeerChannel
     /// <summary>TLS, and the other end has shown a node's certificate that the cluster's authority has signed.</summary>
     public abstract bool IsCertified { get; }
 
+    /// <summary>The caller's certificate names this host. Only the called end asks, within the handshake.</summary>
+    public virtual bool HasHost(string host) => false;
+
     /// <summary>TCP's shortest round trip during the handshake. Only the calling end knows it: the other has zero.</summary>
     internal TimeSpan RoundTrip { get; set; }
 
@@ -56,6 +59,9 @@ public interface IForeignTransport
 {
     /// <summary>Serves a caller that has proven itself, until the connection ends or the token is cancelled. Null: it is hung up on.</summary>
     Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeForeign { get; set; }
+
+    /// <summary>An administrator has asked for the node at this address. For a minute its calls need no password.</summary>
+    void Invite(string address);
 
     /// <exception cref="IOException">Nobody answers there, or one end refuses the other.</exception>
     Task<(PeerChannel Channel, PeerIdentity Peer)> CallForeignAsync(string address, CancellationToken cancellation);

@@ -11,7 +11,8 @@ namespace KvNode.Raft.Transport;
 
 /// <summary>Calls a node: connects, with TLS where that is on, and goes through the handshake.</summary>
 /// <param name="board">Hears of slow lookups.</param>
-internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = null)
+/// <param name="passwords">Gives the hashes for the <see cref="PasswordProof"/> of a call.</param>
+internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = null, Func<PeerHello, IEnumerable<byte[]>?>? passwords = null)
 {
     // How long sent bytes may stay unacknowledged.
     private const int UnacknowledgedMilliseconds = 10_000;
@@ -58,7 +59,7 @@ internal sealed class PeerDialer(TransportOptions options, NoticeBoard? board = 
             channel = options.Security.Tls is { } tls
                 ? await SecureAsync(socket, tls, target.Host, shaking.Token)
                 : new SocketChannel(socket);
-            var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, secret, shaking.Token);
+            var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, secret, () => passwords?.Invoke(hello) ?? [], shaking.Token);
             channel.RoundTrip = TcpRoundTrip.ShortestOf(socket);
             return (channel, peer);
         }

@@ -56,6 +56,12 @@ internal enum PeerRefusal : byte
 
     /// <summary>The caller is a member whose seat is at another address.</summary>
     Seat = 10,
+
+    /// <summary>The caller's certificate does not name the host of its address: see <see cref="CallerCheck"/>.</summary>
+    Name = 11,
+
+    /// <summary>The caller is not known, and has proven no password: see <see cref="CallerCheck"/>.</summary>
+    Stranger = 12,
 }
 
 /// <param name="Expected">Node id that the caller wants to reach; 0 for whoever is there.</param>
@@ -82,9 +88,9 @@ internal sealed class PeerHungUpException(string hint) : IOException("the connec
 /// caller:  hello       0 magic   8 u16 lowest and highest version   12 u16 bytes of the hello   14 u8 purpose   15 u8 cluster level
 ///                     16 u64 cluster   24 u64 node   32 u64 incarnation   40 u64 node called for   48 u8[16] nonce
 ///                     64 address, UTF-8    then u32 CRC32C of all before
-/// called:  challenge   0 magic   8 u16 version   10 u8 refusal   11 u8 1: a secret is asked for   12 u32 CRC32C of the rest
+/// called:  challenge   0 magic   8 u16 version   10 u8 refusal   11 u8 asks for 1: a secret, 2: a password   12 u32 CRC32C of the rest
 ///                     16 u64 cluster   24 u64 node   32 u64 incarnation   40 u8[16] nonce   56 u64 cluster level
-/// caller:  proof       0 u8[32] HMAC-SHA256(secret, "kvnode caller 1" hello challenge), zero without a secret
+/// caller:  proof       0 u8[32] HMAC-SHA256(secret, "kvnode caller 1" hello challenge), zero without a secret; or a PasswordProof
 /// called:  verdict     0 u8 refusal   1 u8[7] zero   8 u8[32] HMAC-SHA256(secret, "kvnode called 1" hello challenge)
 /// </code>
 /// </summary>
@@ -108,6 +114,7 @@ internal static class PeerHandshake
     private const int ProofBytes = HMACSHA256.HashSizeInBytes;
     private const int VerdictBytes = 8 + ProofBytes;
     private const byte SecretFlag = 1;
+    private const byte PasswordFlag = 2;
 
     // A caller inside TLS is let in before its certificate is judged, and is not told.
     private const string CertificateHint = ": that node's log says whether it refused this one's certificate";
@@ -121,10 +128,11 @@ internal static class PeerHandshake
     private static ReadOnlySpan<byte> CalledLabel => "kvnode called 1"u8;
 
     /// <summary>The calling end.</summary>
+    /// <param name="passwords">Gives the hashes for a <see cref="PasswordProof"/>, if the peer asks for one.</param>
     /// <returns>The identity of the peer that answered, without its address.</returns>
     /// <exception cref="PeerRefusedException">One of the two does not want the other.</exception>
     public static async Task<PeerIdentity> CallAsync(
-        PeerChannel channel, PeerHello hello, TransportSecurity security, byte[] secret, CancellationToken cancellation)
+        PeerChannel channel, PeerHello hello, TransportSecurity security, byte[] secret, Func<IEnumerable<byte[]>> passwords, CancellationToken cancellation)
     {
         RequireReach(channel, security);
         var helloBytes = Encode(hello);
@@ -138,7 +146,8 @@ internal static class PeerHandshake
             Check(PeerRefusal.User);
         }
 
-        await channel.SendAsync(Prove(secret, CallerLabel, helloBytes, challenge), cancellation);
+        var showsPasswords = (challenge[11] & PasswordFlag) != 0 && security.Tls is not null && secret.Length == 0;
+        await channel.SendAsync(showsPasswords ? PasswordProof.Of(passwords(), helloBytes, challenge) : Prove(secret, CallerLabel, helloBytes, challenge), cancellation);
         var verdict = new byte[VerdictBytes];
         await ReceiveAsync(channel, verdict, cancellation);
         Check((PeerRefusal)verdict[0]);
@@ -174,7 +183,8 @@ internal static class PeerHandshake
         TransportSecurity security,
         Action<PeerHello> onHello,
         Func<PeerHello, PeerRefusal> admit,
-        CancellationToken cancellation)
+        CancellationToken cancellation,
+        CallerCheck? check = null)
     {
         RequireReach(channel, security);
         var (hello, helloBytes) = await ReceiveHelloAsync(channel, self, cancellation);
@@ -194,19 +204,30 @@ internal static class PeerHandshake
             refusal = PeerRefusal.User;
         }
 
-        var challenge = EncodeChallenge(self, refusal, security);
+        var asksPassword = check?.AsksPasswordOf(hello.Caller) == true;
+        var challenge = EncodeChallenge(self, refusal, security, asksPassword);
         await channel.SendAsync(challenge, cancellation);
         Check((PeerRefusal)challenge[10]);
 
         var proof = new byte[ProofBytes];
         await ReceiveAsync(channel, proof, cancellation);
-        byte[]? secret = null;
+        byte[]? secret = asksPassword ? [] : null;
         foreach (var one in security.Proofs)
         {
             secret = CryptographicOperations.FixedTimeEquals(proof, Prove(one, CallerLabel, helloBytes, challenge)) ? one : secret;
         }
 
-        refusal = secret is null ? PeerRefusal.Proof : admit(hello);
+        refusal = secret is null ? PeerRefusal.Proof : PeerRefusal.None;
+        if (refusal == PeerRefusal.None && check is not null)
+        {
+            refusal = await check.JudgeAsync(channel, hello.Caller, hello.Caller.ClusterId == self.ClusterId, hash => PasswordProof.Has(proof, hash, helloBytes, challenge));
+        }
+
+        if (refusal == PeerRefusal.None)
+        {
+            refusal = admit(hello);
+        }
+
         var verdict = new byte[VerdictBytes];
         verdict[0] = (byte)refusal;
         if (refusal == PeerRefusal.None)
@@ -353,13 +374,13 @@ internal static class PeerHandshake
         return new PeerHello(caller, purpose, BinaryPrimitives.ReadUInt64LittleEndian(bytes[40..]));
     }
 
-    private static byte[] EncodeChallenge(PeerIdentity self, PeerRefusal refusal, TransportSecurity security)
+    private static byte[] EncodeChallenge(PeerIdentity self, PeerRefusal refusal, TransportSecurity security, bool asksPassword = false)
     {
         var bytes = new byte[ChallengeBytes];
         PeerMagic.Value.CopyTo(bytes);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(8), Version);
         bytes[10] = (byte)refusal;
-        bytes[11] = security.Secrets.IsEmpty ? (byte)0 : SecretFlag;
+        bytes[11] = (byte)((security.Secrets.IsEmpty ? 0 : SecretFlag) | (asksPassword ? PasswordFlag : 0));
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), self.ClusterId);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(24), self.NodeId);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), self.Incarnation);
@@ -437,10 +458,13 @@ internal static class PeerHandshake
                 PeerRefusal.Cluster => "a node of another cluster",
                 PeerRefusal.WrongNode => "not the node that was called for",
                 PeerRefusal.SameNode => "the same node id on both ends",
-                PeerRefusal.Proof => "no proof of belonging to the cluster: check secret and certificate on both ends",
+                PeerRefusal.Proof => "no proof of belonging to the cluster: check secret, certificate and tls-expected-peer-name on both ends",
                 PeerRefusal.Outdated => "another start of the same node is connected",
                 PeerRefusal.NoCluster => "a node that takes no part in a cluster yet: its log says why",
                 PeerRefusal.Seat => "the member is known at another address, and has not moved yet",
+                PeerRefusal.Name => "the caller's certificate does not name the host of its --advertise, as it must without a cluster secret or tls-expected-peer-name",
+                PeerRefusal.Stranger => "the caller is no member, and a certificate alone admits no node: start it with the present password of an administrator "
+                    + "of the cluster, or send that cluster RAFT SERVER ADD, or CLUSTER MEET for a new shard",
                 PeerRefusal.Busy => "too many connections",
                 PeerRefusal.User => "the other node has ended the connection, or belongs to another user of this machine: that needs a cluster secret"
                     + ", as all nodes on Windows and macOS do",

@@ -11,6 +11,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     private readonly NoticeBoard _board;
     private readonly PeerDialer _dialer;
     private readonly HandshakeRoom _handshakes;
+    private readonly CallerCheck _check;
     private readonly PayloadShelf _payloads = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _lock = new();
@@ -38,7 +39,10 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         _options = options;
         _self = options.Identity;
         _board = new NoticeBoard(options.Notice, options.Time);
-        _dialer = new PeerDialer(options, _board);
+        _check = new CallerCheck(options);
+
+        // Anybody can provoke the call of AskOtherClusterAsync, and could guess a password from its proof.
+        _dialer = new PeerDialer(options, _board, hello => hello.Caller.ClusterId == Self.ClusterId ? _check.Rules?.Access.OwnPasswords : null);
         _handshakes = new HandshakeRoom(TransportLimits.HandshakesMax, options);
         _ticks = (options.PingTime ?? options.Time).CreateTimer(NodeWork.Guard(_ => Tick()), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
@@ -57,6 +61,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         Invariant.Check(_sink is null);
         lock (_lock)
         {
+            _check.Rules = sink.CallerRules;
             Volatile.Write(ref _sink, sink);
             if (_earlyPeers is { } early)
             {
@@ -262,6 +267,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         }
     }
 
+    public void Invite(string address) => _check.Invite(address);
+
     public Task<(PeerChannel Channel, PeerIdentity Peer)> CallForeignAsync(string address, CancellationToken cancellation) =>
         _dialer.CallAsync(address, new PeerHello(Self, PeerPurpose.Foreign, Expected: 0), cancellation);
 
@@ -333,6 +340,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         }
         finally
         {
+            _check.Forget(channel);
             if (hasAnswered)
             {
                 channel.CloseAfterSending();
@@ -440,7 +448,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
         var isOfCluster = false;
         try
         {
-            return await PeerHandshake.AnswerAsync(channel, Self, _options.Security, OnHello, Admit, either.Token);
+            return await PeerHandshake.AnswerAsync(channel, Self, _options.Security, OnHello, Admit, either.Token, _check);
         }
         catch (OperationCanceledException) when (!_stopping.IsCancellationRequested)
         {
@@ -746,6 +754,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTra
     private void Tick()
     {
         _board.Tick();
+        _check.Tick();
         _payloads.Tick();
         foreach (var link in Volatile.Read(ref _all))
         {

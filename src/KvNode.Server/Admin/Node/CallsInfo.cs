@@ -33,6 +33,10 @@ internal static class CallsInfo
         to.Add("acl_access_denied_cmd", log.CountOf(Denial.Command));
         to.Add("acl_access_denied_key", log.CountOf(Denial.Key));
         to.Add("acl_access_denied_channel", log.CountOf(Denial.Channel));
+        if (node.Setting("tls-auth-clients-user") == "CN")
+        {
+            to.Add("acl_access_denied_tls_cert", log.CountOf(Denial.Certificate));
+        }
     }
 
     public static void Latencies(InfoFields to, IFeatureHost node)

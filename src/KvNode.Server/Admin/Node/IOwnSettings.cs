@@ -8,6 +8,7 @@ internal interface IOwnSettings
     [
         "maxclients", "maxmemory-clients", "proto-max-bulk-len", "client-query-buffer-limit", "loglevel", "protected-mode", "appendfsync",
         "replica-priority", "slave-priority", "availability-zone", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-auth-clients",
+        "tls-auth-clients-user", "tls-expected-peer-name",
         "min-replicas-to-write", "min-slaves-to-write", "min-replicas-max-lag", "min-slaves-max-lag", "replica-read-only", "slave-read-only",
         "replica-serve-stale-data", "slave-serve-stale-data", "repl-compression", "repl-compression-max-latency", "hash-min-template-entries", "hash-max-template-entries",
         "hash-rdb-load-min-template-entries", "hash-rdb-load-max-template-entries", "hash-rdb-load-template-disassembly-threshold",

@@ -65,7 +65,6 @@ internal static class RedisNames
         "preload-file" => "a running node loads no file: copy its keys with kvnode sync",
         "backup-sealed-ttl" or "backupdirname" => "KvNode has backups of its own: start the node with --backup-to and --backup-keep-days",
         "cluster-bus-port-protected-mode" => "nodes have no bus port: --cluster-secret or --tls-ca protects their links",
-        "tls-expected-peer-name" => "a node checks that the certificate of another one names the host that it has called",
         _ => "KvNode does not use this setting of Redis, so leave it out. CONFIG GET * lists those that it has",
     };
 

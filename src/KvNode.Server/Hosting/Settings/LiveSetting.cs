@@ -30,12 +30,16 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
         new(["appendfsync"], RequireDurability),
         new(["replica-priority", "slave-priority"], static (options, text) => options with { ReplicaPriority = NumberOf(text, Limits.ReplicaPriority) }),
         new(["availability-zone"], static (options, text) =>
-            options with { Zone = ValueParsers.Zone(text, out var zone) is { } problem ? throw new FormatException(problem) : zone }) { IsOfRedis7 = false },
+            options with { Zone = Parse<string>(text, ValueParsers.Zone) }) { IsOfRedis7 = false },
         new(["tls-cert-file", "tls-cert"], static (options, text) => options with { Security = options.Security with { CertificateFile = TlsFileOf(text, options) } }),
         new(["tls-key-file", "tls-key"], static (options, text) => options with { Security = options.Security with { KeyFile = TlsFileOf(text, options) } }),
         new(["tls-ca-cert-file", "tls-ca"], static (options, text) => options with { Security = options.Security with { AuthorityFile = TlsFileOf(text, options) } }),
         new(["tls-auth-clients", "tls-require-client-cert"], static (options, text) =>
             options with { Security = options.Security with { MustClientsShowCertificate = WordOf(text, "no", "yes", "optional") == "yes" } }),
+        new(["tls-auth-clients-user"], static (options, text) =>
+            options with { Security = options.Security with { LogsInByCertificate = Parse<string>(text, ValueParsers.UserField) == "CN" } }),
+        new(["tls-expected-peer-name"], static (options, text) =>
+            options with { Security = options.Security with { ExpectedPeerNames = Parse<string>(text, ValueParsers.PeerNames) } }),
         Guard(ReplicaGuards.ReplicasNames),
         Guard(ReplicaGuards.LagNames),
         Guard(ReplicaGuards.StaleNames),
@@ -97,6 +101,8 @@ internal sealed record LiveSetting(string[] Names, Func<NodeOptions, string, Nod
         var value = check(text);
         return options with { HoldingSettings = options.HoldingSettings.SetItems(names.Select(name => KeyValuePair.Create(name, value))) };
     });
+
+    private static T Parse<T>(string text, ValueParser<T> parse) => parse(text, out var value) is { } problem ? throw new FormatException(problem) : value;
 
     private static string Count(string text) => $"{NumberOf(text, new Bounds(0, 0, int.MaxValue))}";
 

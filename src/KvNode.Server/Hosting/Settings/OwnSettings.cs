@@ -4,6 +4,7 @@ using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Options;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Hosting;
 
@@ -123,6 +124,7 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
         }
 
         _options = next;
+        parts.Security.Tls?.ExpectedNames = CertificateNames.ListOf(next.Security.ExpectedPeerNames);
         parts.Logger.LevelMin = next.LogLevel;
         parts.Listeners.Apply(next);
         parts.Machine.LeadPriority = next.ReplicaPriority;

@@ -80,11 +80,11 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
             throw cluster.Error("tls-cluster needs tls-port: nodes and clients use the same port");
         }
 
-        // Any certificate of the authority would prove a node, and a node needs no password. For Redis it proves only a client.
-        var refusesPeers = HasTls && !security.HasSecret;
+        // For Redis, a certificate of the authority proves only a client, so the file's author has not chosen it as the proof of a node.
+        var refusesPeers = HasTls && !security.HasSecret && security.ExpectedPeerNames.Length == 0;
         if (refusesPeers)
         {
-            warnings.Add("No other node can connect to this one: with tls-port, all nodes also need the same --cluster-secret-file");
+            warnings.Add("No other node can connect to this one: with tls-port, all nodes also need the same --cluster-secret-file, or tls-expected-peer-name");
         }
 
         var mustShow = hasClientRule ? security.MustClientsShowCertificate : MustClientsShowCertificate() && security.HasTls;

@@ -142,9 +142,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         ("tls-client-cert-file" or "tls-client-key-file", not "") =>
             "a node shows the certificate of tls-cert-file to other nodes too. For the Redis that it follows, replicaof-tls can name another one",
         ("tls-ca-cert-dir", not "") => "put the certificates of the authorities into the file of tls-ca-cert-file",
-        ("tls-auth-clients-user", not "off") => "a certificate does not log a client in, so the client would be the user default",
         ("bind-source-addr" or "socket-mark-id", not ("" or "0")) => "a firewall or route that depends on it would not apply",
-        ("tls-expected-peer-name", not "") => "a node checks that the certificate of another one names the host that it has called",
         ("preload-file", not "") => "Redis would load that file in the place of its own. Give a new node the file by dbfilename or appenddirname, or copy it with kvnode sync",
         ("unixsocketgroup", not "") => "the socket belongs to the node's own group",
         _ => null,
