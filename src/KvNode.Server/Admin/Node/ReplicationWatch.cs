@@ -116,7 +116,7 @@ internal sealed class ReplicationWatch(IConsensusEngine engine, ClusterState sta
 
     private int CountOwnReplicas(long lagSecondsMax) => ownReplicas()?.All.Count(replica => replica.IsOnline && replica.LagSeconds <= lagSecondsMax) ?? 0;
 
-    /// <param name="Guards">Those of the round; null: there has been none.</param>
+    /// <param name="Guards">The settings of the round; null: there has been none.</param>
     /// <param name="IsLeaderLinked">Another member leads, and has a link to the source.</param>
     private sealed record Findings(ReplicaGuards? Guards, bool LacksReplicas, bool IsLeaderLinked);
 }

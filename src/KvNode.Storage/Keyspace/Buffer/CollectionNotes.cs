@@ -7,8 +7,6 @@ internal sealed class CollectionNotes
 {
     public RankedCollections Ranked { get; } = new();
 
-    public KeptNames Names { get; } = new();
-
     /// <summary>The writer has stored a new item.</summary>
     /// <param name="name">With the collection's id and the kind of the item.</param>
     public void NoteAdded(ulong sequence, ulong id, ReadOnlySpan<byte> name) => Ranked.Note(sequence, id, name, 1);
@@ -18,9 +16,5 @@ internal sealed class CollectionNotes
     public void NoteDeleted(ulong sequence, ulong id, ReadOnlySpan<byte> name) => Ranked.Note(sequence, id, name, -1);
 
     /// <summary>The writer takes back its writes after a sequence number.</summary>
-    public void UndoTo(ulong sequence)
-    {
-        Ranked.UndoTo(sequence);
-        Names.UndoTo(sequence);
-    }
+    public void UndoTo(ulong sequence) => Ranked.UndoTo(sequence);
 }

@@ -290,7 +290,6 @@ public sealed class Store : IDisposable
         var layers = _published.PinLayers(out var pin);
         _bytesBeforeBatch = layers.Active.RecordBytes;
         layers.Active.Notes.Ranked.BytesMax = _options.WriteBufferBytes / 4;
-        layers.Active.Notes.Names.BytesMax = _options.WriteBufferBytes / 4;
         Size.Begin(layers.Active, _published.State.Sequence);
         _writer.Begin(layers, pin, layers.Disk.RentReader(), _published.State, tablesTaken);
         return _writer;

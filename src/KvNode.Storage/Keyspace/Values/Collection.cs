@@ -428,7 +428,7 @@ public ref struct Collection
     }
 
     /// <summary>The same without values, for a writer who will change the members. The list of <see cref="KeepNames"/> spares the walk.</summary>
-    public readonly ListedMembers TakeNames() => (_id == 0 ? null : Writer().Layers.Top.Notes.Names.Take(_id, Order)) ?? ListMembers(withValues: false);
+    public readonly ListedMembers TakeNames() => (_id == 0 ? null : Writer().KeptNames.Take(_id, Order)) ?? ListMembers(withValues: false);
 
     /// <summary>Takes over the list that has given the saved collection its <see cref="Order"/>, for the next writer.</summary>
     public readonly void KeepNames(ListedMembers names)
@@ -441,7 +441,7 @@ public ref struct Collection
 
         names.Compact();
         var writer = Writer();
-        writer.Layers.Top.Notes.Names.Keep(_id, names, writer.Sequence);
+        writer.KeptNames.Keep(_id, names, writer.Sequence);
     }
 
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>

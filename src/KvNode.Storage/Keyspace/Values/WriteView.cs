@@ -109,6 +109,9 @@ public sealed class WriteView : KeyspaceView
 
     internal override StoreNotes Notes => _notes;
 
+    /// <summary>It begins anew after a snapshot has replaced the state.</summary>
+    internal KeptNames KeptNames => field = field is not null && field.Notes == Layers.Top.Notes ? field : new KeptNames(Layers.Top.Notes);
+
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
 
@@ -506,6 +509,7 @@ public sealed class WriteView : KeyspaceView
     {
         Layers.Top.UndoTo(mark.Sequence);
         Layers.Top.Notes.UndoTo(mark.Sequence);
+        KeptNames.UndoTo(mark.Sequence);
         _notes.Counter.UndoTo(mark.Sequence);
         _notes.TimedCounter.UndoTo(mark.Sequence);
         Sizes?.UndoTo(mark.Sized);

@@ -4,7 +4,8 @@ namespace KvNode.Storage;
 /// <remarks>A <see cref="StoredOrder"/> consists of ranks, so a command that adds or removes one member needs all names. A walk over 400 records costs
 /// ten times as much as the change itself. So the command takes the list out of here, changes it with the collection, and puts it back after the save.
 /// A command that fails puts nothing back, so no list is ever behind its collection.</remarks>
-internal sealed class KeptNames
+/// <param name="notes">The ids of collections hold as long as the store has these.</param>
+internal sealed class KeptNames(CollectionNotes notes)
 {
     private const int Slots = 4096;
 
@@ -14,8 +15,10 @@ internal sealed class KeptNames
     private ulong _newestSequence;
     private int _nextVictim;
 
+    public CollectionNotes Notes => notes;
+
     /// <summary>The memory for all lists together.</summary>
-    public long BytesMax { get; set => field = Math.Min(value, StoreLimits.KeptNamesBytesMax); } = StoreLimits.KeptNamesBytesMax;
+    private long BytesMax => Math.Min(notes.Ranked.BytesMax, StoreLimits.KeptNamesBytesMax);
 
     /// <returns>Null: the caller has to walk the collection.</returns>
     public ListedMembers? Take(ulong id, ReadOnlySpan<byte> order)
