@@ -103,9 +103,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         get
         {
             using var view = store.OpenView();
-
-            // Each new cluster begins with a write of its order.
-            return view.Revision > 1 || (view.Revision == 1 && !ClusterSettings.In(view).AreOfNewCluster);
+            return HasDataIn(view);
         }
     }
 
@@ -115,6 +113,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public long ReservedDiskBytes => store.Reserve.Bytes * 3 / 2;
 
     public bool AdmitsSomeWrites => store.Reserve.AdmitsDeletions;
+
+    /// <summary>Somebody has written more than the order with which each new cluster begins.</summary>
+    public static bool HasDataIn(KeyspaceView view) => view.Revision > 1 || (view.Revision == 1 && !ClusterSettings.In(view).AreOfNewCluster);
 
     public bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term)
     {

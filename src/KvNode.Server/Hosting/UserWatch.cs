@@ -199,7 +199,7 @@ internal sealed class UserWatch : IAsyncDisposable
     private bool IsUnused()
     {
         using var view = _store.OpenView();
-        return view.Revision == 0;
+        return !KvStateMachine.HasDataIn(view);
     }
 
     /// <summary>There may be many clients, and the apply thread has no time for them.</summary>

@@ -55,6 +55,12 @@ internal sealed class SettingNotes
 
     public void Remove(string name) => _notes.TryRemove(name, out _);
 
+    public void DeleteFile()
+    {
+        Forget(_directory);
+        _saved = [];
+    }
+
     /// <param name="evenIfEmpty">The next start must know that there was a file without such settings.</param>
     /// <exception cref="IOException">The file cannot be written.</exception>
     public void Save(bool evenIfEmpty)

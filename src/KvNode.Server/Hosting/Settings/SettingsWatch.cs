@@ -301,6 +301,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     {
         lock (_noting)
         {
+            var hadOnlyOrder = _notes.Names.Count == 1 && _notes.Has(Order, Unchosen);
             foreach (var name in _notes.Names.Union(_wanted.Values.Keys, StringComparer.Ordinal).Concat([Source, Password]).Where(isDone).ToList())
             {
                 if ((name == Source ? _wanted.Source?.Address : name == Password ? _wanted.Password : _wanted.Values.GetValueOrDefault(name)) is { } text)
@@ -311,6 +312,12 @@ internal sealed class SettingsWatch : IAsyncDisposable
                 {
                     _notes.Remove(name);
                 }
+            }
+
+            if (hadOnlyOrder && _notes.Names.Count == 0)
+            {
+                // A member without a file of notes only notes its first configuration file, and changes no setting of the cluster for it.
+                _notes.DeleteFile();
             }
 
             _notes.Save(evenIfEmpty: _wanted.OfFiles is not null);
