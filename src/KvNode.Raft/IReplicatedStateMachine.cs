@@ -76,8 +76,7 @@ public interface IReplicatedStateMachine
 
     /// <summary>The leader asks once for each proposal while the machine <see cref="AdmitsSomeWrites"/>. Within a turn.</summary>
     /// <param name="payload">The machine may replace it by a longer one with its verdict, which then enters the log.</param>
-    /// <param name="level">Of the cluster.</param>
-    bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term) => false;
+    bool TryAdmit(ref ReadOnlyMemory<byte> payload, ulong term) => false;
 
     /// <summary>The leader does not hand over for its <see cref="WriteRefusal"/>, because its own work will end that. Any thread.</summary>
     bool IsMakingRoom => false;

@@ -14,14 +14,13 @@ public sealed class FullQueueTests : IDisposable
 
     /// <summary>Each worker notes its job on a second connection, as Celery does. The producer never pauses, so the reserve begins again and again.</summary>
     [Theory]
-    [InlineData(1, "0", 60_000)]
-    [InlineData(3, "0", 60_000)]
-    [InlineData(3, "5", 60_000)]
-    [InlineData(3, "0", 270_000)]
-    public async Task TheQueueDrainsBesideItsProducerAndNoJobIsLost(int members, string heldLevel, int jobBytes)
+    [InlineData(1, 60_000)]
+    [InlineData(3, 60_000)]
+    [InlineData(3, 270_000)]
+    public async Task TheQueueDrainsBesideItsProducerAndNoJobIsLost(int members, int jobBytes)
     {
         _jobBytes = jobBytes;
-        _disks.Start(members, "--hold-cluster-level", heldLevel);
+        _disks.Start(members);
         using var producer = _disks.Nodes[^1].Connect();
         FillToTheReserve(producer);
         var all = 2 * _pushed;

@@ -585,7 +585,7 @@ internal sealed class LoneNode : IDisposable
                 return;
             }
 
-            var isAdmitted = Reserve is not var (admission, use) || admission.TryAdmit(ref payload, new ReserveState(EntryLevel, use, IsLogAhead: false));
+            var isAdmitted = Reserve is not var (admission, use) || admission.TryAdmit(ref payload, new ReserveState(use, IsLogAhead: false));
             if ((isAdmitted ? WriteRefusal ?? LeaderRefusal : DiskReserve.Refusal) is { } refusal)
             {
                 batch.Complete(new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal));

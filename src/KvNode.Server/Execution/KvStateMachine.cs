@@ -117,10 +117,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>Somebody has written more than the order with which each new cluster begins.</summary>
     public static bool HasDataIn(KeyspaceView view) => view.Revision > 1 || (view.Revision == 1 && !ClusterSettings.In(view).AreOfNewCluster);
 
-    public bool TryAdmit(ref ReadOnlyMemory<byte> payload, int level, ulong term)
+    public bool TryAdmit(ref ReadOnlyMemory<byte> payload, ulong term)
     {
         var use = _growth.Measure(store.Reserve.Sample, term, store.AppliedIndex);
-        return _admission.TryAdmit(ref payload, new ReserveState(level, use, store.Reserve.IsLogAhead));
+        return _admission.TryAdmit(ref payload, new ReserveState(use, store.Reserve.IsLogAhead));
     }
 
     public bool IsMakingRoom => store.IsMakingRoom;

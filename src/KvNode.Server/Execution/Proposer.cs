@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands;
-using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
@@ -153,7 +152,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void End(CommandBatch batch, ProposalOutcome outcome)
     {
         // Each loop reads it for each write, so it is written only when it changes.
-        if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped || HasUsedReserve(batch)))
+        if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped || batch.HasVerdicts))
         {
             _wasRefused = !_wasRefused;
         }
@@ -170,19 +169,6 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     public void NoteBytes(long bytes, bool isLarge = false) => Interlocked.Add(ref isLarge ? ref _largeBytesInFlight : ref _bytesInFlight, bytes);
 
     public void NoteBacklog(long bytes) => Interlocked.Add(ref _backlogBytes, bytes);
-
-    /// <summary>Below cluster level 6 the log does not tell. Only a write that the reserve would not have admitted then shows that it has ended.</summary>
-    private bool HasUsedReserve(CommandBatch batch)
-    {
-        if (!_wasRefused || batch.Writes == 0 || Credit is null || engine.ClusterLevel >= ClusterLevel.Sixth)
-        {
-            return batch.HasVerdicts;
-        }
-
-        var commands = batch.Commands;
-        var first = Credit.TakeStep(ref commands);
-        return batch.CreditBytes > 0 || !(first.Has(SpaceUse.Adds) || first.Has(SpaceUse.Delegates));
-    }
 
     private void ProposeAlone(CommandBatch batch)
     {

@@ -51,12 +51,9 @@ public sealed class DiskReserveTests : IDisposable
         Assert.Equal(names, string.Join(' ', rows.Where(row => $"{row.Space}" == use).Select(static row => row.Name).Order(StringComparer.Ordinal)));
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.Fifth)]
-    [InlineData(ClusterLevel.Sixth)]
-    public void RemovalsAndRegistrationsPassAndProducersStayOutOfTheLog(int level)
+    [Fact]
+    public void RemovalsAndRegistrationsPassAndProducersStayOutOfTheLog()
     {
-        _node.Level = level;
         Assert.DoesNotContain("-ERR", _other.Ask(Lines("XADD s 1 f v", "TS.ADD t 1 1")), StringComparison.Ordinal);
         _node.Reserve = ReserveUse.Little;
         string[] passing = ["BRPOP q 0", "LMOVE q p LEFT LEFT", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XACK s g 1-0", "TS.DEL t 0 9", "SET lock 1 NX PX 99", "SADD workers me"];
@@ -69,7 +66,7 @@ public sealed class DiskReserveTests : IDisposable
         var entries = _node.Entries;
         Assert.Equal(Refused + Refused + Refused, _other.Ask(Lines("LPUSH q new", "SET a b", $"SADD workers {Large}")));
         Assert.Equal(entries, _node.Entries);
-        Assert.Equal(level >= ClusterLevel.Sixth, _log.Exists(static entry => EntryHeader.MarksVerdicts(entry.Payload.Span)));
+        Assert.Contains(_log, static entry => EntryHeader.MarksVerdicts(entry.Payload.Span));
     }
 
     [Fact]
@@ -135,14 +132,11 @@ public sealed class DiskReserveTests : IDisposable
         AssertAnotherMemberAgrees();
     }
 
-    [Theory]
-    [InlineData(ClusterLevel.Fifth, Refused)]
-    [InlineData(ClusterLevel.Sixth, ":1\r\n")]
-    public void AScriptMayMoveTheJobThatItTakes(int level, string reply)
+    [Fact]
+    public void AScriptMayMoveTheJobThatItTakes()
     {
-        _node.Level = level;
         _node.Reserve = ReserveUse.Little;
-        Assert.Equal(reply, _worker.Ask("EVAL", "redis.call('RPOP', 'q') return redis.call('ZADD', 'reserved', 1, redis.call('RPOP', 'q'))", "0"));
+        Assert.Equal(":1\r\n", _worker.Ask("EVAL", "redis.call('RPOP', 'q') return redis.call('ZADD', 'reserved', 1, redis.call('RPOP', 'q'))", "0"));
         AssertAnotherMemberAgrees();
     }
 

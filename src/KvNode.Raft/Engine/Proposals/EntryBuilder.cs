@@ -139,7 +139,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
         }
 
         var proposed = payload;
-        var isAdmitted = machine.TryAdmit(ref payload, cluster.Membership.Level, core.Term);
+        var isAdmitted = machine.TryAdmit(ref payload, core.Term);
 
         // A follower fills its own proposals into the entries that it receives, unless their length differs (ForwardGaps).
         Invariant.Check(payload.Equals(proposed) || payload.Length > proposed.Length, "a verdict makes a proposal longer");

@@ -7,9 +7,8 @@ using KvNode.Storage;
 namespace KvNode.Server.Execution;
 
 /// <summary>The facts by which a leader on its reserve judges a payload.</summary>
-/// <param name="Level">Of the cluster.</param>
 /// <param name="IsLogAhead">See <see cref="DiskReserve.IsLogAhead"/>.</param>
-internal readonly record struct ReserveState(int Level, ReserveUse Use, bool IsLogAhead);
+internal readonly record struct ReserveState(ReserveUse Use, bool IsLogAhead);
 
 /// <summary>Decides which writes a leader admits on its <see cref="DiskReserve"/>: those that free space, and those that workers need to drain a
 /// queue. The leader looks into each payload, whichever member has forwarded it, and logs its <see cref="ReserveVerdicts"/>. So a worker's write
@@ -36,14 +35,12 @@ internal sealed class ReserveAdmission(WorkerCredit credit, TimeProvider time)
             return true;
         }
 
-        var creditBytes = state.Level >= ClusterLevel.Fourth ? EntryHeader.Read(payload.Span).CreditBytes : 0;
-        var hasWorker = false;
+        var creditBytes = EntryHeader.Read(payload.Span).CreditBytes;
         _verdicts.Clear();
         for (var rest = EntryHeader.CommandsOf(payload.Span); !rest.IsEmpty;)
         {
             var step = credit.TakeStep(ref rest);
             var isOfWorker = IsOfWorker(step, creditBytes, state);
-            hasWorker |= isOfWorker;
             _verdicts.Add(isOfWorker ? AllowanceOf(step) : VerdictWithoutCredit(step, state));
         }
 
@@ -51,12 +48,6 @@ internal sealed class ReserveAdmission(WorkerCredit credit, TimeProvider time)
         if (!verdicts.ContainsAnyExcept(ReserveVerdicts.Refused))
         {
             return false;
-        }
-
-        if (state.Level < ClusterLevel.Sixth)
-        {
-            // The log has no verdicts yet, so all writes pass or none. A producer's write is less harm than a lost job.
-            return hasWorker || !verdicts.Contains(ReserveVerdicts.Refused);
         }
 
         if (payload.Length < CommandLimits.LargeCommandBytes || verdicts.ContainsAnyExcept(ReserveVerdicts.Unlimited))
@@ -72,11 +63,6 @@ internal sealed class ReserveAdmission(WorkerCredit credit, TimeProvider time)
     private bool IsOfWorker(in ReserveStep step, long creditBytes, ReserveState state)
     {
         if (step.OnlyFrees || step.IsOfNodes || step.Raw.Length > EntryHeader.CreditBytesMax || state.Use == ReserveUse.Most)
-        {
-            return false;
-        }
-
-        if (step.MayMultiply && state.Level < ClusterLevel.Sixth)
         {
             return false;
         }
@@ -99,7 +85,7 @@ internal sealed class ReserveAdmission(WorkerCredit credit, TimeProvider time)
         // The step may earn its allowance by taking a job. Otherwise it is undone, and has only taken space in the log.
         var mayEarn = !step.IsOfNodes && (step.Has(SpaceUse.Takes) || step.Has(SpaceUse.Delegates));
         var hasRoom = state is { Use: < ReserveUse.Much, IsLogAhead: false } && step.Raw.Length < CommandLimits.LargeCommandBytes;
-        return mayEarn && hasRoom && state.Level >= ClusterLevel.Sixth ? 0 : ReserveVerdicts.Refused;
+        return mayEarn && hasRoom ? 0 : ReserveVerdicts.Refused;
     }
 
     private bool TryRegister(int bytes)

@@ -15,9 +15,6 @@ internal ref struct ReserveStep
     /// <summary>A node stores data for itself or for another server. It must not get a part of its writes through.</summary>
     public bool IsOfNodes { get; private set; }
 
-    /// <summary>A command may store far more than its arguments, as COPY and scripts do.</summary>
-    public bool MayMultiply { get; private set; }
-
     /// <summary>A command is one with which workers wait for jobs.</summary>
     public bool MayBlock { get; private set; }
 
@@ -57,7 +54,6 @@ internal ref struct ReserveStep
         if (use is SpaceUse.Adds or SpaceUse.Delegates)
         {
             IsOfNodes |= command.IsOfNodes;
-            MayMultiply |= command.Budget.AppliesTo(args);
         }
     }
 }
