@@ -17,7 +17,7 @@ public sealed partial class NativeConstantTests
     [
         "errno.h", "fcntl.h", "malloc.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "linux/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
         "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/statfs.h", "linux/magic.h", "sys/syscall.h", "poll.h", "unistd.h", "sys/prctl.h", "sys/wait.h",
-        "linux/fiemap.h", "linux/fs.h",
+        "linux/fiemap.h", "linux/fs.h", "linux/btrfs.h", "linux/btrfs_tree.h",
     ];
 
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>

@@ -224,6 +224,12 @@ int ftruncate64(int fd, off64_t length)
     return ftruncate(fd, length);
 }
 
+int fallocate(int fd, int mode, off_t offset, off_t length)
+{
+    REAL(int, "fallocate", int, int, off_t, off_t);
+    return decide_for(fd, "allocate=", "fallocate") == FAIL ? -1 : real(fd, mode, offset, length);
+}
+
 int fallocate64(int fd, int mode, off64_t offset, off64_t length)
 {
     REAL(int, "fallocate64", int, int, off64_t, off64_t);

@@ -3,7 +3,7 @@ using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
-/// <summary>The file system of an open file, whatever its name is by now: fstatfs(2).</summary>
+/// <summary>The file system of an open file, whatever its name is by now: fstatfs(2). The sizes are those that a writer can use, so a quota lowers them.</summary>
 public readonly unsafe record struct FileSystemStatus(long Type, long TotalBytes, long FreeBytes)
 {
     private static readonly delegate* unmanaged<int, byte*, int> StatusPointer = (delegate* unmanaged<int, byte*, int>)Libc.Export("fstatfs");
@@ -13,6 +13,9 @@ public readonly unsafe record struct FileSystemStatus(long Type, long TotalBytes
 
     /// <summary>The pages of its files belong to another file system below it, as in a container's own file system.</summary>
     public bool IsOverlay => Type == OVERLAYFS_SUPER_MAGIC;
+
+    /// <summary>An overwrite takes new space, and the old blocks stay in use until no byte of their extent is left.</summary>
+    public bool KeepsOverwrittenBlocks => Type == BTRFS_SUPER_MAGIC;
 
     /// <returns>After an error, and on the portable path: an unknown type without space.</returns>
     public static FileSystemStatus Of(SafeFileHandle file)
@@ -25,9 +28,10 @@ public readonly unsafe record struct FileSystemStatus(long Type, long TotalBytes
         }
 
         var blockBytes = *(long*)(status + offsetof_statfs__f_frsize);
-        return new FileSystemStatus(
+        var whole = Volume.StatusOf(
             *(long*)(status + offsetof_statfs__f_type),
             *(long*)(status + offsetof_statfs__f_blocks) * blockBytes,
             *(long*)(status + offsetof_statfs__f_bavail) * blockBytes);
+        return whole.Type == BTRFS_SUPER_MAGIC ? Btrfs.WithinQuota(whole, file) : whole;
     }
 }

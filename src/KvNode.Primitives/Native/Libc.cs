@@ -47,6 +47,13 @@ public static unsafe class Libc
     internal static readonly delegate* unmanaged<int, int, nint, int> FcntlPointer =
         (delegate* unmanaged<int, int, nint, int>)Export("fcntl");
 
+    private static readonly delegate* unmanaged<int, nuint, void*, int> IoctlPointer =
+        (delegate* unmanaged<int, nuint, void*, int>)Export("ioctl");
+
+    // Not posix_fallocate: where the file system lacks the call, glibc writes a byte into each block instead.
+    private static readonly delegate* unmanaged<int, int, long, long, int> FallocatePointer =
+        (delegate* unmanaged<int, int, long, long, int>)Export("fallocate");
+
     private static readonly delegate* unmanaged<void*, nuint, int, int, int, long, void*> MmapPointer =
         (delegate* unmanaged<void*, nuint, int, int, int, long, void*>)Export("mmap");
 
@@ -199,6 +206,36 @@ public static unsafe class Libc
         {
             _ = ClosePointer(fd);
         }
+    }
+
+    /// <returns>Null after any error, and on the portable path.</returns>
+    internal static SafeFileHandle? OpenDirectoryOrNull(string path)
+    {
+        if (Platform.IsPortable)
+        {
+            return null;
+        }
+
+        fixed (byte* name = PathBytes(path))
+        {
+            var fd = OpenPointer(name, O_RDONLY | Abi.O_DIRECTORY | O_CLOEXEC);
+            return fd < 0 ? null : new SafeFileHandle(fd, ownsHandle: true);
+        }
+    }
+
+    /// <summary>ioctl(2). Only for Linux.</summary>
+    internal static bool TryControl(SafeFileHandle file, uint request, void* argument)
+    {
+        using var descriptor = new Descriptor(file);
+        return IoctlPointer(descriptor.Number, request, argument) == 0;
+    }
+
+    /// <summary>Gives an empty file this length: fallocate(2). Only for Linux.</summary>
+    /// <returns>The errno value; 0: none.</returns>
+    internal static int Allocate(SafeFileHandle file, long bytes)
+    {
+        using var descriptor = new Descriptor(file);
+        return FallocatePointer(descriptor.Number, 0, 0, bytes) == 0 ? 0 : *ErrnoPointer();
     }
 
     /// <summary>Fresh zeroed memory straight from the kernel, so that giving it back really shrinks the process. Large memory is in huge

@@ -130,9 +130,23 @@ public static class Linux
     public const int offsetof_statfs__f_blocks = 16;
     public const int offsetof_statfs__f_bavail = 32;
     public const int offsetof_statfs__f_frsize = 72;
+    public const long BTRFS_SUPER_MAGIC = 0x9123683E;
     public const long EXT4_SUPER_MAGIC = 0xEF53;
     public const long OVERLAYFS_SUPER_MAGIC = 0x794C7630;
     public const long XFS_SUPER_MAGIC = 0x58465342;
+
+    public const uint BTRFS_IOC_FS_INFO = 0x8400941F;
+    public const uint BTRFS_IOC_INO_LOOKUP = 0xD0009412;
+    public const uint BTRFS_IOC_SYNC = 0x9408;
+    public const long BTRFS_FIRST_FREE_OBJECTID = 256;
+    public const long BTRFS_QGROUP_LIMIT_MAX_RFER = 1;
+    public const long BTRFS_QGROUP_LIMIT_MAX_EXCL = 2;
+    public const int BTRFS_FSID_SIZE = 16;
+    public const int sizeof_btrfs_ioctl_fs_info_args = 1024;
+    public const int offsetof_btrfs_ioctl_fs_info_args__fsid = 16;
+    public const int sizeof_btrfs_ioctl_ino_lookup_args = 4096;
+    public const int offsetof_btrfs_ioctl_ino_lookup_args__treeid = 0;
+    public const int offsetof_btrfs_ioctl_ino_lookup_args__objectid = 8;
 
     public const int EFD_CLOEXEC = 0x80000;
     public const int EFD_NONBLOCK = 0x800;

@@ -6,25 +6,9 @@ namespace KvNode.Native;
 /// <summary>Blocks that belong to a file and read as zeros, although nothing was written there. The portable path has none. Any thread.</summary>
 public static unsafe class UnwrittenBlocks
 {
-    // Not posix_fallocate: where the file system lacks the call, glibc writes a byte into each block instead.
-    private static readonly delegate* unmanaged<int, int, long, long, int> FallocatePointer =
-        (delegate* unmanaged<int, int, long, long, int>)Libc.Export("fallocate");
-
-    private static readonly delegate* unmanaged<int, nuint, void*, int> IoctlPointer =
-        (delegate* unmanaged<int, nuint, void*, int>)Libc.Export("ioctl");
-
     /// <summary>Gives an empty file this length: fallocate(2).</summary>
     /// <returns>False after any error. The file may then have a part of the length.</returns>
-    public static bool TryAllocate(SafeFileHandle file, long bytes)
-    {
-        if (Platform.IsPortable)
-        {
-            return false;
-        }
-
-        using var descriptor = new Descriptor(file);
-        return FallocatePointer(descriptor.Number, 0, 0, bytes) == 0;
-    }
+    public static bool TryAllocate(SafeFileHandle file, long bytes) => !Platform.IsPortable && Libc.Allocate(file, bytes) == 0;
 
     /// <summary>Asks for the extent that has this byte: FS_IOC_FIEMAP.</summary>
     /// <returns>False also if the file system does not tell.</returns>
@@ -40,8 +24,7 @@ public static unsafe class UnwrittenBlocks
         *(long*)(map + offsetof_fiemap__fm_start) = offset;
         *(long*)(map + offsetof_fiemap__fm_length) = 1;
         *(uint*)(map + offsetof_fiemap__fm_extent_count) = 1;
-        using var descriptor = new Descriptor(file);
-        return IoctlPointer(descriptor.Number, FS_IOC_FIEMAP, map) == 0
+        return Libc.TryControl(file, FS_IOC_FIEMAP, map)
             && (*(uint*)(map + sizeof_fiemap + offsetof_fiemap_extent__fe_flags) & FIEMAP_EXTENT_UNWRITTEN) != 0;
     }
 }

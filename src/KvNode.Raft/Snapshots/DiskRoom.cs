@@ -28,7 +28,11 @@ public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look, Func<
     public static DiskRoom Of(string directory)
     {
         var drive = new Volume(directory);
-        return new DiskRoom(() => (drive.FreeBytes, drive.TotalBytes));
+        return new DiskRoom(() =>
+        {
+            var status = drive.Measure();
+            return (status.FreeBytes, status.TotalBytes);
+        });
     }
 
     /// <summary>The same disk for a file that must leave at least so much free.</summary>

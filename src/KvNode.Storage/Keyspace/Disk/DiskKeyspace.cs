@@ -491,7 +491,7 @@ internal sealed class DiskKeyspace : IDisposable
     }
 
     private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||
-        (error == Linux.EIO && new Volume(_directory).FreeBytes < FreeBytesWhenFull);
+        (error == Linux.EIO && !new Volume(_directory).HasRoomFor(FreeBytesWhenFull));
 
     private LeafIndex NewLeaves() => new(NewestTransaction, _environment.UsedBytes, _map);
 
