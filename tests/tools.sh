@@ -207,6 +207,7 @@ need_test_tools() {
     need_basic_tools
     need_command ip iproute2
     need_command curl curl
+    need_command btrfs btrfs-progs
     need_command zsh zsh
     need_command fish fish
     need_command script bsdutils

@@ -114,8 +114,8 @@ public static class DataFiles
         new(OutgoingPrefix + "*", "OutgoingTransfers", Keeps, Keeps, Keeps, Keeps, "a snapshot that the node is sending"),
         new(ExportDraftPrefix + "*", "ExportFiles", Keeps, Keeps, Keeps, Keeps, "an RDB file that the node is exporting"),
         new("IDID.tmp", "NamelessFile", Keeps, Keeps, Keeps, Keeps, "temporary data; its name is deleted at once"),
-        new(StoreReserve, "StoreReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for its store"),
-        new(LogReserve, "LogReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for its log") { IsBesideLog = true },
+        new(StoreReserve, "StoreReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for the store during a migration"),
+        new(LogReserve, "LogReserve", Keeps, Keeps, Keeps, Keeps, "disk space that a shard keeps for the log during a migration") { IsBesideLog = true },
 
         // Markers, which change the next start. A restore deletes its own one last.
         new(SkippedPrefix + "*@*", "SkippedEntryNote", Keeps, Keeps, Keeps, Keeps, "marker: `--skip-entry` has come in time"),

@@ -71,10 +71,17 @@ public interface IReplicatedStateMachine
     /// <summary>With less free disk the machine may refuse writes. So the copy of a snapshot for a follower leaves this much. Any thread.</summary>
     long ReservedDiskBytes => 0;
 
+    /// <summary>The disk space for the proposals that are not applied yet. Beyond it the leader takes only those that <see cref="TryAdmit"/> chooses. Any thread.</summary>
+    long WriteRoomBytes => long.MaxValue;
+
+    /// <summary>The leader refuses a proposal that exceeds the <see cref="WriteRoomBytes"/>. Within a turn.</summary>
+    /// <returns>The reason for its client.</returns>
+    string RefuseForRoom() => "the disk has no room for this write";
+
     /// <summary>The <see cref="WriteRefusal"/> spares the payloads that <see cref="TryAdmit"/> chooses, such as those that free space. Any thread.</summary>
     bool AdmitsSomeWrites => false;
 
-    /// <summary>The leader asks once for each proposal while the machine <see cref="AdmitsSomeWrites"/>. Within a turn.</summary>
+    /// <summary>The leader asks once for each proposal while the machine <see cref="AdmitsSomeWrites"/>, or lacks the room for it. Within a turn.</summary>
     /// <param name="payload">The machine may replace it by a longer one with its verdict, which then enters the log.</param>
     bool TryAdmit(ref ReadOnlyMemory<byte> payload, ulong term) => false;
 
@@ -162,6 +169,9 @@ public interface IReplicatedStateMachine
 
     /// <summary>About how much disk the state takes, in bytes. Any thread; not for every entry.</summary>
     long StateBytes { get; }
+
+    /// <summary>The keys of the present state, and the disk that its data took at the last checkpoint. Any thread; not for every entry.</summary>
+    (long Keys, long FlushedBytes) MeasureData() => default;
 }
 
 /// <param name="Position">The state is exactly what the log gives up to here.</param>

@@ -171,6 +171,9 @@ public sealed record NodeStatus
     /// <summary>Why writes are refused now (for example the log's disk is full); null when they are accepted.</summary>
     public required string? WriteRefusal { get; init; }
 
+    /// <summary>The <see cref="WriteRefusal"/> if it is the log's, and not the state machine's.</summary>
+    public string? LogRefusal { get; init; }
+
     /// <summary>Why writes are refused although there is a leader, whatever this node's disk takes: nothing gets committed. Null: that is not so.</summary>
     public string? CommitStall { get; init; }
 

@@ -164,37 +164,29 @@ public sealed class ShardRoomTests
 
         Assert.DoesNotContain("No space", node.AllLog(), StringComparison.OrdinalIgnoreCase);
 
-        // The node measures its disk only from time to time, so the last MiB get no large values.
         string Write()
         {
             random.NextBytes(value);
-            var hasRoom = new DriveInfo(node.Data).AvailableFreeSpace + Number(node, "store_file_bytes") - Number(node, "store_live_bytes") > 7 << 20;
-            return hasRoom ? Ask(node, "SET", $"large:{keys++}", value).ToString() : Text(node, "SET", "foo", "1");
+            var reply = Ask(node, "SET", $"large:{keys}", value);
+            keys += reply.IsError ? 0 : 1;
+            return reply.ToString();
         }
     }
 
-    /// <summary>The default segments are a large part of this disk. Half of its reserve is 10 MiB, and its margin 25.</summary>
+    /// <summary>The default segments are a large part of this disk, whose reserve is 40 MiB.</summary>
     [Fact]
-    public void AShardOnASmallDiskKeepsAMarginForItsLogAndShrinksTheLogThere()
+    public void AShardOnItsReserveShrinksItsLogAndKeepsItsSpaceForAMove()
     {
-        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode", "--wal-segment-size", "64mb"], DiskSize = "400m" });
+        using var sharded = Start([1], new ClusterOptions { Arguments = ["--cluster-mode", "--wal-segment-size", "64mb", "--compression", "false"], DiskSize = "400m" });
         var node = sharded[0].Nodes[0];
-        Fill(node, "key", 1_000, valueBytes: 20_000);
-        sharded.WaitUntil(() => File.Exists(Path.Join(node.Data, "store.reserve")) && Number(node, "raft_log_bytes") > 16 << 20, "the node keeps no reserve");
+        Fill(node, "key", 2_500, valueBytes: 20_000);
+        sharded.WaitUntil(() => Number(node, "store_live_bytes") > 45 << 20 && Number(node, "raft_log_bytes") > 16 << 20, "the node does not flush");
 
-        // The node sees its reserve at its next look, and keeps a margin from then on.
         var other = Path.Join(node.Data, "other");
-        sharded.WaitUntil(IsReleasedAtTheMargin, "the node keeps no margin for its log");
+        File.OpenHandle(other, FileMode.Create, FileAccess.Write, preallocationSize: new DriveInfo(node.Data).AvailableFreeSpace - (18 << 20)).Dispose();
         sharded.WaitUntil(() => Number(node, "raft_log_bytes") < 8 << 20, "the log keeps its segments");
+        Assert.Equal(15 << 20, new FileInfo(Path.Join(node.Data, "store.reserve")).Length);
         Assert.DoesNotContain("No space", node.AllLog(), StringComparison.OrdinalIgnoreCase);
-
-        bool IsReleasedAtTheMargin()
-        {
-            File.Delete(other);
-            Thread.Sleep(200);
-            File.OpenHandle(other, FileMode.Create, FileAccess.Write, preallocationSize: new DriveInfo(node.Data).AvailableFreeSpace - (18 << 20)).Dispose();
-            return SpinWait.SpinUntil(() => node.AllLog().Contains("reserved bytes are released", StringComparison.Ordinal), TimeSpan.FromSeconds(2));
-        }
     }
 
     [Fact]

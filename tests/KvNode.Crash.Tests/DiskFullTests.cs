@@ -2,7 +2,7 @@ using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;
 
-/// <summary>A real full disk: a small tmpfs. Needs root for the mount.</summary>
+/// <summary>A real full disk: a small tmpfs. Needs root for the mount. Most tests run on a plain node, and on one that can be a shard.</summary>
 public sealed class DiskFullTests : IDisposable
 {
     private const int ValueBytes = 8000;
@@ -23,11 +23,13 @@ public sealed class DiskFullTests : IDisposable
         _directory.Dispose();
     }
 
-    [Fact]
-    public void SmallDiskFillsUpThenIsEnlargedAndNothingAnsweredIsLost()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void SmallDiskFillsUpThenIsEnlargedAndNothingAnsweredIsLost(bool isShard)
     {
         Mount("40m");
-        using var node = new NodeSlot(Start());
+        using var node = new NodeSlot(StartWithoutReserve(isShard));
         using var client = node.Current.Connect();
         var stored = FillUntilRefused(client, 0);
         AssertServesReads(client, stored);
@@ -54,11 +56,13 @@ public sealed class DiskFullTests : IDisposable
         Assert.Equal($":{more + 1}", third.Text("DBSIZE"));
     }
 
-    [Fact]
-    public void WritesResumeOnTheRunningNodeWhenSpaceIsBack()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void WritesResumeOnTheRunningNodeWhenSpaceIsBack(bool isShard)
     {
         Mount("40m");
-        using var node = Start();
+        using var node = StartWithoutReserve(isShard);
         using var client = node.Connect();
         var stored = FillUntilRefused(client, 0);
         Remount("120m");
@@ -137,11 +141,13 @@ public sealed class DiskFullTests : IDisposable
         Assert.Equal(":2501", client.Text("DBSIZE"));
     }
 
-    [Fact]
-    public void AfterFlushAllAFullNodeCompactsAndTakesWritesAgain()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AfterFlushAllAFullNodeCompactsAndTakesWritesAgain(bool isShard)
     {
         Mount("64m");
-        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
         using var client = node.Connect();
         _ = FillToTheReserve(client);
         Assert.Equal("+OK", client.Text("FLUSHALL"));
@@ -150,11 +156,13 @@ public sealed class DiskFullTests : IDisposable
         SetWhenAccepted(client, "resumed", [1]);
     }
 
-    [Fact]
-    public void ANodeOnItsReserveDeliversMessagesAndLetsAnOperatorTurnOnEviction()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ANodeOnItsReserveDeliversMessagesAndLetsAnOperatorTurnOnEviction(bool isShard)
     {
         Mount("64m");
-        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
         using var client = node.Connect();
         using var subscriber = node.Connect();
         _ = subscriber.Call("SUBSCRIBE", "news");
@@ -165,13 +173,15 @@ public sealed class DiskFullTests : IDisposable
         SetWhenAccepted(client, "resumed", [1]);
     }
 
-    [Fact]
-    public void ANodeOnItsReserveSaysHowMuchToFree()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ANodeOnItsReserveSaysHowMuchToFree(bool isShard)
     {
         Mount("64m");
         var filler = Path.Combine(_mount, "filler");
         File.WriteAllBytes(filler, new byte[20 << 20]);
-        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
         using var client = node.Connect();
         var missingBytes = 0L;
         Waiting.Until(
@@ -190,13 +200,15 @@ public sealed class DiskFullTests : IDisposable
     }
 
     /// <summary>The reserve is 16 MiB, and a backup of the 20 MiB of values would leave about 10.</summary>
-    [Fact]
-    public void BackupsStopBeforeTheReserve()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void BackupsStopBeforeTheReserve(bool isShard)
     {
         Mount("64m");
         var data = Path.Combine(_mount, "data");
         string[] flags = ["--wal-segment-size", "1mb", "--disk-reserve", "25"];
-        using (var first = NodeProcess.Start(data, flags))
+        using (var first = Start(isShard, data, flags))
         {
             using var writer = first.Connect();
             Assert.All(Enumerable.Range(0, 26), batch => Assert.Equal("+OK", writer.Text(["MSET", .. PairsOf(batch)])));
@@ -205,7 +217,7 @@ public sealed class DiskFullTests : IDisposable
         }
 
         File.WriteAllBytes(Path.Combine(_mount, "filler"), new byte[Math.Max(0, new DriveInfo(_mount).AvailableFreeSpace - (30 << 20))]);
-        using var node = NodeProcess.Start(data, [.. flags, "--backup-to", Path.Combine(_mount, "archive")]);
+        using var node = Start(isShard, data, [.. flags, "--backup-to", Path.Combine(_mount, "archive")]);
         using var client = node.Connect();
         _ = node.LogWith("/full' is nearly full");
         Assert.Matches(@"^-ERR .*no space left in .*, where 2\d MiB must stay free", client.Text("RAFTSNAPSHOT"));
@@ -219,18 +231,18 @@ public sealed class DiskFullTests : IDisposable
     }
 
     [Fact]
-    public void ANodeThatCanBeAShardLetsItsUserDeleteTheirWayOut()
+    public void AShardWithoutAReserveLetsItsUserDeleteWithTheSpaceOfAMove()
     {
-        Mount("128m");
-        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--cluster-mode", "--wal-segment-size", "1mb");
+        Mount("40m");
+        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--cluster-mode", "--wal-segment-size", "1mb", "--disk-reserve", "0");
         using var client = node.Connect();
         Waiting.Until(() => File.Exists(Path.Combine(_mount, "data", "store.reserve")), "the node keeps no space");
-        var stored = 0;
+        var stored = FillUntilRefused(client, 0);
         Waiting.Until(
             () =>
             {
                 stored = FillUntilRefused(client, stored);
-                return client.Text("SET", "a", "b").Contains("kept for a move of slots", StringComparison.Ordinal);
+                return client.Text("SET", "a", "b").Contains("kept for commands that delete", StringComparison.Ordinal);
             },
             "the node does not release its space");
 
@@ -243,11 +255,13 @@ public sealed class DiskFullTests : IDisposable
         SetWhenAccepted(client, "resumed", [1]);
     }
 
-    [Fact]
-    public void DeletionsPassBesideRefusedWritesAndAfterAKill()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DeletionsPassBesideRefusedWritesAndAfterAKill(bool isShard)
     {
         Mount("64m");
-        using var node = new NodeSlot(NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "1mb"));
+        using var node = new NodeSlot(Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb"));
         using var first = node.Current.Connect();
         var stored = FillToTheReserve(first);
         node.Current.Kill9();
@@ -263,12 +277,14 @@ public sealed class DiskFullTests : IDisposable
     }
 
     /// <summary>Each deleted key rewrites a page of its own, so all deletions together would need the whole store once more.</summary>
-    [Fact]
-    public void ScatteredDeletionsAreFlushedInPortionsThatFitTheReserve()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ScatteredDeletionsAreFlushedInPortionsThatFitTheReserve(bool isShard)
     {
         const int Spread = 7919;
         Mount("40m");
-        using var node = NodeProcess.Start(Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "64mb");
         using var client = node.Connect();
         var batches = 0;
         while (client.Text(["MSET", .. KeysOf(batches).SelectMany(static key => (RespArgument[])[key, new byte[500]])]) == "+OK")
@@ -287,19 +303,53 @@ public sealed class DiskFullTests : IDisposable
         static IEnumerable<RespArgument> KeysOf(int batch) => Enumerable.Range(100 * batch, 100).Select(static i => (RespArgument)Key(i * Spread % 100_003));
     }
 
-    [Fact]
-    public void ALeaderOnItsReserveTakesTheDeletionsOfAnotherMember()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ALeaderOnItsReserveTakesTheDeletionsOfAnotherMember(bool isShard)
     {
         // Both members are short of space, so a hand-over does not help.
         Mount("128m");
-        using var first = NodeProcess.Start(Path.Combine(_mount, "first"), "--wal-segment-size", "1mb");
-        using var second = NodeProcess.Start(Path.Combine(_mount, "second"), "--wal-segment-size", "1mb", "--join", $"127.0.0.1:{first.Port}");
+        using var first = Start(isShard, Path.Combine(_mount, "first"), "--wal-segment-size", "1mb");
+        using var second = Start(isShard, Path.Combine(_mount, "second"), "--wal-segment-size", "1mb", "--join", $"127.0.0.1:{first.Port}");
         Waiting.Until(() => HasCaughtUp(second), "the second member does not catch up");
         using var client = second.Connect();
         var stored = FillToTheReserve(client);
         DeleteBesideWrites(client.Call("ROLE")[0].Text == "master" ? first : second, stored);
         SetWhenAccepted(client, "resumed", [1]);
         AssertServesReads(client, stored / 2);
+    }
+
+    /// <summary>The log has room for the value, and the store then has none.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AWriteThatTheStoreCouldNeverFlushIsRefusedAlone(bool isShard)
+    {
+        Mount("80m");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        var value = new byte[45 << 20];
+        new Random(1).NextBytes(value);
+        Assert.EndsWith("kept for commands that delete", client.Text("SET", "large", value), StringComparison.Ordinal);
+        _ = node.LogWith("Some writes are refused");
+        Assert.Equal("+OK", client.Text("SET", "smaller", value[..(20 << 20)]));
+        Assert.Equal("+OK", client.Text("RAFTSHRINKLOG"));
+    }
+
+    /// <summary>statfs reports no blocks and no free blocks for it.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ATmpfsWithoutALimitTakesWritesAndBackups(bool isShard)
+    {
+        Mount("0");
+        using var node = Start(isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        Assert.All(Enumerable.Range(0, 400), i => Assert.Equal("+OK", client.Text("SET", Key(i), Value(i))));
+        Assert.Equal("+OK", client.Text("RAFTSNAPSHOT"));
+        Assert.Equal("ok", CompactionTests.Compact(client));
+        AssertServesReads(client, 400);
     }
 
     /// <summary>A member forwards no write before that, and closes the connection after <c>-LOADING</c>.</summary>
@@ -400,9 +450,11 @@ public sealed class DiskFullTests : IDisposable
         return value;
     }
 
+    private static NodeProcess Start(bool isShard, string data, params string[] flags) => NodeProcess.Start(data, isShard ? ["--cluster-mode", .. flags] : flags);
+
     /// <summary>Without a reserve, so that the log and the flush meet the end of the disk.</summary>
-    private NodeProcess Start() => NodeProcess.Start(
-        Path.Combine(_mount, "data"), "--wal-segment-size", "1mb", "--write-buffer", "1mb", "--disk-reserve", "0");
+    private NodeProcess StartWithoutReserve(bool isShard) => Start(
+        isShard, Path.Combine(_mount, "data"), "--wal-segment-size", "1mb", "--write-buffer", "1mb", "--disk-reserve", "0");
 
     private void Mount(string size)
     {

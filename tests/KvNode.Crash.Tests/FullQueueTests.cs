@@ -17,10 +17,11 @@ public sealed class FullQueueTests : IDisposable
     [InlineData(1, 60_000)]
     [InlineData(3, 60_000)]
     [InlineData(3, 270_000)]
-    public async Task TheQueueDrainsBesideItsProducerAndNoJobIsLost(int members, int jobBytes)
+    [InlineData(3, 60_000, "--cluster-mode")]
+    public async Task TheQueueDrainsBesideItsProducerAndNoJobIsLost(int members, int jobBytes, params string[] flags)
     {
         _jobBytes = jobBytes;
-        _disks.Start(members);
+        _disks.Start(members, flags);
         using var producer = _disks.Nodes[^1].Connect();
         FillToTheReserve(producer);
         var all = 2 * _pushed;
@@ -58,10 +59,12 @@ public sealed class FullQueueTests : IDisposable
         }
     }
 
-    [Fact]
-    public void WorkersThatStoreMoreThanTheyTakeLoseNoJobAndLeaveRoomToDelete()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void WorkersThatStoreMoreThanTheyTakeLoseNoJobAndLeaveRoomToDelete(bool isShard)
     {
-        _disks.Start(members: 1);
+        _disks.Start(members: 1, isShard ? ["--cluster-mode"] : []);
         using var client = _disks.Nodes[0].Connect();
         FillToTheReserve(client);
         var taken = 0;
@@ -78,10 +81,12 @@ public sealed class FullQueueTests : IDisposable
     }
 
     /// <summary>Only its run shows that a script produces, so it enters the log. Together these are three times the disk.</summary>
-    [Fact]
-    public void RefusedScriptsDoNotFillTheLog()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void RefusedScriptsDoNotFillTheLog(bool isShard)
     {
-        _disks.Start(members: 1);
+        _disks.Start(members: 1, isShard ? ["--cluster-mode"] : []);
         using var client = _disks.Nodes[0].Connect();
         FillToTheReserve(client);
         for (var i = 0; i < 3200; i++)

@@ -59,4 +59,33 @@ public sealed class ReservePlanTests
     [InlineData((16 * GiB) - 1, 80 * GiB, true)]
     public void ADiskWithAmpleRoomLimitsNoFlush(long free, long live, bool isLimited) =>
         Assert.Equal(isLimited, ReservePlan.Of(new VolumeSpace(100 * GiB, free, 0, live, 128 * MiB), percent: 10, wasInUse: false).Budget is not null);
+
+    [Theory]
+    [InlineData(10, false, 140 * MiB, false)]
+    [InlineData(10, false, (140 * MiB) - 1, true)]
+    [InlineData(0, true, (55 * MiB) - 1, true)]
+    [InlineData(0, true, 55 * MiB, false)]
+    public void TheSpaceOfAMoveIsNoRoomForWritesEvenInAnEmptyStore(int percent, bool wasInUse, long free, bool isInUse) =>
+        Assert.Equal(isInUse, ReservePlan.Of(new VolumeSpace(1000 * MiB, free, 0, 0, MiB) { LentBytes = 40 * MiB }, percent, wasInUse).IsInUse);
+
+    [Theory]
+    [InlineData(false, 10 * MiB, false)]
+    [InlineData(true, (75 * MiB) - 1, true)]
+    [InlineData(true, 75 * MiB, false)]
+    public void WhereAnOverwriteTakesSpaceFreePagesCountOnlyAsFarAsTheFreeSpace(bool keepsBlocks, long free, bool isInUse)
+    {
+        var space = new VolumeSpace(1000 * MiB, free, 800 * MiB, LiveBytes: 0, MiB) { KeepsOverwrittenBlocks = keepsBlocks };
+        Assert.Equal(isInUse, ReservePlan.Of(space, percent: 10, wasInUse: true).IsInUse);
+    }
+
+    [Theory]
+    [InlineData(10, 300 * MiB, 240 * MiB)]
+    [InlineData(10, 100 * MiB, 40 * MiB)]
+    [InlineData(10, (100 * MiB) - 1, long.MaxValue)]
+    [InlineData(0, 300 * MiB, long.MaxValue)]
+    public void WritesInFlightMayReachHalfwayIntoAReserveThatIsStillThere(int percent, long free, long writeRoom)
+    {
+        var space = new VolumeSpace(1000 * MiB, free, 0, 0, MiB) { UnflushedBytes = 10 * MiB };
+        Assert.Equal(writeRoom, ReservePlan.Of(space, percent, wasInUse: false).WriteRoomBytes);
+    }
 }

@@ -173,14 +173,14 @@ public sealed class StoreTests : IDisposable
 
     /// <summary>Each flush rewrites all pages.</summary>
     [Theory]
-    [InlineData(null, 3)]
-    [InlineData("the disk is full", 2)]
-    public void AStoreOnItsLastSpaceReusesThePagesOfTheLastFlush(string? refusal, int copies)
+    [InlineData(false, 3)]
+    [InlineData(true, 2)]
+    public void AStoreOnItsLastSpaceReusesThePagesOfTheLastFlush(bool isRefusing, int copies)
     {
         const int Flushes = 5;
         using (var store = Open(bufferBytes: 16 << 20))
         {
-            store.OutsideRefusal = refusal;
+            store.Reserve.Move = MoveSpace.None with { IsLogOnLoan = isRefusing };
             for (var index = 1UL; index <= Flushes; index++)
             {
                 var view = store.BeginBatch();

@@ -99,6 +99,22 @@ internal sealed class RaftLog
         return _entries.AsMemory(from, count);
     }
 
+    /// <summary>The entries in memory after an index are larger than this together. It is true for any negative bound, and cheap for a large one.</summary>
+    public bool ExceedsAfter(ulong index, long bytesMax)
+    {
+        if (BytesInMemory <= bytesMax)
+        {
+            return false;
+        }
+
+        for (var next = Math.Max(index + 1, FirstInMemory); next <= Last.Index && bytesMax >= 0; next++)
+        {
+            bytesMax -= At(next).Size;
+        }
+
+        return bytesMax < 0;
+    }
+
     /// <summary>Lets entries up to an index leave memory; those not yet applied and durable here stay.</summary>
     public void Evict(ulong throughIndex)
     {

@@ -75,6 +75,7 @@ public sealed partial class RaftEngine
                 Links = _links?.Links,
                 LogBytes = _log?.Bytes ?? 0,
                 WriteRefusal = _persist?.Refusal ?? _machine?.WriteRefusal,
+                LogRefusal = _persist?.Refusal,
                 CommitStall = _driver?.Commits.Stall,
                 IsLeftBehind = (_persist?.Refusal is not null && view.Commit > _apply?.AppliedIndex) || _transfers?.HasNoRoom == true,
                 IsLoading = _driver?.CatchUp.IsLoading(Now()) == true,

@@ -110,7 +110,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public string? WriteRefusal => store.WriteRefusal;
 
     /// <summary>Half a reserve more, because the log and the store grow while a copy is made.</summary>
-    public long ReservedDiskBytes => store.Reserve.Bytes * 3 / 2;
+    public long ReservedDiskBytes => (store.Reserve.Bytes * 3 / 2) + store.Reserve.Move.LentBytes;
+
+    public long WriteRoomBytes => store.Reserve.WriteRoomBytes;
 
     public bool AdmitsSomeWrites => store.Reserve.AdmitsDeletions;
 
@@ -123,7 +125,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         return _admission.TryAdmit(ref payload, new ReserveState(use, store.Reserve.IsLogAhead));
     }
 
-    public bool IsMakingRoom => store.IsMakingRoom;
+    public string RefuseForRoom() => store.Reserve.RefuseWrite();
+
+    public bool IsMakingRoom => store.Reserve.Move.IsMakingRoom;
 
     public string? RefusalOfVoters(int voters) => ReplicasMin is var replicas && replicas > 0 && voters <= replicas
         ? $"min-replicas-to-write is {replicas} at the leader, which needs {replicas + 1L} voters: lower it first"
@@ -313,6 +317,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public bool IsDue(long timeMs) => store.IsDue(timeMs);
 
     public long StateBytes => store.Status.FileBytes;
+
+    public (long Keys, long FlushedBytes) MeasureData() => (store.CountKeys(), store.LiveBytes);
 
     public void Checkpoint() => store.Checkpoint();
 

@@ -137,9 +137,7 @@ internal abstract class Node(NodeParts parts) : IAsyncDisposable
         Parts.Store.BeginReplay();
         await loading.AnswerDuringAsync(startEngine(), storedIndex);
         Parts.Store.EndReplay();
-
-        // A node that can be a shard keeps its last space in a file, for a move of slots or for deletions (Shards/Moves/Room).
-        Parts.Store.Reserve.Begin(Parts.Options.IsClusterMode ? 0 : Parts.Options.DiskReservePercent);
+        Parts.Store.Reserve.Begin(Parts.Options.DiskReservePercent);
         DirectoryLock[] locks = [Parts.Store.DirectoryLock, .. Parts.Locks];
         Parts.Files.Begin(new FileWatch.Parts(Parts.Store, Parts.Engine, Parts.Machine, locks, () => NodeWork.Queue(static ports => _ = ports.StopAsync(), Parts.Listeners)));
         LogPlace.Note(Parts.Options.DataDirectory, Parts.Options.LogDirectory);

@@ -24,7 +24,7 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         var storeStatus = store.Status;
         MeasureLog();
         WatchConnections();
-        WatchRefusals(status.Refusal);
+        WatchRefusals(status);
         if (storeStatus.GuardedFlushes > _guardedLogged)
         {
             _guardedLogged = storeStatus.GuardedFlushes;
@@ -74,9 +74,10 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         _evictedLogged = evicted;
     }
 
-    private void WatchRefusals(string? refusal)
+    private void WatchRefusals(NodeStatus status)
     {
-        if (engine.TakeLastRefusal() is { } some && refusal is null && _refusal is null && _someRefused.TryLog(out _))
+        var refusal = status.Refusal;
+        if ((engine.TakeLastRefusal() ?? store.Reserve.TakeLastRefusal()) is { } some && refusal is null && _refusal is null && _someRefused.TryLog(out _))
         {
             Log.SomeWritesRefused(log, some);
         }
@@ -93,17 +94,22 @@ internal sealed class TroubleWatch(RaftEngine engine, Store store, ServerStats s
         }
         else
         {
-            Log.WritesRefused(log, refusal + AdviseOn(refusal));
+            Log.WritesRefused(log, refusal + AdviseOn(status));
         }
     }
 
     /// <summary>The refusal itself has no number, because it is also the reply to a logged write, which must be the same on all nodes.</summary>
-    private string AdviseOn(string refusal)
+    private string AdviseOn(NodeStatus status)
     {
         const long MiB = 1 << 20;
         var missingBytes = store.Reserve.MissingBytes;
-        return refusal == DiskReserve.Refusal && missingBytes > 0
-            ? $". Delete keys or other files to free {(missingBytes + MiB - 1) / MiB} MiB, and writes resume. INFO has the current number as store_reserve_missing_bytes"
-            : "";
+        if (status.LogRefusal is not null || !store.Reserve.AdmitsDeletions || missingBytes == 0)
+        {
+            return "";
+        }
+
+        return store.Reserve.NeedsCompaction
+            ? ". This file system frees the space of deleted keys only in a compaction: send RAFT COMPACT unless the node begins one by itself"
+            : $". Delete keys or other files to free {(missingBytes + MiB - 1) / MiB} MiB, and writes resume. INFO has the current number as store_reserve_missing_bytes";
     }
 }

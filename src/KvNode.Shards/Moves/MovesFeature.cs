@@ -112,7 +112,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         lock (_lock)
         {
             _startJobs = () => new(host, time, PollPeriod, () => wanted, job => new ShardJob(jobs[job], host.Fail));
-            _reserve = host.IsClusterMode ? new ShardJob(new DiskReserves(host, time).RunAsync, host.Fail) : null;
+            _reserve = host.IsClusterMode ? new ShardJob(new MoveReserves(host, time).RunAsync, host.Fail) : null;
         }
 
         (_host, _gate) = (host, new ImportGate(host, time));

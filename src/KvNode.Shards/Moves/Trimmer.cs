@@ -96,7 +96,7 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
     private int FindCredit(CancellationToken stop)
     {
         var rooms = _survey.LookAsync(static room => room.TrimBytes >= TransferLimits.SlotKeysMax * RoomLimits.RecordBytes, stop).GetAwaiter().GetResult();
-        var (moves, obstacle) = (host.State.Moves, DiskReserves.FailureOf(host));
+        var (moves, obstacle) = (host.State.Moves, MoveReserves.FailureOf(host));
         if (obstacle is not null && moves.TrimObstacle.Length == 0)
         {
             ShardLog.TrimWaits(host.Logger, obstacle);

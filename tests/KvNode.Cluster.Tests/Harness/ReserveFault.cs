@@ -10,7 +10,6 @@ internal sealed class ReserveFault(Cluster cluster, Random random)
     private const long FreeBytesMin = 32 << 20;
     private const int ValueBytes = 1 << 20;
 
-    // A member says this of its reserve, with and without --cluster-mode.
     private const string OnReserve = "its last space is kept";
 
     private readonly string _prefix = ShardedCluster.PrefixAt(cluster) + "filler:";

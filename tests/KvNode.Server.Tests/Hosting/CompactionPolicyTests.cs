@@ -174,6 +174,18 @@ public sealed class CompactionPolicyTests
         Assert.Equal(seconds, string.Join(' ', asked));
     }
 
+    [Fact]
+    public void FreePagesThatHoldUpWritesGoAtOnceUnlessACompactionHasJustFailed()
+    {
+        Write(file: 40 * MiB, data: MiB);
+        End(CompactionOutcome.Done, newFile: MiB);
+        Write(file: 40 * MiB, data: MiB);
+        _space = _space with { HoldsUpWrites = true };
+        Assert.Equal(1, SecondsUntilDue());
+        End(CompactionOutcome.Failed, newFile: 0);
+        Assert.Null(SecondsUntilDue(secondsMax: 10));
+    }
+
     private void Step(StoreSpace space)
     {
         _space = space;

@@ -33,21 +33,29 @@ internal sealed class LogRetention(
     // The disk is short of room when the log takes more than so many times its free space.
     private const int LogPerFreeMax = 2;
 
+    // The leader's unapplied entries take at most one of so many parts of the free space.
+    private const int UnappliedParts = 8;
+
     private ulong _activeSegment;
     private long _freeBytes = long.MaxValue;
     private bool _isShortOfRoom;
 
     // Since then the leader has needed room that a slow member or its own applier will free; null: it has not.
     private long? _crowdedSince;
+    private bool _waitsForRoom;
 
     /// <summary>The leader makes no further entry for now.</summary>
-    public bool HoldsWrites { get; private set; }
+    public bool HoldsWrites => _waitsForRoom || IsAheadOfState;
 
     /// <summary>The log has begun a segment since the last <see cref="Trim"/>. Large writes can fill a small disk between two ticks.</summary>
     public bool HasRolled => log.ActiveSegment != _activeSegment;
 
     /// <summary>A follower takes no further entries while it has more unapplied ones. They take memory, and log that it cannot give up.</summary>
     public long UnappliedBytesMax => Math.Min(8 * options.CacheBytesMax, _freeBytes / 2);
+
+    /// <summary>An entry stays in the log of each member until its state has flushed it. A state whose room is in free pages leaves the log little of the disk,
+    /// so eight large writes in flight could fill it. They wait instead, and the state sets the pace.</summary>
+    private bool IsAheadOfState => !cluster.IsAlone && core.Log.ExceedsAfter(core.Applied, Math.Max(_freeBytes / UnappliedParts, options.EntryBytesSoft));
 
     private ulong ReleasedIndex => options.ReleasedIndex?.Invoke() ?? ulong.MaxValue;
 
@@ -87,7 +95,7 @@ internal sealed class LogRetention(
     {
         var isCrowded = _isShortOfRoom && core.IsLeader && !cluster.IsAlone && (SlowestServed() < durable || core.Applied < core.Commit);
         _crowdedSince = isCrowded ? _crowdedSince ?? time.Now : null;
-        HoldsWrites = time.Now - _crowdedSince < options.LeaderWaitNs / 2;
+        _waitsForRoom = time.Now - _crowdedSince < options.LeaderWaitNs / 2;
     }
 
     /// <summary>
@@ -138,7 +146,7 @@ internal sealed class LogRetention(
             return Math.Min(snapshots.KeepAfter, SlowestServed());
         }
 
-        return HoldsWrites ? SlowestServed() : ulong.MaxValue;
+        return _waitsForRoom ? SlowestServed() : ulong.MaxValue;
     }
 
     /// <summary>Of the members that are connected, and get their entries from the log.</summary>

@@ -16,6 +16,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     private readonly List<EntryPart> _parts = [];
     private long _bytes;
     private readonly List<(EntryPart Part, FrameBuffer? Buffer)> _forwards = [];
+    private long _forwardBytes;
 
     // So many of the first forwards are among the parts.
     private int _forwardsTaken;
@@ -52,6 +53,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
         }
 
         _forwards.Add((new EntryPart(item.Peer, item.Incarnation, item.Sequence, payload), item.Buffer));
+        _forwardBytes += payload.Length;
     }
 
     /// <summary>The leader or the term has changed. The followers send these proposals again.</summary>
@@ -129,7 +131,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     {
         if (machine.WriteRefusal is not { } refusal)
         {
-            return null;
+            return HasRoomFor(payload.Length) || TryAdmit(ref payload) ? null : machine.RefuseForRoom();
         }
 
         // The refusal may have ended between the two questions.
@@ -138,12 +140,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
             return machine.WriteRefusal;
         }
 
-        var proposed = payload;
-        var isAdmitted = machine.TryAdmit(ref payload, core.Term);
-
-        // A follower fills its own proposals into the entries that it receives, unless their length differs (ForwardGaps).
-        Invariant.Check(payload.Equals(proposed) || payload.Length > proposed.Length, "a verdict makes a proposal longer");
-        return isAdmitted ? null : refusal;
+        return TryAdmit(ref payload) ? null : refusal;
     }
 
     /// <summary>Empties the entry. Its forwarded proposals wait for the next one.</summary>
@@ -174,6 +171,19 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
         return (ForwardRefusal.ForNow, WriteRefusalOf(ref payload));
     }
 
+    /// <summary>A write takes disk space twice: in the log, and in the state before the log can go. The writes before it have not taken theirs in the state yet.</summary>
+    private bool HasRoomFor(int bytes) => bytes == 0 || !core.Log.ExceedsAfter(core.Applied, machine.WriteRoomBytes - _forwardBytes - (2L * bytes));
+
+    private bool TryAdmit(ref ReadOnlyMemory<byte> payload)
+    {
+        var proposed = payload;
+        var isAdmitted = machine.TryAdmit(ref payload, core.Term);
+
+        // A follower fills its own proposals into the entries that it receives, unless their length differs (ForwardGaps).
+        Invariant.Check(payload.Equals(proposed) || payload.Length > proposed.Length, "a verdict makes a proposal longer");
+        return isAdmitted;
+    }
+
     /// <summary>A large payload is an entry by itself, so that the entry can be made of it and be sent as a reference.</summary>
     private bool MayJoin(ReadOnlyMemory<byte> payload) => _parts.Count == 0 || (_large is null && !LargePayload.TryGet(payload, out _));
 
@@ -193,6 +203,7 @@ internal sealed class EntryBuilder(DriverOptions options, RaftCore core, OwnClus
     {
         for (var i = 0; i < count; i++)
         {
+            _forwardBytes -= _forwards[i].Part.Payload.Length;
             _forwards[i].Buffer?.Release();
         }
 

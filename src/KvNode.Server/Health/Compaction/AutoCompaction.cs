@@ -29,7 +29,7 @@ internal sealed class AutoCompaction(RaftEngine engine, Store store, int slackPe
 
     private async Task RunRoundAsync(NodeStatus status)
     {
-        if ((store.Reserve.IsInUse || store.Reserve.OwnerSparesDeletions) && status.LogBytes > Limits.LogBytesOnReserve)
+        if (store.Reserve.IsInUse && status.LogBytes > Limits.LogBytesOnReserve)
         {
             await ReleaseLogAsync(status);
         }

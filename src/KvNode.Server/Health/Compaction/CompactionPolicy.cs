@@ -82,6 +82,12 @@ internal sealed class CompactionPolicy(int slackPercent, TimeProvider time)
     /// <returns>Why a compaction is due, for the log; null: none is.</returns>
     public string? FindReason()
     {
+        // A compaction that succeeds leaves no free pages, so only one that has failed or was cancelled needs a pause here.
+        if (_space.HoldsUpWrites && !_space.Compaction.IsInProgress && (_last.LastOutcome == CompactionOutcome.Done || !IsPausing()))
+        {
+            return "writes are refused until the file system has the space of the deleted data back";
+        }
+
         if (_space.Compaction.IsInProgress || IsPausing() || !IsMostlyFree(writeRoomBytes: 0))
         {
             return null;
@@ -146,6 +152,9 @@ internal sealed record StoreSpace
     /// <inheritdoc cref="Store.ReplacedBytes"/>
     public long ReplacedBytes { get; init; }
 
+    /// <inheritdoc cref="DiskReserve.NeedsCompaction"/>
+    public bool HoldsUpWrites { get; init; }
+
     public long KeyChanges { get; init; }
 
     public ulong AppliedIndex { get; init; }
@@ -165,6 +174,9 @@ internal sealed record StoreSpace
             DataBytes = store.CompactedBytes,
             PeakDataBytes = store.Compactor.TakePeakDataBytes(),
             ReplacedBytes = store.ReplacedBytes,
+
+            // The reserve's measurement may be older than the end of a compaction.
+            HoldsUpWrites = store.Reserve.NeedsCompaction && status.FreeBytes >= status.ReserveMissingBytes,
             KeyChanges = status.KeyChanges,
             AppliedIndex = store.AppliedIndex,
             DurableIndex = status.DurableIndex,

@@ -11,17 +11,15 @@ internal sealed class LogReserve(IFeatureHost host, TimeProvider time)
 
     private readonly string _directory = host.Setting("log-dir")!;
 
-    public bool IsReleased { get; private set; }
-
     private string FilePath => Path.Join(_directory, FileName);
 
-    private bool IsLogFull => host.RaftStatus.WriteRefusal is { } refusal && refusal != DiskReserves.Refusal && refusal != host.Store.FlushError;
+    private bool IsLogFull => host.RaftStatus.LogRefusal is { } refusal && refusal != host.Store.FlushError;
 
     public void Adjust(bool isMoving)
     {
         if (!isMoving)
         {
-            IsReleased = false;
+            NoteLoan(isOnLoan: false);
             File.Delete(FilePath);
             return;
         }
@@ -30,16 +28,18 @@ internal sealed class LogReserve(IFeatureHost host, TimeProvider time)
         if (bytes > 0 && IsLogFull)
         {
             // Neither the clients nor the flush shall take the space.
-            (IsReleased, host.Store.OutsideRefusal) = (true, DiskReserves.Refusal);
+            NoteLoan(isOnLoan: true);
             ShardLog.MoveReserveUsed(host.Logger);
             host.Store.WithoutFlush(() => GiveUp(bytes));
         }
         else if (bytes < BytesMax && DiskSpace.Of(_directory).FreeBytes >= 2 * BytesMax)
         {
-            IsReleased = false;
+            NoteLoan(isOnLoan: false);
             Fill();
         }
     }
+
+    private void NoteLoan(bool isOnLoan) => host.Store.Reserve.Move = host.Store.Reserve.Move with { IsLogOnLoan = isOnLoan };
 
     private void GiveUp(long bytes)
     {

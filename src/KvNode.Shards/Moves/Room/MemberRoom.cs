@@ -45,7 +45,8 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
 
             var (raft, data, log) = (host.RaftStatus, DiskSpace.Of(host.Setting("dir")!), DiskSpace.Of(host.Setting("log-dir")!));
             var fullness = raft.WriteRefusal is null ? Fullness.None : Fullness.OnReserve;
-            return Of(status, data, log, raft.LogBytes, StoreReserve.BytesIn(host.Setting("dir")!), DiskReserves.FailureOf(host) is null ? fullness : Fullness.Stuck).Encode();
+            var kept = new KeptSpace(StoreReserve.BytesIn(host.Setting("dir")!), host.Store.Reserve.Bytes);
+            return Of(status, data, log, raft.LogBytes, kept, MoveReserves.FailureOf(host) is null ? fullness : Fullness.Stuck).Encode();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
@@ -53,16 +54,18 @@ internal sealed record MemberRoom(long SpareBytes, long ReserveBytes, long LogBy
         }
     }
 
-    /// <param name="heldBytes">The <see cref="StoreReserve"/>. It is a part of the reserve that an import leaves.</param>
-    public static MemberRoom Of(StoreStatus store, DiskSpace data, DiskSpace log, long logBytes, long heldBytes, Fullness fullness)
+    public static MemberRoom Of(StoreStatus store, DiskSpace data, DiskSpace log, long logBytes, KeptSpace kept, Fullness fullness)
     {
         // Free pages are of no use to the log, nor to anybody while a long read holds them. So an eighth of the reserve must really be free.
         var least = Math.Min(data.FreeBytes - (data.ReserveBytes / 8), log.FreeBytes - (log.ReserveBytes / 8));
-        var spare = data.FreeBytes + heldBytes + store.FreeBytes - data.ReserveBytes - store.BufferBytes;
+
+        // An import must not bring the clients to the reserve for deletions, so it leaves half of that reserve more.
+        var reserveBytes = Math.Max(data.ReserveBytes, kept.ForMoveBytes + (kept.ForDeletionsBytes * 3 / 2));
+        var spare = data.FreeBytes + kept.ForMoveBytes + store.FreeBytes - reserveBytes - store.BufferBytes;
         spare = least < 0 ? Math.Min(least, spare) : spare;
         return new MemberRoom(
             spare,
-            data.ReserveBytes,
+            reserveBytes,
             data.TotalBytes == log.TotalBytes ? Math.Max(0, logBytes - data.ReserveBytes) : 0,
             Math.Min(spare / DiskPerByte, FittingBytes(store, Math.Min(data.FreeBytes, log.FreeBytes) / 2)),
             Math.Min(Math.Max(log.FreeBytes / 2, LogBytesMin) - store.BufferBytes, FittingBytes(store, (data.FreeBytes + store.FreeBytes) / 2)),
@@ -111,20 +114,25 @@ internal enum Fullness
     /// <summary>The log or the flush has found the disk full.</summary>
     Stuck = 1,
 
-    /// <summary>The member refuses its clients' writes, and has released space for a trim.</summary>
+    /// <summary>The member refuses its clients' writes, and has space for a trim.</summary>
     OnReserve = 2,
 }
+
+/// <summary>The parts of a member's disk that its clients cannot fill.</summary>
+/// <param name="ForMoveBytes">The <see cref="StoreReserve"/>.</param>
+/// <param name="ForDeletionsBytes">The <see cref="DiskReserve"/>.</param>
+internal readonly record struct KeptSpace(long ForMoveBytes, long ForDeletionsBytes);
 
 /// <summary>A file system at one moment.</summary>
 internal readonly record struct DiskSpace(long FreeBytes, long TotalBytes)
 {
-    /// <summary>An import leaves so much of it to the clients.</summary>
+    /// <summary>An import leaves at least so much of it to the clients.</summary>
     public long ReserveBytes => Math.Clamp(TotalBytes / RoomLimits.ReserveShare, RoomLimits.DiskReserveBytesMin, RoomLimits.DiskReserveBytesMax);
 
     /// <exception cref="IOException">The system does not tell.</exception>
     public static DiskSpace Of(string directory)
     {
-        var drive = new Volume(directory);
+        var drive = new Volume(directory).Measure();
         return new DiskSpace(drive.FreeBytes, drive.TotalBytes);
     }
 }

@@ -29,15 +29,10 @@ internal static class RoomLimits
     /// <summary>The log takes a part of its reserve within this time.</summary>
     public const int LogResumeMilliseconds = 2_000;
 
-    /// <summary>A member holds its <see cref="StoreReserve"/> when less is free.</summary>
+    /// <summary>A member holds its <see cref="StoreReserve"/> when less is free beyond the reserve for deletions.</summary>
     public const long ShortDiskBytes = 2L << 30;
 
-    /// <summary>Clients leave the log one in so many bytes of the disk, up to <see cref="LogMarginBytes"/>, if that is more than half of the reserve.</summary>
-    public const int MarginShare = 16;
-
-    public const long LogMarginBytes = 64L << 20;
-
-    /// <summary>The <see cref="StoreReserve"/> leaves so much of the disk free.</summary>
+    /// <summary>The <see cref="StoreReserve"/> leaves so much more of the disk free than writes need.</summary>
     public const long StoreReserveSlackBytes = 2 << 20;
 
     /// <summary>The reserves are checked this often: on a disk with much room, and on a short one or during a move.</summary>

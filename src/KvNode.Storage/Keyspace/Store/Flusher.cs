@@ -79,7 +79,7 @@ internal sealed class Flusher
     private BigInteger _tablesInUse;
 
     // Any thread may use these without a lock.
-    private volatile string? _outsideRefusal;
+    private volatile string? _reserveRefusal;
     private volatile FlushBudget? _budget;
     private long _guardedFlushes;
     private long _expiredKeys;
@@ -118,11 +118,11 @@ internal sealed class Flusher
         set => Volatile.Write(ref field, value);
     } = 1;
 
-    /// <inheritdoc cref="Store.OutsideRefusal"/>
-    public string? OutsideRefusal
+    /// <summary>A further reason for <see cref="WriteRefusal"/>, from the <see cref="DiskReserve"/>.</summary>
+    public string? ReserveRefusal
     {
-        get => _outsideRefusal;
-        set => _outsideRefusal = value;
+        get => _reserveRefusal;
+        set => _reserveRefusal = value;
     }
 
     /// <summary>Called on the flush thread after each flush, and after each attempt that has found the disk full.</summary>
@@ -173,7 +173,7 @@ internal sealed class Flusher
     public string? Error => _error;
 
     /// <inheritdoc cref="Store.WriteRefusal"/>
-    public string? WriteRefusal => _error is { } error && ActiveBytes >= _options.WriteBufferBytes / 2 ? error : _outsideRefusal;
+    public string? WriteRefusal => _error is { } error && ActiveBytes >= _options.WriteBufferBytes / 2 ? error : _reserveRefusal;
 
     /// <inheritdoc cref="Store.EntryRefusal"/>
     public string? EntryRefusal => _error is { } error && IsPastHardLimit ? error : null;
@@ -231,7 +231,8 @@ internal sealed class Flusher
         return true;
     }
 
-    /// <inheritdoc cref="Store.LimitFlushes"/>
+    /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
+    /// <param name="budget">Null: none. The caller sets that when a flush has failed.</param>
     public void Limit(FlushBudget? budget) => _budget = budget;
 
     /// <inheritdoc cref="Store.RequestFlush"/>
@@ -693,7 +694,7 @@ internal sealed class Flusher
         {
             try
             {
-                if (_outsideRefusal is not null)
+                if (_reserveRefusal is not null)
                 {
                     // The disk's last space may hold the pages of one flush, but not those of two.
                     _published.Layers.Disk.FreeReplacedPages();

@@ -202,16 +202,6 @@ public sealed class Store : IDisposable
     /// </summary>
     public string? WriteRefusal => Flusher.WriteRefusal;
 
-    /// <summary>A further reason for <see cref="WriteRefusal"/>, from an owner that needs the rest of the disk.</summary>
-    public string? OutsideRefusal { get => Flusher.OutsideRefusal; set => Flusher.OutsideRefusal = value; }
-
-    /// <summary>That owner is at work to free space.</summary>
-    public bool IsMakingRoom
-    {
-        get => Volatile.Read(ref field);
-        set => Volatile.Write(ref field, value);
-    }
-
     /// <summary>As <see cref="WriteRefusal"/>, for committed entries: by now they would fill the memory.</summary>
     public string? EntryRefusal => Flusher.EntryRefusal;
 
@@ -238,10 +228,6 @@ public sealed class Store : IDisposable
 
     /// <summary>The path of the data file, if somebody has deleted, moved or replaced it. Any thread.</summary>
     public string? FindLostFile() => Files.FindLostFile();
-
-    /// <summary>No batch begins in a buffer that exceeds the budget, also while the flush before it waits for disk space. Any thread.</summary>
-    /// <param name="budget">Null: none. The caller sets that when it cannot get a failed flush its space.</param>
-    public void LimitFlushes(FlushBudget? budget) => Flusher.Limit(budget);
 
     /// <summary>Begins a flush of what is published, and of the present batch. It returns at once.</summary>
     public void RequestFlush() => Flusher.RequestFlush();
