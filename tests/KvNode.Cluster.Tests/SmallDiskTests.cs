@@ -3,7 +3,7 @@ using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
 
-/// <summary>A follower that needs a snapshot where disks have little room. The values cannot be compressed.</summary>
+/// <summary>Members whose disks have little room, for a snapshot or for the writes in flight. The values cannot be compressed.</summary>
 public sealed class SmallDiskTests
 {
     private const int ValueBytes = 100_000;
@@ -44,6 +44,61 @@ public sealed class SmallDiskTests
         cluster.RequireEqualStates();
         cluster.WaitUntil(() => AllLogs(cluster).Contains("straight from the store", StringComparison.Ordinal), "the leader has made a copy");
         Assert.DoesNotContain("damaged", AllLogs(cluster), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void FollowerWithoutRoomGetsANewSnapshotWhenTheKeysAreDeleted()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { DiskSize = "120m" }.WithElectionTimeout(ClusterOptions.MediumElectionMs));
+        var behind = LeaveBehind(cluster, keys: 750);
+        behind.Start();
+        _ = behind.Process.LogWith("this node stays behind");
+        Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "FLUSHALL").ToString());
+
+        // Without a new snapshot, the leader would offer the old one for 90 seconds.
+        cluster.WaitUntil(() => behind.AllLog().Contains("took over a snapshot", StringComparison.Ordinal), "the leader keeps offering the old snapshot");
+        cluster.RequireEqualStates();
+    }
+
+    /// <summary>From the second filling on, the room is in the store's free pages, and the log has only the reserve.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task LargeWritesInFlightMeetTheReserveAndNeverTheEndOfADisk(bool isShard)
+    {
+        var options = new ClusterOptions { DiskSize = "150m", Arguments = isShard ? ["--cluster-mode", "--auto-compact", "false"] : ["--auto-compact", "false"] };
+        using var cluster = Harness.Cluster.Start(3, options.WithElectionTimeout(ClusterOptions.LongElectionMs));
+        for (var filling = 0; filling < 3; filling++)
+        {
+            var leader = cluster.WaitForLeader();
+            var stored = await Task.WhenAll(Enumerable.Range(0, 8).Select(writer =>
+                Task.Factory.StartNew(() => WriteUntilRefused(leader, writer), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+            Assert.InRange(stored.Sum(), 90, 150);
+            Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "FLUSHALL").ToString());
+            cluster.WaitUntil(() => Harness.Cluster.Ask(cluster.WaitForLeader(), "SET", "resumed", "1").ToString() == "+OK", "writes do not resume");
+        }
+
+        cluster.RequireEqualStates();
+        Assert.DoesNotContain("No space", AllLogs(cluster), StringComparison.OrdinalIgnoreCase);
+    }
+
+    /// <summary>A refusal may end again, when the log gives up segments.</summary>
+    /// <returns>The MiB that it has stored.</returns>
+    private static int WriteUntilRefused(ClusterNode node, int writer)
+    {
+        using var client = Harness.Cluster.Connect(node, TimeSpan.FromSeconds(60));
+        var value = new byte[1 << 20];
+        new Random(writer).NextBytes(value);
+        var stored = 0;
+        for (var refusals = 0; refusals < 10;)
+        {
+            var reply = client.Text("SET", $"{writer}:{stored}", value);
+            Assert.Matches(@"^\+OK|its last space is kept", reply);
+            (stored, refusals) = reply == "+OK" ? (stored + 1, 0) : (stored, refusals + 1);
+            Thread.Sleep(refusals > 0 ? 150 : 0);
+        }
+
+        return stored;
     }
 
     private static string AllLogs(Harness.Cluster cluster) => string.Concat(cluster.Nodes.Select(static node => node.AllLog()));

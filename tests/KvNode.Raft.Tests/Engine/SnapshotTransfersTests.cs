@@ -187,8 +187,13 @@ public sealed class SnapshotTransfersTests : IAsyncDisposable
     {
         _verdict = SnapshotVerdict.NoRoom;
         _transfers.Send(2, 1);
-        var timer = await _clock.NextAsync();
-        Assert.Equal(10, timer.Due.TotalSeconds);
+        for (var second = 0; second < 10; second++)
+        {
+            var timer = await _clock.NextAsync();
+            Assert.Equal((1, 1), (timer.Due.TotalSeconds, _offers));
+            timer.Fire();
+        }
+
         Assert.Contains("its disk has no room for the snapshot", Assert.Single(_warnings), StringComparison.Ordinal);
     }
 

@@ -68,6 +68,9 @@ internal sealed class OutgoingSnapshot
     /// <summary>The offer that can be made at once.</summary>
     public SnapshotOffer Offer { get; }
 
+    /// <summary>Of the state since this snapshot; null: nobody measures it.</summary>
+    public StateShrinkage? Shrinkage { get; init; }
+
     /// <summary>The disk had no room for a copy.</summary>
     public bool IsWithoutCopy
     {

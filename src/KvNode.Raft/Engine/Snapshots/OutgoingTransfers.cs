@@ -37,6 +37,9 @@ internal sealed class OutgoingTransfers(
     /// <summary>One copy is offered so often; then it is old, and a new one is made.</summary>
     private const int OffersMax = 10;
 
+    /// <summary>The state is measured so often between two offers to a peer without room.</summary>
+    private const int LooksInPause = 10;
+
     private readonly Lock _gate = new();
 
     // By peer, the position of what it is sent, or one before it.
@@ -225,7 +228,8 @@ internal sealed class OutgoingTransfers(
             {
                 // Another attempt at a copy would fill the disk, and so end the transfer that goes without one.
                 var path = IsSendingWithoutCopy() ? null : Path.Combine(directory, $"{OutgoingPrefix}{++_copies}");
-                _shared = new OutgoingSnapshot(path, machine.OpenSnapshotForPeer(), term, room.Leaving(() => machine.ReservedDiskBytes));
+                var shrinkage = new StateShrinkage(machine);
+                _shared = new OutgoingSnapshot(path, machine.OpenSnapshotForPeer(), term, room.Leaving(() => machine.ReservedDiskBytes)) { Shrinkage = shrinkage };
                 how = "";
             }
 
@@ -296,14 +300,37 @@ internal sealed class OutgoingTransfers(
             }
 
             NoteVerdict(peer, offer, verdict);
-            await (verdict == SnapshotVerdict.NoRoom
-                ? Task.Delay(SnapshotRoom.OfferInterval, time, stopping)
-                : PauseAsync(peer, ok: false));
+            if (verdict == SnapshotVerdict.Refused)
+            {
+                await PauseAsync(peer, ok: false);
+            }
+            else if (await ShrinksDuringPauseAsync(delivery.Snapshot))
+            {
+                StopSharing(delivery.Snapshot);
+                return verdict;
+            }
+
             if (!IsWanted(peer, offer))
             {
                 return verdict;
             }
         }
+    }
+
+    /// <summary>The pause between two offers to a peer without room.</summary>
+    /// <returns>True: it has ended early, because a new snapshot would be smaller.</returns>
+    private async Task<bool> ShrinksDuringPauseAsync(OutgoingSnapshot snapshot)
+    {
+        for (var look = 0; look < LooksInPause; look++)
+        {
+            await Task.Delay(SnapshotRoom.OfferInterval / LooksInPause, time, stopping);
+            if (snapshot.Shrinkage?.HasShrunk() == true)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     private void NoteVerdict(ulong peer, in SnapshotOffer offer, SnapshotVerdict verdict)
