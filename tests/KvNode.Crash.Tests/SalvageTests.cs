@@ -91,6 +91,32 @@ public sealed class SalvageTests : IDisposable
         Assert.StartsWith("saved 13 keys", lines[2], StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ALostPasswordIsReplacedAndPrinted(bool isInStore)
+    {
+        var hash = Convert.ToHexStringLower(SHA256.HashData("secret"u8));
+        const string Command = "ACL SETUSER default >secret";
+        _data.Fill(isInStore ? [Command] : []);
+        if (isInStore)
+        {
+            _data.Rot(hash);
+        }
+        else
+        {
+            WriteAndKill(Command, "SET after 1");
+            RotInLog(hash);
+        }
+
+        var password = Salvage(ExitCodes.BadData).Single(static line => line.StartsWith("the password of the user default", StringComparison.Ordinal)).Split(' ')[^1];
+        using var node = Restore();
+        using var client = node.Connect();
+        Assert.StartsWith("-NOAUTH", client.Ask("GET a"), StringComparison.Ordinal);
+        Assert.Equal(("+OK", "\"1\""), (client.Ask($"AUTH {password}"), client.Ask("GET a")));
+        Assert.Equal("+OK", client.Ask("CONFIG SET requirepass secret"));
+    }
+
     [Fact]
     public void SalvageEndsAtTheDamageOfALogAndTheListGoesOn()
     {
@@ -187,6 +213,10 @@ public sealed class SalvageTests : IDisposable
     {
         Assert.Equal(["meta.json", "state.bin"], Directory.GetFileSystemEntries(Backup).Select(Path.GetFileName).Order(StringComparer.Ordinal), StringComparer.Ordinal);
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", Backup, "--data", _data.Sub("restored")]);
-        return NodeProcess.Start(_data.Sub("restored"), "--databases", "32");
+
+        // A node with a password does not answer the usual probe.
+        var node = NodeProcess.Spawn(new NodeOptions { DataDirectory = _data.Sub("restored"), Arguments = ["--databases", "32"] }, Ports.Free());
+        _ = node.LogWith("Listening on");
+        return node;
     }
 }

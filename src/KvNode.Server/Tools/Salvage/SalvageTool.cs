@@ -88,6 +88,7 @@ internal sealed class SalvageTool(Invocation.Salvage order, TextWriter output)
     {
         var losses = state.ListLosses();
         losses.ForEach(loss => output.WriteLine($"lost: {loss}"));
+        var password = state.CloseDefaultUser();
         using var reader = state.OpenSnapshot();
         if (reader.Meta.Position.Index == 0)
         {
@@ -105,6 +106,12 @@ internal sealed class SalvageTool(Invocation.Salvage order, TextWriter output)
 
         Libc.SyncDirectory(order.Target);
         output.WriteLine($"saved {saved.Count} keys as of entry {saved.Position}{(losses.Count == 0 ? "; nothing is lost" : "")}");
+        if (password is not null)
+        {
+            output.WriteLine($"the password of the user default may be lost, so that user has this new one: {password}");
+            output.WriteLine("log in with it after the restore, and set yours with CONFIG SET requirepass or ACL LOAD");
+        }
+
         output.WriteLine($"restore them into a new directory: kvnode restore '{order.Target}' --data DIR");
         return losses.Count == 0 ? ExitCodes.Ok : ExitCodes.BadData;
     }

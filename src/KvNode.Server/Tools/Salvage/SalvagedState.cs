@@ -1,4 +1,6 @@
+using System.Security.Cryptography;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
@@ -19,10 +21,14 @@ internal sealed record ReplayFailure(ulong Index, string Reason);
 /// <summary>The open store of a salvage. It replays the log as a single node does, so a write that needs a lost key is left out as a whole.</summary>
 internal sealed class SalvagedState : IDisposable
 {
+    private const int PasswordDigits = 64;
+
     private readonly LostKeys _lost;
     private readonly Store _store;
     private readonly KvStateMachine _machine;
     private readonly List<string> _ofLog = [];
+    private readonly UserDirectory _users;
+    private bool _lacksEntries;
 
     public SalvagedState(string directory, LostKeys lost)
     {
@@ -33,6 +39,7 @@ internal sealed class SalvagedState : IDisposable
         var executor = new Executor(CommandTable.Default, new ServerStats()) { WriteRefused = NoteRefused };
         _machine = new KvStateMachine(_store, executor) { OnlyMember = new OnlyMember(static () => false) { IsForAllEntries = true } };
         _machine.LoadState();
+        _users = executor.State.Users;
     }
 
     /// <summary>Applies all entries that follow the store, as <c>kvnode recover</c> would: also those that the node did not know to be committed.</summary>
@@ -64,6 +71,7 @@ internal sealed class SalvagedState : IDisposable
 
         if (obstacle is not null)
         {
+            _lacksEntries = true;
             _ofLog.Add($"all writes after entry {_store.AppliedIndex}: {obstacle}");
         }
 
@@ -85,6 +93,29 @@ internal sealed class SalvagedState : IDisposable
     {
         using var view = _store.OpenView();
         return [.. StoreSalvage.LossesIn(view, _lost).Select(Describe), .. _ofLog];
+    }
+
+    /// <summary>A user <c>default</c> without a record needs no password. So it gets a random one if a loss may have taken its own.</summary>
+    /// <returns>That password; null if the user is not open, or is certain to have been open before.</returns>
+    public string? CloseDefaultUser()
+    {
+        using var view = _store.OpenView(out var engineState);
+        var mayBeLost = _lacksEntries || StoreSalvage.LossesIn(view, _lost).Exists(static loss => loss.Database == KeyspaceView.SystemDatabase);
+        if (!mayBeLost || !_users.Default.Rights.IsOpen || _store.AppliedIndex == 0)
+        {
+            return null;
+        }
+
+        var password = RandomNumberGenerator.GetHexString(PasswordDigits, lowercase: true);
+        var batch = _store.BeginBatch();
+        batch.BeginCommand();
+        using (new SystemDatabase(batch))
+        {
+            batch.SetString(UserDirectory.KeyOfDefault, UserDirectory.RecordOf(UserRights.From([.. _users.Default.Rights.Rules, ">" + password])));
+        }
+
+        _store.Publish(_store.AppliedIndex + 1, view.Term, _store.ClockMs, engineState);
+        return password;
     }
 
     public ISnapshotReader OpenSnapshot() => _machine.OpenBackup();
