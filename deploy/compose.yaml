@@ -1,11 +1,11 @@
 # Three nodes on one machine, at 127.0.0.1:4920, 4921 and 4922. Each of them serves clients. See docs/containers.md.
-#   PASSWORD=... docker compose up --wait
+#   PASSWORD=... CLUSTER_SECRET=... docker compose up --wait
 name: kvnode
 
 x-variables: &variables
   KVNODE_JOIN: node1:4920,node2:4920,node3:4920
   KVNODE_REQUIREPASS: ${PASSWORD:?the cluster needs a password}
-  KVNODE_CLUSTER_SECRET: ${CLUSTER_SECRET:-secret-of-the-nodes-${PASSWORD}}
+  KVNODE_CLUSTER_SECRET: ${CLUSTER_SECRET:?the nodes need a secret that no client knows, such as the output of openssl rand -hex 32}
 
 x-node: &node
   image: kvnode:1.6.0

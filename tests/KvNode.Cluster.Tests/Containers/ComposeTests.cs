@@ -6,6 +6,8 @@ namespace KvNode.Cluster.Tests.Containers;
 /// <summary>deploy/compose.yaml as the real Compose reads it. The test plays the container engine.</summary>
 public sealed class ComposeTests : IDisposable
 {
+    private const string Secret = "CLUSTER_SECRET=0123456789abcdef";
+
     private readonly TempDirectory _volumes = new("compose");
     private readonly Dictionary<Container, ChildProcess> _running = [];
 
@@ -21,12 +23,15 @@ public sealed class ComposeTests : IDisposable
     }
 
     [Fact]
-    public void ComposeAsksForAPassword() => Assert.Contains("the cluster needs a password", Config().Errors, StringComparison.Ordinal);
+    public void ComposeAsksForAPassword() => Assert.Contains("the cluster needs a password", Config(Secret).Errors, StringComparison.Ordinal);
+
+    [Fact]
+    public void TheSecretDoesNotFollowFromThePassword() => Assert.Contains("a secret that no client knows", Config("PASSWORD=short").Errors, StringComparison.Ordinal);
 
     [Fact]
     public void ThreeServicesBecomeOneClusterAndAreHealthyOnlyThen()
     {
-        var config = Config("PASSWORD=short");
+        var config = Config("PASSWORD=short", Secret);
         Assert.Equal((0, ""), (config.ExitCode, config.Errors));
         var services = JsonNode.Parse(config.Text)!["services"]!.AsObject();
         Assert.Equal(Path.Combine(Repository.Root, "artifacts", "release", "image"), services["node1"].Text("build.context"));

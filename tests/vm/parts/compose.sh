@@ -10,7 +10,8 @@ cd /share
 compose() { docker compose --progress quiet -f deploy/compose.yaml "$@"; }
 
 eval "$(grep '^PASSWORD=.* docker compose' README.md)"
-export PASSWORD=choose-one REDISCLI_AUTH=choose-one
+CLUSTER_SECRET=$(docker exec kvnode-node1-1 printenv KVNODE_CLUSTER_SECRET)
+export PASSWORD=choose-one REDISCLI_AUTH=choose-one CLUSTER_SECRET
 expect "a write at each node" "1 2 3" "$(for port in 4920 4921 4922; do redis-cli -p $port INCR visits; done | xargs)"
 
 compose stop node1
