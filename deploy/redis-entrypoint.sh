@@ -16,6 +16,7 @@ is_of_server() {
         held | identity.copy | empty-revision | files-lost.member | port | ????????????????????????????????.tmp) ;;
         aside-* | unfinished-aside-* | begun-alone) ;;
         redis-exported | redis-before-* | temp-export.*) ;;
+        access-lines) ;;
         source | fallback) ;;
         *) return 1 ;;
     esac

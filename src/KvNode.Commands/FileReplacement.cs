@@ -5,10 +5,6 @@ namespace KvNode.Commands;
 /// <summary>Replaces a file of the operator's so that a crash leaves the old content or the new one.</summary>
 internal static class FileReplacement
 {
-    /// <summary>The file is read-only, or it is a mount point, as in a container.</summary>
-    public static bool IsForbidden(Exception failure) =>
-        failure is UnauthorizedAccessException || (failure is IOException error && SystemError.Of(error) is Linux.EBUSY or Linux.EROFS);
-
     /// <exception cref="IOException">The path names a pipe, a device or a directory.</exception>
     public static void RequireRegular(string path)
     {

@@ -136,6 +136,9 @@ internal static class CommandLimits
     /// <summary>The names and rules of all users.</summary>
     public const int UsersBytesMax = 4 * MiB;
 
+    /// <summary>Present and revoked passwords that the cluster remembers for one user with a line. Changing it needs a new cluster level.</summary>
+    public const int UserGrantsMax = 1024;
+
     /// <summary>An ACL file, with its comments. UTF-16 doubles its size.</summary>
     public const int UserFileBytesMax = 4 * UsersBytesMax;
 

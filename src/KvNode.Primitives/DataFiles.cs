@@ -10,6 +10,7 @@ public static class DataFiles
     /// <summary>Any small file may have its next content beside it, under its name with this ending.</summary>
     public const string DraftSuffix = ".draft";
 
+    public const string AccessLines = "access-lines";
     public const string ArchiveTarget = "archive-target";
     public const string AsidePrefix = "aside-";
     public const string BegunAlone = "begun-alone";
@@ -98,6 +99,7 @@ public static class DataFiles
         // Notes from one run for the next.
         new(Home, "HomeNote", Keeps, Writes, Writes, Keeps, "the place of the original cluster, by which a copy knows itself"),
         new(ConfigApplied, "SettingNotes", Keeps, Keeps, Keeps, Keeps, "hashes of the settings that the node has applied"),
+        new(AccessLines, "OwnLines", Deletes, Keeps, Deletes, Keeps, "hashes of the node's lines for users and `rename-command`, by which it knows an edited one"),
         new(LogPlace, "LogPlace", Keeps, Keeps, Keeps, Keeps, "the path of a separate `--log-dir`"),
         new(Port, "PortChoice", Keeps, Keeps, Keeps, Keeps, "the port that the library has chosen"),
         new(RedisOwner, "DirectoryOwner", Keeps, Keeps, Keeps, Keeps, "the `redis-server` to which the directory belongs"),

@@ -383,6 +383,9 @@ internal static class Limits
     /// <summary>A write that waits for that memory fails if no other client finishes its reply for so long.</summary>
     public static readonly TimeSpan ReplyRoomPatience = TimeSpan.FromSeconds(30);
 
+    /// <summary>The clients of a member with edited lines wait so long for the leader to compare them with those of the other voters.</summary>
+    public static readonly TimeSpan LinesJudgedTimeMax = TimeSpan.FromSeconds(10);
+
     /// <summary>The clients of an empty node wait so long for its search for a former cluster, in addition to <c>--leader-wait</c>.</summary>
     public static readonly TimeSpan FirstChecksTimeMax = TimeSpan.FromSeconds(6);
 
@@ -581,6 +584,9 @@ internal static class Limits
 
     /// <summary>A damaged store flushes a write buffer of up to so many keys at once. A busier one keeps its usual flushes.</summary>
     public const int HealingFlushKeysMax = 100;
+
+    /// <summary>A log line names so many users.</summary>
+    public const int LoggedLinesMax = 50;
 
     /// <summary>A log line has so many bytes of the name of a key.</summary>
     public const int LoggedKeyBytesMax = 100;

@@ -325,9 +325,22 @@ internal static partial class Log
     public static partial void LoginFailed(ILogger logger, string address, string user, long suppressed);
 
     [LoggerMessage(3006, LogLevel.Warning,
-        "The cluster has other users than --requirepass or --acl-file say: these count only while the user default is not set, or needs no password. "
-        + "Change them with CONFIG SET requirepass, ACL SETUSER or ACL LOAD")]
-    public static partial void UsersDiffer(ILogger logger);
+        "The cluster has other users than --requirepass or --acl-file say: {Names}. An unchanged line undoes no command, and no line brings back a revoked "
+        + "user or password; ACL LOAD, ACL SETUSER and CONFIG SET requirepass do. If nobody can log in, restart most voters with a password that "
+        + "the user has never had, or with a line for a new user")]
+    public static partial void UsersDiffer(ILogger logger, string names);
+
+    [LoggerMessage(1024, LogLevel.Information, "The cluster has taken the edited lines that most voters have: {Names}")]
+    public static partial void LinesTaken(ILogger logger, string names);
+
+    [LoggerMessage(1025, LogLevel.Warning,
+        "These lines of this node apply once {Condition}: {Names}. Until then the earlier users and passwords hold. "
+        + "ACL LOAD and CONFIG SET requirepass change them at once")]
+    public static partial void LinesWait(ILogger logger, string condition, string names);
+
+    [LoggerMessage(1026, LogLevel.Warning,
+        "The cluster has not taken these lines yet: {Names}. If a single node serves no client meanwhile, undo the edit and restart it. The cause: {Problem}")]
+    public static partial void LinesNotTaken(ILogger logger, string names, string problem);
 
     [LoggerMessage(2700, LogLevel.Information, "The files are those of release 0.1.0. Converting them; they stay until the new ones are complete")]
     public static partial void Converting(ILogger logger);

@@ -29,7 +29,7 @@ public sealed class SettingsTests
             cluster.WaitUntil(() => cluster.WaitForLeader() == edited || Harness.Cluster.Ask(edited, "RAFT", "TRANSFER", edited.Advertised).ToString() == "+OK", "no transfer");
         }
 
-        _ = edited.Process.LogWith("has changed these settings of the cluster: maxmemory, rename-command");
+        _ = edited.Process.LogWith("has changed these settings of the cluster: maxmemory");
         joiner.Kill9();
         var portless = Tool.Run(Repository.NodeBinary, ["--port", "0", "--unixsocket", Path.Combine(joiner.Data, "s"), "--data", joiner.Data]);
         Assert.Equal(64, portless.ExitCode);
@@ -40,6 +40,7 @@ public sealed class SettingsTests
             cluster.WaitUntil(() => Harness.Cluster.Ask(node, "CONFIG", "GET", "maxmemory")[1].Text == $"{2L << 30}", "the edited flag does not count");
         }
 
-        Assert.DoesNotContain("unknown command", Harness.Cluster.Ask(cluster.WaitForLeader(), "KEYS", "*").ToString(), StringComparison.Ordinal);
+        // A missing flag removes no rename.
+        Assert.Contains("unknown command", Harness.Cluster.Ask(cluster.WaitForLeader(), "KEYS", "*").ToString(), StringComparison.Ordinal);
     }
 }

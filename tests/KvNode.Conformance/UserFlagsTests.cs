@@ -31,7 +31,7 @@ public sealed class UserFlagsTests : IDisposable
     }
 
     [Fact]
-    public void ThePasswordCountsWhenTheClusterBeginsAndNotLater()
+    public void AnUnchangedPasswordUndoesNoCommand()
     {
         using (var node = Start("--requirepass", "first"))
         using (var client = node.Connect())

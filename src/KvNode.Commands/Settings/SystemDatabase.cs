@@ -14,6 +14,7 @@ namespace KvNode.Commands.Settings;
 /// U        the revision of the users                               W  the history of writes for WATCH
 /// P        the subscribers that scripts count                      t  the clock offset
 /// T        the labels of time series                               F  the fences of fronts' links
+/// L        the lines of users that most voters have had
 /// </code></remarks>
 internal readonly ref struct SystemDatabase(KeyspaceView view)
 {

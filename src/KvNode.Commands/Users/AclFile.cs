@@ -19,16 +19,18 @@ internal static class AclFile
         TextFile.Read(path, CommandLimits.UserFileBytesMax).Lines.Select(UserOf).OfType<UserLine>();
 
     /// <summary>Replaces the file in one step.</summary>
+    /// <returns>The users as a start reads them from it.</returns>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
-    public static void Write(string path, IReadOnlyList<ListedUser> users, Action<string>? warn = null)
+    public static IReadOnlyList<ListedUser> Write(string path, IReadOnlyList<ListedUser> users, Action<string>? warn = null)
     {
         var text = Encoding.Latin1.GetBytes(string.Concat(users.Select(static user => $"user {user.Name} {user.Rights.Written}\n")));
-        CheckSame(path, text, users);
+        var read = ReadBack(path, text, users);
         FileReplacement.Write(path, text, warn);
+        return read;
     }
 
     /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>
-    private static void CheckSame(string path, byte[] text, IReadOnlyList<ListedUser> users)
+    private static IReadOnlyList<ListedUser> ReadBack(string path, byte[] text, IReadOnlyList<ListedUser> users)
     {
         if (text.Length > CommandLimits.UserFileBytesMax)
         {
@@ -36,13 +38,16 @@ internal static class AclFile
         }
 
         var file = TextFile.Parse(path, text);
-        foreach (var (line, user, read) in file.Lines.Zip(users, Parse(file, grantsAllChannels: false)))
+        var parsed = Parse(file, grantsAllChannels: false);
+        foreach (var (line, user, read) in file.Lines.Zip(users, parsed))
         {
             if (user.Name != read.Name || !user.Rights.IsSameAs(read.Rights))
             {
                 throw line.Error($"a line cannot describe the user '{user.Name}'");
             }
         }
+
+        return parsed;
     }
 
     public static IReadOnlyList<ListedUser> Parse(TextFile file, bool grantsAllChannels)

@@ -70,16 +70,10 @@ internal static class AclFileCommands
         var users = cx.Node.Users;
         try
         {
-            await Task.Run(() => AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))], users.Warn));
+            await Task.Run(() => users.NoteFile(AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))], users.Warn)));
             cx.Reply.Ok();
         }
-        catch (Exception e) when (FileReplacement.IsForbidden(e))
-        {
-            // A read-only file is the operator's choice, and the users are durable all the same.
-            users.Warn($"ACL SAVE leaves '{path}' as it is, so ACL LOAD would undo later changes: {e.Message}");
-            cx.Reply.Ok();
-        }
-        catch (Exception e) when (e is IOException or TextFileException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or TextFileException)
         {
             Refuse(cx.Reply, $"There was an error trying to save the ACLs, but the cluster keeps its users: {e.Message}");
         }
@@ -111,6 +105,7 @@ internal static class AclFileCommands
             return;
         }
 
+        await Task.Run(() => cx.Node.Users.NoteFile(listed));
         if (!hasDefault)
         {
             cx.Node.Users.Warn(NoDefault(path));

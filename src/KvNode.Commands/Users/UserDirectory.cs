@@ -31,7 +31,7 @@ internal sealed class UserDirectory : IFeature
 
     public static CommandSpec[] Commands => [.. LoginCommands.Table, .. AclCommands.Table];
 
-    public static CommandSpec[] NodeCommands => [.. RunAsCommands.Table, .. AclFileCommands.OfNodes];
+    public static CommandSpec[] NodeCommands => [.. RunAsCommands.Table, .. AclFileCommands.OfNodes, .. LineRecord.Commands];
 
     public UserDirectory()
     {
@@ -47,6 +47,9 @@ internal sealed class UserDirectory : IFeature
 
     /// <summary>A line about users for this node's log. Any thread.</summary>
     public event Action<string>? Warned;
+
+    /// <summary>ACL LOAD or ACL SAVE has made the cluster's users and this node's file equal. It has the users of the file. A thread that may block.</summary>
+    public event Action<IReadOnlyList<ListedUser>>? FileMatched;
 
     /// <summary>The key of the user <c>default</c> in the system's database.</summary>
     public static ReadOnlySpan<byte> KeyOfDefault => "udefault"u8;
@@ -76,7 +79,14 @@ internal sealed class UserDirectory : IFeature
     /// <summary>The revision of the last change from cluster level 4 on. It is the same on all nodes. Apply thread.</summary>
     public long StoredRevision { get; private set; }
 
-    private static ReadOnlySpan<byte> KeyOfRevision => "U"u8;
+    public static ReadOnlySpan<byte> KeyOfRevision => "U"u8;
+
+    /// <returns>0: nobody has ever set that user.</returns>
+    public static long RevisionOfDefault(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        return view.TryGetInfo(KeyOfDefault, out var info) ? info.Revision : 0;
+    }
 
     /// <summary>The rules as the store keeps them.</summary>
     public static byte[] RecordOf(UserRights rights) => Encoding.Latin1.GetBytes(string.Join('\n', rights.Rules));
@@ -144,6 +154,8 @@ internal sealed class UserDirectory : IFeature
     }
 
     public void Warn(string text) => Warned?.Invoke(text);
+
+    public void NoteFile(IReadOnlyList<ListedUser> users) => FileMatched?.Invoke(users);
 
     /// <summary>Takes users that no store holds in the place of all others, for a node that has no state.</summary>
     /// <param name="records">By name. See <see cref="RecordOf"/>.</param>
@@ -220,6 +232,7 @@ internal sealed class UserDirectory : IFeature
         }
 
         _bytes = bytes;
+        LineRecord.KeepGrants(view, user);
         view.SetString(key, text);
 
         // As a restart would make it: all nodes show the same.
@@ -245,6 +258,7 @@ internal sealed class UserDirectory : IFeature
             if (!isKnown || !before.SequenceEqual(record))
             {
                 _bytes += record.Length - (isKnown ? before.Length : -key.Length);
+                LineRecord.KeepGrants(view, In(view).GetValueOrDefault(name));
                 view.SetString(key, record);
                 Set(name, RightsOf(record));
             }
@@ -261,6 +275,7 @@ internal sealed class UserDirectory : IFeature
         }
 
         _bytes -= stored.Length + key.Length;
+        LineRecord.KeepGrants(view, Find(view, name));
         _ = view.Remove(key);
         Delete(Encoding.Latin1.GetString(name));
         return true;

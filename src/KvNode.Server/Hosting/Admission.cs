@@ -11,7 +11,7 @@ namespace KvNode.Server.Hosting;
 /// <para>The order of a start:</para>
 /// <list type="number">
 /// <item><see cref="Prepare"/> marks a directory that may be that of a lost disk. The engine then replays the log, or bootstraps a cluster.</item>
-/// <item><see cref="BeginAsync"/> stores the users and then the settings of the flags. A node that is not alone does so later, when it has caught up.</item>
+/// <item><see cref="BeginAsync"/> stores the users, the settings and the edited lines of the flags. A node that is not alone does so later, when it has caught up.</item>
 /// <item>The same call begins the checks: <see cref="StartupWatch"/> for the cluster's state, <see cref="LostDiskWatch"/> for a former cluster, and
 /// the <see cref="IFeature.Admission"/> of the features, which start here.</item>
 /// <item>The node listens, and calls <see cref="OnListening"/>. Peers and health checks get answers. Other commands wait at the <see cref="NodeParts.Gate"/>.</item>
@@ -26,16 +26,18 @@ internal sealed class Admission
 {
     private readonly NodeParts _parts;
     private readonly SettingsWatch _settings;
+    private readonly LineWatch _lines;
     private readonly LostDiskWatch _lostDisk;
     private readonly NodeScope _scope = NodeScope.Current;
     private Task _checks = Task.CompletedTask;
     private Task _founding = Task.CompletedTask;
     private Task _featuresServing = Task.CompletedTask;
 
-    public Admission(NodeParts parts, SettingsWatch settings)
+    public Admission(NodeParts parts, SettingsWatch settings, LineWatch lines)
     {
         _parts = parts;
         _settings = settings;
+        _lines = lines;
         Startup = new StartupWatch(parts.Engine);
         Rejoin = new Rejoin(parts.Options.DataDirectory, parts.Engine, parts.Strand);
         _lostDisk = new LostDiskWatch(parts.Options, parts.Engine, parts.Store, parts.Gate, parts.Logger, parts.Strand) { MayHaveRemotePeers = !parts.Security.LoopbackOnly };
@@ -52,9 +54,10 @@ internal sealed class Admission
     /// <summary>Call it when the node has replayed its log, and before it listens.</summary>
     public async Task BeginAsync(Proposer proposer, IFeatureHost host)
     {
-        await _parts.Users.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
-        await _settings.BeginAsync(_parts.Engine, proposer).WaitAsync(_scope.Failing);
-        Startup.Begin(_parts.Users, _settings);
+        await _parts.Users.BeginAsync(_parts.Engine, proposer, _lines.HadNotes).WaitAsync(_scope.Failing);
+        await _settings.BeginAsync(_parts.Engine, proposer, _lines.HadNotes).WaitAsync(_scope.Failing);
+        await _lines.BeginAsync(proposer).WaitAsync(_scope.Failing);
+        Startup.Begin(_parts.Users, _settings, _lines.Judged);
 
         // A member that waits for the upgrade of the others has its users, so its operator can log in for INFO and SHUTDOWN.
         _parts.Gate.KnowsUsers = _parts.Engine.Status.IsBelowLevelMin && _parts.Engine.CanReadLocally(ReadLevel.Local) && !_parts.Users.IsPending;
@@ -81,6 +84,7 @@ internal sealed class Admission
     public async Task StopWaitsAsync(StopSteps steps)
     {
         await steps.RunAsync(Startup);
+        await steps.RunAsync(_lines);
         await steps.RunAsync(_parts.Users);
         await steps.RunAsync(_settings);
         await steps.RunAsync(() => _founding);

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
+using KvNode.Server.Execution;
 using KvNode.Server.Options;
 
 namespace KvNode.Server.Hosting;
@@ -18,13 +19,27 @@ internal sealed class FirstUsers
     // The rights that the flags give to the user default; null when they say nothing about it.
     private readonly UserRights? _default;
 
-    private FirstUsers(IReadOnlyList<ListedUser> listed, string? password, string file)
+    private readonly HashSet<LineSource> _sources;
+
+    /// <param name="sources">Of each listed user.</param>
+    private FirstUsers(IReadOnlyList<ListedUser> listed, List<LineSource> sources, string? password, string file)
     {
         _listed = listed;
+        _sources = [.. sources];
         _password = password;
         _default = listed.FirstOrDefault(IsDefault)?.Rights ?? (password is null ? null : UserRights.From([.. UserRights.OfDefault().Rules, password]));
         File = file;
+        List<AccessLine> lines = [.. listed.Zip(sources, AccessLine.Of)];
+        if (password is not null && !listed.Any(IsDefault))
+        {
+            lines.Add(AccessLine.Of(LineRecord.KeyOf(User.DefaultName), LineSource.Flag, password));
+        }
+
+        Lines = lines;
     }
+
+    /// <summary>One for each user.</summary>
+    public IReadOnlyList<AccessLine> Lines { get; }
 
     /// <summary>The file that has the users; empty when there is none.</summary>
     public string File { get; }
@@ -48,7 +63,8 @@ internal sealed class FirstUsers
         {
             try
             {
-                return new FirstUsers(ReadFile(options), password: null, options.UserFile);
+                var ofFile = ReadFile(options);
+                return new FirstUsers(ofFile, [.. ofFile.Select(static _ => LineSource.AclFile)], password: null, options.UserFile);
             }
             catch (TextFileException e)
             {
@@ -72,34 +88,34 @@ internal sealed class FirstUsers
             throw new TextFileException($"{options.UserLines[at].Source}: the user default does not have the password of requirepass. Remove one of the two.");
         }
 
-        return new FirstUsers(listed, password, options.UserLines is [{ Source: var source }, ..] ? source[..Math.Max(0, source.LastIndexOf(':'))] : "");
+        List<LineSource> sources = [.. options.UserLines.Select(static line => line.Source == "--user" ? LineSource.Flag : LineSource.ConfigFile)];
+        return new FirstUsers(listed, sources, password, options.UserLines is [{ Source: var source }, ..] ? source[..Math.Max(0, source.LastIndexOf(':'))] : "");
     }
 
     /// <summary>A client without a password may do something that the flags forbid.</summary>
     public bool AreStricterThan(UserDirectory users) => _default is not null && users.Default.Rights is { IsOpen: true } present
         && (!_default.IsOpen || (present.IsUnrestricted && !_default.IsUnrestricted));
 
-    /// <summary>The cluster has each of these users, with the same rights.</summary>
-    public bool AreIn(UserDirectory users) =>
-        (_password is null || users.Default.Rights.Passwords.Contains(_password[1..], StringComparer.Ordinal))
-        && _listed.All(user => users.Find(Encoding.Latin1.GetBytes(user.Name))?.Rights.IsSameAs(user.Rights) == true);
+    /// <summary>The source has the line of at least one user.</summary>
+    public bool Lists(LineSource source) => _sources.Contains(source);
 
     /// <returns>Null: there is no such user. The user <c>default</c> always exists.</returns>
     public UserRights? RightsOf(string name) => name == User.DefaultName ? _default ?? UserRights.OfDefault() : _listed.FirstOrDefault(user => user.Name == name)?.Rights;
 
     /// <summary>The commands that set the user default, and add the users that the cluster lacks.</summary>
+    /// <param name="addsUsers">False: they only set the user default.</param>
     /// <returns>Null: together with those of the cluster they might exceed <see cref="CommandLimits.UsersBytesMax"/>.</returns>
-    public List<byte[][]>? CommandsFor(UserDirectory users)
+    public List<byte[][]>? CommandsFor(UserDirectory users, bool addsUsers)
     {
-        var added = _listed.Where(user => IsDefault(user) || users.Find(Encoding.Latin1.GetBytes(user.Name)) is null).ToList();
+        var added = _listed.Where(user => IsDefault(user) || (addsUsers && users.Find(user.Name) is null)).ToList();
         var commands = added.ConvertAll(static user => user.Command);
         if (_password is not null && !added.Exists(IsDefault))
         {
-            commands.Add(Words("CONFIG", "SET", "requirepass", _password));
+            commands.Add(OwnTransaction.Words("CONFIG", "SET", "requirepass", _password));
         }
 
         // This record can never be deleted. So a user of the file does not come back after ACL DELUSER and a restart.
-        commands.Add(Words("ACL", "SETUSER", User.DefaultName));
+        commands.Add(OwnTransaction.Words("ACL", "SETUSER", User.DefaultName));
         var ofDefault = new ListedUser(User.DefaultName, _default ?? users.Default.Rights);
         var bytes = users.Bytes + ofDefault.Bytes + added.Where(static user => !IsDefault(user)).Sum(static user => user.Bytes);
         return bytes <= CommandLimits.UsersBytesMax ? commands : null;
@@ -127,6 +143,4 @@ internal sealed class FirstUsers
     }
 
     private static bool IsDefault(ListedUser? user) => user?.Name == User.DefaultName;
-
-    private static byte[][] Words(params string[] words) => [.. words.Select(Encoding.ASCII.GetBytes)];
 }

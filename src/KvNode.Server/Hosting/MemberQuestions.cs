@@ -49,8 +49,9 @@ internal static class MemberQuestions
     public static QuestionRow[] AboutReplication(ReplicationWatch watch) => [new(ReplicationWatch.Question, watch.Answer)];
 
     /// <param name="control">Gives null until the node has recovered.</param>
+    /// <param name="lines">Null: the node has no flags.</param>
     public static QuestionRow[] AboutState(
-        Store store, Executor executor, StartupWatch startup, AutoCompaction compaction, Scrub scrub, RepairOrder repair, Func<INodeControl?> control)
+        Store store, Executor executor, StartupWatch startup, AutoCompaction compaction, Scrub scrub, RepairOrder repair, Func<INodeControl?> control, LineWatch? lines = null)
     {
         var state = executor.State;
         var archiver = state.Feature<ArchiveFeature>().Archiver;
@@ -62,6 +63,7 @@ internal static class MemberQuestions
             new(MemberSize.Question, _ => MemberSize.Encode(store)),
             new(MemberCompaction.Question, _ => compaction.Answer().Encode()),
             new(StartupWatch.Question, _ => startup.Answer()),
+            new(LineSurvey.Question, argument => lines?.Answer(argument) ?? []),
             new(MemberClients.Question, argument => MemberClients.Answer(control(), argument)),
             new(PauseState.Question, argument => control()?.ClusterPause?.Answer(argument) ?? []),
             new(StepAnswer.VoteQuestion, scrub.Ranges.AnswerVote),

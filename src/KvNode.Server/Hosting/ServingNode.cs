@@ -13,6 +13,7 @@ namespace KvNode.Server.Hosting;
 internal sealed class ServingNode : Node
 {
     private readonly Admission _admission;
+    private readonly LineWatch _lines;
     private readonly OwnSettings _settings;
     private readonly AutoCompaction _compaction;
     private readonly RepairOrder _repairOrder;
@@ -32,8 +33,9 @@ internal sealed class ServingNode : Node
         var (options, engine, store, log) = (parts.Options, parts.Engine, parts.Store, parts.Logger);
         parts.Features.Open(options.DataDirectory);
         var settings = new SettingsWatch(options, store, parts.Executor.State, log);
-        _admission = new Admission(parts, settings);
-        _settings = new OwnSettings(options, owner.Changes, parts, settings);
+        _lines = new LineWatch(parts);
+        _admission = new Admission(parts, settings, _lines);
+        _settings = new OwnSettings(options, owner.Changes, parts, settings, _lines);
         _stopping = owner.Stopping;
         _compaction = new AutoCompaction(engine, store, options.Pages.SlackPercent, log) { IsOn = options.CompactsByItself };
         _repairOrder = new RepairOrder(parts.Repair, engine, store, parts.Machine, parts.Executor.State.Users, parts.Gate, parts.Restart, log);
@@ -43,7 +45,7 @@ internal sealed class ServingNode : Node
         parts.Machine.Questions = new QuestionTable(
         [
             .. MemberQuestions.AboutNode(engine, parts.Executor, parts.News.Addresses, parts.Probes, parts.EventExchange, _repairOrder.AnswerHealth),
-            .. MemberQuestions.AboutState(store, parts.Executor, _admission.Startup, _compaction, _scrub, _repairOrder, () => parts.Control),
+            .. MemberQuestions.AboutState(store, parts.Executor, _admission.Startup, _compaction, _scrub, _repairOrder, () => parts.Control, _lines),
             .. MemberQuestions.AboutReplication(parts.Replication),
         ]);
     }
@@ -153,6 +155,7 @@ internal sealed class ServingNode : Node
             _ => ConfirmLogins(),
             _ => Parts.Replies.Sweep(),
             Parts.Users.Compare,
+            _lines.Rounds.Poll,
             status => news.Sentinel.Poll(news.Addresses.ForClients(status)),
             new ZoneWatch(news.Addresses, log).Poll,
             new DurabilityWatch(news.Addresses, log).Poll,

@@ -25,11 +25,12 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     public Task<bool> Opened { get; private set; } = Task.FromResult(true);
 
     /// <summary>Call it before the node listens.</summary>
-    public void Begin(UserWatch users, SettingsWatch settings)
+    /// <param name="linesJudged">See <see cref="LineWatch.Judged"/>.</param>
+    public void Begin(UserWatch users, SettingsWatch settings, Task linesJudged)
     {
-        if (engine.IsFounding || !engine.CanReadLocally(ReadLevel.Local) || users.IsPending || engine.Status.IsBelowLevelMin)
+        if (engine.IsFounding || !engine.CanReadLocally(ReadLevel.Local) || users.IsPending || engine.Status.IsBelowLevelMin || !linesJudged.IsCompleted)
         {
-            Opened = OpenAsync(users, settings);
+            Opened = OpenAsync(users, settings, linesJudged);
         }
     }
 
@@ -42,7 +43,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task<bool> OpenAsync(UserWatch users, SettingsWatch settings)
+    private async Task<bool> OpenAsync(UserWatch users, SettingsWatch settings, Task linesJudged)
     {
         try
         {
@@ -57,6 +58,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
             }
 
             await settings.FirstStored.WaitAsync(_stop.Token);
+            await linesJudged.WaitAsync(_stop.Token);
             _hasStored = true;
             var clock = Stopwatch.StartNew();
             while (engine.IsFounding && !(await HaveOthersStoredAsync(needsAll: clock.Elapsed < ConnectTime) && await engine.TryCatchUpAsync(ReadLevel.Linearizable)))

@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands;
-using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -14,7 +13,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Gives a cluster its first users, tells connections of changes, and the log of failed logins.</summary>
 /// <remarks>A node whose flags restrict the user <c>default</c> serves no client until it knows the cluster's users. Only a node that is
-/// alone, or founds the cluster, stores its own: the flag of one member must not lock out the clients of all others.</remarks>
+/// alone, or founds the cluster, stores its own: the flag of one member must not lock out the clients of all others. <see cref="LineWatch"/> has later edits.</remarks>
 internal sealed class UserWatch : IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
@@ -29,6 +28,7 @@ internal sealed class UserWatch : IAsyncDisposable
     private readonly LogRateLimiter _notStored = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private readonly CancellationTokenSource _stop = new();
     private bool _isCompared;
+    private bool _hadNotes;
 
     public UserWatch(UserDirectory users, ClientList clients, FirstUsers first, Store store, ILogger log)
     {
@@ -51,13 +51,17 @@ internal sealed class UserWatch : IAsyncDisposable
     /// <summary>Completes when the node knows the cluster's users. False: it stops first.</summary>
     public Task<bool> Settled { get; private set; } = Task.FromResult(true);
 
+    public FirstUsers First => _first;
+
     /// <inheritdoc cref="UserDirectory.IsPending"/>
     public bool IsPending => _users.IsPending;
 
     /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes catch up first.</summary>
+    /// <param name="hadNotes">The <see cref="LineWatch"/> knows which users of the lines are new, and which were deleted.</param>
     /// <exception cref="TextFileException">The ACL file of a new cluster is empty.</exception>
-    public async Task BeginAsync(RaftEngine engine, Proposer proposer)
+    public async Task BeginAsync(RaftEngine engine, Proposer proposer, bool hadNotes)
     {
+        _hadNotes = hadNotes;
         var status = engine.Status;
         var isAlone = status.Members is [var only] && only.Id == status.NodeId;
         if (isAlone && _first.Objection is { } objection && IsUnused())
@@ -79,7 +83,7 @@ internal sealed class UserWatch : IAsyncDisposable
         Settled = SettleAsync(engine, proposer, isAlone);
     }
 
-    /// <summary>Says once that the cluster has other users than the flags, or that they leave it open. Every second.</summary>
+    /// <summary>Says once that the cluster needs no password, against the flags or because of them. Every second.</summary>
     public void Compare(NodeStatus status)
     {
         if (_isCompared || !Settled.IsCompleted || !HasCaughtUp(status))
@@ -91,11 +95,7 @@ internal sealed class UserWatch : IAsyncDisposable
         if (_first.AreStricterThan(_users))
         {
             Log.UserWarning(_log, "this cluster serves clients without a password, although the flags of this node forbid that. Users belong to "
-                + "the cluster: run CONFIG SET requirepass, or ACL LOAD at this node");
-        }
-        else if (!_first.AreIn(_users))
-        {
-            Log.UsersDiffer(_log);
+                + "the cluster: add the flags to most voters, or run CONFIG SET requirepass, or ACL LOAD at this node");
         }
 
         if (_first is { File.Length: > 0, HasDefault: false } && _users.Default.Rights is { IsOpen: true, IsUnrestricted: true })
@@ -156,12 +156,12 @@ internal sealed class UserWatch : IAsyncDisposable
         }
 
         var problem = RuleProblem.TooLong;
-        if (_first.CommandsFor(_users) is { } commands)
+        if (_first.CommandsFor(_users, addsUsers: revision == 0 || !_hadNotes) is { } commands)
         {
             var reply = await OwnReply.ToAsync(proposer, Transaction(commands, revision), isLong: true);
             if (OwnTransaction.FailureIn(reply) is not { } failure)
             {
-                var isStored = !reply.AsSpan().StartsWith("*-1"u8);
+                var isStored = !OwnTransaction.IsAborted(reply);
                 if (isStored)
                 {
                     Log.FirstUsersStored(_log);
@@ -188,12 +188,10 @@ internal sealed class UserWatch : IAsyncDisposable
         return OwnTransaction.Encode(commands, watch.Written);
     }
 
-    /// <returns>0: nobody has ever set that user.</returns>
     private long RevisionOfDefault()
     {
         using var view = _store.OpenView();
-        using var system = new SystemDatabase(view);
-        return view.TryGetInfo(UserDirectory.KeyOfDefault, out var info) ? info.Revision : 0;
+        return UserDirectory.RevisionOfDefault(view);
     }
 
     private bool IsUnused()

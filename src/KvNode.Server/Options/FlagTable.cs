@@ -241,9 +241,9 @@ internal sealed class FlagTable
         Row("--tls-key", "FILE", "Private key of the certificate, PEM.", static (security, value) => security with { KeyFile = value });
         Row("--tls-ca", "FILE", "Root or intermediate CAs of nodes and clients, PEM. Without it, peers need a cluster secret and a CA of the system.",
             static (security, value) => security with { AuthorityFile = value });
-        Row("--requirepass", "PASSWORD", "Password of the user `default`, if a single node or a new cluster has none. `CONFIG SET requirepass` changes it later.",
+        Row("--requirepass", "PASSWORD", "Password of the user `default`. A new one applies once most voters have it. `CONFIG SET requirepass` changes it at once.",
             static (security, value) => security with { Password = value });
-        Row("--acl-file", "FILE", "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.",
+        Row("--acl-file", "FILE", "Users, one a line: `user NAME RULE`. An edited line applies once most voters have it, or at once by `ACL LOAD`.",
             static (security, value) => security with { UserFile = value });
         AddSwitch("--tls-require-client-cert", "false", "Clients must present a certificate signed by `--tls-ca` (mTLS), on all ports.",
             static (options, value) => options with { Security = options.Security with { MustClientsShowCertificate = value } });

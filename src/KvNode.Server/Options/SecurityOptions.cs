@@ -48,6 +48,9 @@ internal sealed record SecurityOptions
     /// <summary>The <c>user</c> lines of <c>--config</c>.</summary>
     public IReadOnlyList<UserLine> UserLines { get; init; } = [];
 
+    /// <summary>The operator's configuration file has settings, so a line that it lacks was removed.</summary>
+    public bool HasConfigLines { get; init; }
+
     /// <summary><c>acl-pubsub-default allchannels</c>, for the first users.</summary>
     public bool GrantsAllChannels { get; init; }
 

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
@@ -13,7 +14,7 @@ namespace KvNode.Shards.Records;
 /// <summary>The users, functions, loaded scripts and settings that a new shard gets from the one that it meets.</summary>
 /// <remarks>PERSISTED in the log, as the words of a RESP array, three for each item:
 /// <code>
-/// "user" name rules      "function" key value      "script" sha1 source      "settings" "" text
+/// "user" name rules      "function" key value      "script" sha1 source      "settings" "" text      "line" key record
 /// </code></remarks>
 internal static class SharedState
 {
@@ -22,6 +23,7 @@ internal static class SharedState
     private const string Function = "function";
     private const string Script = "script";
     private const string Settings = "settings";
+    private const string Line = "line";
 
     /// <summary>Equal for two shards with the same functions, and users with the same rules in the same order.</summary>
     public static string ExactDigest(KeyspaceView view, ClusterState state) =>
@@ -54,6 +56,7 @@ internal static class SharedState
         [
             .. Words(User, Users(view, host.State)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.Letters)),
             .. Words(Script, ScriptStore.Loaded(view)), .. Words(Settings, [([], ClusterSettings.In(view).ToText())]),
+            .. Words(Line, LineRecord.AllIn(view).Select(static line => (Encoding.Latin1.GetBytes(line.Key), line.Record.Encode()))),
         ];
         return words.Sum(static word => (long)word.Length) <= ShardLimits.ShardSharedBytesMax ? CommandArgs.Encode(words)
             : throw new IOException($"its users, functions and scripts have more than {ShardLimits.ShardSharedBytesMax} bytes: SCRIPT FLUSH removes the scripts");
@@ -65,6 +68,11 @@ internal static class SharedState
     {
         var items = CommandReader.Parse(shared).CopyFrom(0).Chunk(ItemWords).ToLookup(static item => Encoding.ASCII.GetString(item[0]), StringComparer.Ordinal);
         cx.State.Users.Replace(cx.Db, [.. items[User].Select(static item => (Encoding.Latin1.GetString(item[1]), item[2]))]);
+        foreach (var item in cx.Level >= ClusterLevel.Seventh ? items[Line] : [])
+        {
+            LineRecord.Adopt(cx.Db, Encoding.Latin1.GetString(item[1]), LineRecord.Decode(item[2]));
+        }
+
         cx.State.Sink?.WatchFunctions(cx.Db);
         FunctionStore.Clear(cx.Db);
         foreach (var item in items[Function])

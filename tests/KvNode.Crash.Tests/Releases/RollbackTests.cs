@@ -83,6 +83,32 @@ public sealed class RollbackTests : IDisposable
     }
 
     [Fact]
+    public void AnEditedUserAppliesUnderAHoldAndTheEarlierProgramReadsIt()
+    {
+        using var folder = new TempDirectory("users");
+        var file = folder.Sub("users.acl");
+        var options = new NodeOptions { DataDirectory = folder.Sub("data"), Arguments = ["--acl-file", file] };
+        var held = options with { Arguments = [.. options.Arguments, .. Hold] };
+        var earlier = options with { Program = _earlier };
+        Expect(earlier, "ann ben cal", "ann ben cal");
+
+        // The first start only records the lines.
+        Expect(held, "ben cal", "ann ben cal");
+        Expect(held, "cal", "ann cal");
+        Expect(earlier, "cal", "ann cal");
+        Expect(options, "ben dan", "ann dan");
+
+        void Expect(NodeOptions start, string inFile, string inCluster)
+        {
+            File.WriteAllLines(file, inFile.Split(' ').Select(static name => $"user {name} on >pw"));
+            using var node = NodeProcess.Start(start);
+            using var client = node.Connect();
+            Assert.Equal(inCluster, string.Join(' ', client.Call("ACL", "USERS").Texts().Where(static name => name != "default")));
+            Stop(node, isKilled: true);
+        }
+    }
+
+    [Fact]
     public void BothProgramsContinueALogWhoseSegmentsDouble()
     {
         var earlier = new NodeOptions { DataDirectory = _release["young"], Arguments = ["--wal-segment-size", "16mb"], Program = _earlier };

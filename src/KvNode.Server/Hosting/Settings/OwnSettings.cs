@@ -10,7 +10,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Gives the changes of CONFIG SET to the parts of a running node, and runs CONFIG REWRITE. One of them runs at a time.</summary>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, NodeParts parts, SettingsWatch watch) : IOwnSettings
+internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, NodeParts parts, SettingsWatch watch, LineWatch lines) : IOwnSettings
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _turn = new(1);
@@ -146,6 +146,11 @@ internal sealed class OwnSettings(NodeOptions options, SettingChanges changes, N
         var outdated = rewrite.PutUsers(Control.State.Users);
         var next = rewrite.Write();
         changes.Rewritten = new RewrittenSettings(watch.NoteRewritten(next.Wanted, level), next.Security.Password, next.Security.UserLines);
+        if (next.Security.UserFile.Length == 0)
+        {
+            lines.NoteRewritten(FirstUsers.Read(next.Security));
+        }
+
         if (outdated is not [])
         {
             var places = string.Join(", ", outdated.Select(static old => old.Source));

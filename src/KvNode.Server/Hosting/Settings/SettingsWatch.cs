@@ -15,7 +15,8 @@ namespace KvNode.Server.Hosting;
 /// <summary>Gives the cluster each of the <see cref="WantedSettings"/> that is new, changed or gone since the node's last start, and logs those that differ.</summary>
 /// <remarks>A restart with the same settings must not undo a CONFIG SET, a REPLICAOF NO ONE or another member's change. A node that joins
 /// changes nothing. A founder gives the cluster those that still have their defaults.
-/// <para>A node that begins a cluster also gives it <c>collection-order redis</c>. The default in the log stays <c>bytes</c>, so older clusters keep theirs.</para></remarks>
+/// <para>A node that begins a cluster also gives it <c>collection-order redis</c>. The default in the log stays <c>bytes</c>, so older clusters keep theirs.</para>
+/// <para>An edited password or <c>rename-command</c> needs most voters, so it is left to the <see cref="LineWatch"/> wherever that can act.</para></remarks>
 internal sealed class SettingsWatch : IAsyncDisposable
 {
     private const string Source = "replicaof";
@@ -41,6 +42,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     // CONFIG REWRITE changes the notes and the wanted settings on its own thread.
     private readonly Lock _noting = new();
     private volatile WantedSettings _wanted;
+    private Func<bool> _leavesAccessLines = static () => false;
 
     /// <summary>Call it before the engine starts.</summary>
     /// <exception cref="IOException">The notes cannot be read or written.</exception>
@@ -67,9 +69,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
     public Task FirstStored => Task.WhenAny(Settled, _firstStored.Task);
 
     /// <summary>Call it before the node listens. A node that is alone makes its changes at once. A member makes them when it has caught up.</summary>
+    /// <param name="knowsEditedLines">See <see cref="LineWatch.HadNotes"/>.</param>
     /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
-    public async Task BeginAsync(RaftEngine engine, Proposer proposer)
+    public async Task BeginAsync(RaftEngine engine, Proposer proposer, bool knowsEditedLines)
     {
+        _leavesAccessLines = () => knowsEditedLines && !engine.IsFounding && (engine.ClusterLevel >= ClusterLevel.Seventh || engine.Status.Members.Count <= 1);
         var settings = ClusterSettings.Of(_store);
         WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
         WarnIfOverridden("tcp-keepalive", _options.KeepAliveSeconds, CommandLimits.KeepAliveSeconds, settings.KeepAliveSeconds);
@@ -253,6 +257,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
         {
             // Programs depend on the order, so a removed line changes nothing. A founder that comes late finds keys, or the order of other shards.
             return _notes.Has(Order, Unchosen) && !_store.HasKeys() && SlotTable.Of(_store) is null ? row.TextOf(ClusterSettings.OfNewCluster) : present;
+        }
+
+        if (row.Name is Password or CommandRenames.Name && _leavesAccessLines())
+        {
+            return present;
         }
 
         if (row.Name == Password)

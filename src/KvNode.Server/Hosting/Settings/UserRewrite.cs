@@ -12,7 +12,7 @@ internal sealed class UserRewrite(ConfigLines lines, ConfigText text, SecurityOp
     /// <summary>The commands and categories that Redis lacks begin so, or have a dot.</summary>
     private static readonly string[] OwnNames =
     [
-        "raft", "feed", "pdel", "delif", "getrev", "slot", "sentinel", "commandlog", "client|capa", "latency|timeline", "script|show",
+        "raft", "feed", "pdel", "delif", "getrev", "raiserev", "slot", "sentinel", "commandlog", "client|capa", "latency|timeline", "script|show",
         "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "cluster|takeover", "cluster|detach", "cluster|overview",
         "cluster|refusals", "@json", "@search", "@bloom", "@timeseries",
     ];

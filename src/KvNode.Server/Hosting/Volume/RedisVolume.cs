@@ -325,6 +325,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             if (KeptSettings is null)
             {
                 SettingNotes.Forget(options.DataDirectory);
+                OwnLines.Forget(options.DataDirectory);
             }
 
             using var store = Store.Open(options.DataDirectory, PartOptions.OfLoadingStore(options, FatalExit.NewHandler()));

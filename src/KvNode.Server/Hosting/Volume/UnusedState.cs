@@ -40,7 +40,7 @@ internal sealed class UnusedState(NodeOptions options, Store store, ulong cluste
         get
         {
             // Settings, the cache of scripts, and what nodes keep for themselves: see SystemDatabase.
-            var dispensable = "cbqsWPtr"u8;
+            var dispensable = "cbqsWPtrL"u8;
             var ofStarts = Math.Max(0, Read(_unusedPath));
             using var view = store.OpenView();
             using var system = new SystemDatabase(view);

@@ -131,6 +131,7 @@ internal sealed class ConfigFile
         var named = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : null;
         options = options with
         {
+            Security = options.Security with { HasConfigLines = _lines.HasOwnFileLine },
             ConfigFile = named ?? options.ConfigFile,
             HasOnlyDefaultsFile = named is null && _hasDefaults,
             AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey } : null,

@@ -21,6 +21,9 @@ internal sealed class ConfigLines
 
     public bool HasFile => _files > 0;
 
+    /// <summary>A file has a line that is no default of the container image.</summary>
+    public bool HasOwnFileLine => _lines.Skip(_defaults).Any(static line => line.Origin == ConfigOrigin.File);
+
     /// <summary>The directory that the <c>dir</c> lines lead to; empty without one.</summary>
     public string RedisDirectory => Path.TrimEndingDirectorySeparator(_directory);
 

@@ -14,7 +14,7 @@ internal static class RedisDirectives
         new("--bind", "HOST ...", "Hosts to listen on."),
         new("--port", "PORT", "Port to listen on; 0 is none."),
         new("--include", "FILE", "Reads another file of directives."),
-        new("--user", "NAME RULE ...", "One of the cluster's first users."),
+        new("--user", "NAME RULE ...", "A user, as in a line of the ACL file."),
         new("--replicaof", "HOST PORT", "An empty single node replicates from this Redis."),
         new("--appendonly", "yes|no", "Whether a new node loads Redis's append-only files instead of its RDB file. After the word `redis-server`, the node exports to them too."),
         new("--dbfilename", "NAME", "The RDB file that a new node loads. After the word `redis-server`, the node exports its keys to it."),
