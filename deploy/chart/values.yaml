@@ -37,7 +37,7 @@ resources:
 auth:
   # A Secret with the keys "password" and "cluster-secret". Without one, the chart makes it, and keeps it after "helm uninstall".
   existingSecret: ""
-  # Empty: random. The password applies only to a new cluster; later, CONFIG SET requirepass changes it.
+  # Empty: random. A new password applies once most pods have restarted with it, and CONFIG SET requirepass changes it at once.
   password: ""
   clusterSecret: ""
 
@@ -84,7 +84,7 @@ prometheus:
   # The labels by which your Prometheus selects both.
   labels: {}
   interval: 30s
-  # A Secret whose key "token" is USER:PASSWORD of a user who may run INFO. Empty: the default user.
+  # A Secret whose key "token" is USER:PASSWORD of a user who may run INFO. Empty: the chart creates such a user, and the Secret NAME-prometheus.
   tokenSecret: ""
 
 # Node flags and cluster settings, such as { maxmemory: 20gb, backup-keep-days: 30 }.

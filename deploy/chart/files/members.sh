@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The first half of the chart's hook. It removes the members whose pods the release does not have. The chart sets these variables:
+# The first part of the chart's hook. It removes the members whose pods the release does not have. The chart sets these variables:
 #   NAME, DOMAIN     the pod with the number N is NAME-N.DOMAIN
 #   MEMBERS          the pods that stay, and MEMBERS_MAX that a release can have
 #   WHEN             "before" Helm changes the StatefulSet, or "after" it
@@ -58,7 +58,7 @@ remove_members() {
         if [ -z "$leader" ]; then
             # A cluster that is down must not block the upgrade that mends it.
             if [ "$round" -ge 5 ] && getent hosts "$KNOWN_HOST" >/dev/null && ! any_surplus_pod exists; then
-                echo "no leader answers, and no pod is to be stopped: the members stay as they are"
+                echo "no leader answers or takes the password of the Secret, and no pod is to be stopped: the members stay as they are"
                 return
             fi
             waits="no leader answers, or none takes the password of the Secret"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The second half of the chart's hook, behind members.sh. It removes the shards that the release does not have, and gives slots to new ones.
+# The last part of the chart's hook, after members.sh and monitor.sh. It removes the shards that the release does not have, and gives slots to new ones.
 #   SHARDS             the shards that stay. The pods of a shard K above 0 are NAME-sK-N.DOMAIN
 #   REBALANCE, DRAIN   the values of these names
 set -euo pipefail
@@ -128,4 +128,6 @@ for ((number = 0; number < SHARDS; number++)); do
         in_shard "$number" remove_members
     fi
 done
+# Before slots move, because a move needs equal users on both sides.
+[ -z "${MONITOR_TOKEN:-}" ] || repeat add_monitor
 [ "$WHEN" = before ] || [ "$SHARDS" = 1 ] || repeat add_shards

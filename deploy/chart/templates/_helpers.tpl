@@ -59,6 +59,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.auth.existingSecret | default (include "kvnode.name" .) }}
 {{- end }}
 
+{{/* The Secret of the user that the chart makes for Prometheus. It is empty if the chart makes none. */}}
+{{- define "kvnode.monitorSecret" -}}
+{{- if and .Values.prometheus.monitor (not .Values.prometheus.tokenSecret) -}}
+{{ include "kvnode.name" . }}-prometheus
+{{- end }}
+{{- end }}
+
 {{- define "kvnode.tlsSecret" -}}
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "kvnode.name" .)) }}
 {{- end }}

@@ -1,5 +1,6 @@
 {{- $name := include "kvnode.name" . }}
-{{- $after := printf "%spost-upgrade,post-rollback" (ternary "post-install," "" (gt (int .Values.shards) 1)) }}
+{{- $monitor := include "kvnode.monitorSecret" . }}
+{{- $after := printf "%spost-upgrade,post-rollback" (ternary "post-install," "" (or (gt (int .Values.shards) 1) (not (empty $monitor)))) }}
 {{- range $when, $events := dict "before" "pre-upgrade,pre-rollback" "after" $after }}
 {{- with $ }}
 ---
@@ -39,6 +40,7 @@ spec:
             - /bin/bash
             - -c
             - | {{- .Files.Get "files/members.sh" | nindent 14 }}
+              {{- .Files.Get "files/monitor.sh" | nindent 14 }}
               {{- .Files.Get "files/shards.sh" | nindent 14 }}
           env:
             - { name: NAME, value: {{ quote $name }} }
@@ -54,6 +56,10 @@ spec:
             # Argo CD runs this hook before the first installation too, when there is no Secret yet.
             - name: KVNODE_REQUIREPASS
               valueFrom: { secretKeyRef: { name: {{ include "kvnode.authSecret" . }}, key: password, optional: true } }
+            {{- if and $monitor (eq $when "after") }}
+            - name: MONITOR_TOKEN
+              valueFrom: { secretKeyRef: { name: {{ $monitor }}, key: token } }
+            {{- end }}
             {{- include "kvnode.tlsVariables" . | indent 12 }}
           volumeMounts:
             - { name: tmp, mountPath: /tmp }

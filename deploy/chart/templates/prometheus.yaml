@@ -1,3 +1,16 @@
+{{- with include "kvnode.monitorSecret" . }}
+{{- $old := (lookup "v1" "Secret" $.Release.Namespace .).data | default dict }}
+---
+# The hook creates this user, who may only run INFO.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ . }}
+  namespace: {{ $.Release.Namespace }}
+  labels: {{- include "kvnode.labels" $ | nindent 4 }}
+data:
+  token: {{ get $old "token" | default (printf "kvnode-prometheus:%s" (randAlphaNum 32) | b64enc) | quote }}
+{{- end }}
 {{- if .Values.prometheus.monitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -19,11 +32,7 @@ spec:
       path: /metrics
       interval: {{ .Values.prometheus.interval }}
       authorization:
-        {{- with .Values.prometheus.tokenSecret }}
-        credentials: { name: {{ . }}, key: token }
-        {{- else }}
-        credentials: { name: {{ include "kvnode.authSecret" . }}, key: password }
-        {{- end }}
+        credentials: { name: {{ .Values.prometheus.tokenSecret | default (include "kvnode.monitorSecret" .) }}, key: token }
       {{- if .Values.tls.enabled }}
       scheme: https
       tlsConfig:

@@ -154,6 +154,40 @@ public sealed partial class KubernetesTests
     }
 
     [Fact(Explicit = true)]
+    public void PasswordsRotateAndARollbackBringsNoneBack()
+    {
+        using var release = new Release();
+        release.DefineOperatorKinds();
+        release.Install("stopDelaySeconds=0,prometheus.monitor=true,auth.password=one");
+        _ = release.ExpectVoters(3);
+        var token = release.Secret("kvnode-prometheus", "token")!;
+        ExpectMonitor(release, token);
+
+        // The manual's rotation, and then a lost volume.
+        Assert.Equal("OK", release.Cli(0, "CONFIG", "SET", "requirepass", "two"));
+        release.Upgrade("auth.password=two,podAnnotations.restart=a");
+        release.Lose(1, withVolume: true);
+        ExpectOnly(release, "two");
+
+        // Without a command.
+        release.Upgrade("auth.password=three,podAnnotations.restart=b");
+        ExpectOnly(release, "three");
+
+        release.RunHelm("rollback", "kvnode", "2", "--wait");
+        Assert.Equal("two", release.Secret("kvnode", "password"));
+        release.Until("a pod names the way back in", () => release.Pod(0).Log.Contains("a password that the user has never had", StringComparison.Ordinal));
+        ExpectOnly(release, "three");
+
+        // The hook removes members only with a password that works.
+        release.Upgrade("auth.password=four,podAnnotations.restart=c");
+        ExpectOnly(release, "four");
+        release.Upgrade("members=2");
+        _ = release.ExpectVoters(2);
+        Assert.Equal(token, release.Secret("kvnode-prometheus", "token"));
+        ExpectMonitor(release, token);
+    }
+
+    [Fact(Explicit = true)]
     public void AllPodsGetCertificatesAndNewAddressesAndThenARestoreFromS3()
     {
         using var release = new Release();
@@ -275,27 +309,28 @@ public sealed partial class KubernetesTests
         Assert.Contains("restricted", text, StringComparison.Ordinal);
     }
 
+    private static bool Runs(Release release, string user, string password, params string[] command) =>
+        release.Pod(0).Container!.Run(["env", $"REDISCLI_AUTH={password}", "kvnode", "cli", "--user", user, .. command]).ExitCode == 0;
+
+    private static void ExpectOnly(Release release, string password)
+    {
+        release.Until($"the password is {password}", () => Runs(release, "default", password, "DBSIZE"));
+        Assert.Equal([password], ((string[])["one", "two", "three", "four"]).Where(each => Runs(release, "default", each, "DBSIZE")), StringComparer.Ordinal);
+    }
+
+    private static void ExpectMonitor(Release release, string token)
+    {
+        Assert.Equal(200, Probe.Get(new Uri($"http://{release.Pod(1).Sandbox.Address}:7379/metrics"), Patience.Limit, token).Status);
+        Assert.False(Runs(release, token.Split(':')[0], token.Split(':')[1], "DBSIZE"));
+    }
+
     private static void ExpectMetricsForPrometheus(Release release) => release.Until("a scrape with the password says that two members may fail", () =>
         Probe.Get(new Uri($"https://{release.Pod(1).Sandbox.Address}:7379/metrics"), Patience.Limit, release.Secret("kvnode", "password"))
             .Text.Contains("\nkvnode_raft_failure_tolerance 2\n", StringComparison.Ordinal));
 
-    /// <summary>The resources of cert-manager and of the Prometheus Operator get no schema here.</summary>
     private static void ExpectAllValuesToBeValid(Release release)
     {
-        foreach (var (group, kind) in ((string, string)[])[("cert-manager.io", "Certificate"), ("monitoring.coreos.com", "ServiceMonitor"), ("monitoring.coreos.com", "PrometheusRule")])
-        {
-            var plural = kind.ToLowerInvariant() + "s";
-            release.Api.Create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", $$"""
-                metadata: { name: {{plural}}.{{group}} }
-                spec:
-                  group: {{group}}
-                  scope: Namespaced
-                  names: { kind: {{kind}}, plural: {{plural}} }
-                  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } } }]
-                """);
-            release.Until($"{kind} is known", () => release.Api.Send(HttpMethod.Get, $"/apis/{group}/v1").Text.Contains(kind, StringComparison.Ordinal));
-        }
-
+        release.DefineOperatorKinds();
         release.RunHelm("install", "all", Helm.Chart, "--values", Path.Combine(Repository.Root, "tests/KvNode.Cluster.Tests/Containers/all-values.yaml"));
         var pod = release.Api.Get($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets/all").At("spec.template.spec");
         var node = pod.List("containers")[0];

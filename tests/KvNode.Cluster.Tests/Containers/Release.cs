@@ -74,6 +74,24 @@ internal sealed class Release : IDisposable
         return condition();
     });
 
+    /// <summary>The resources of cert-manager and of the Prometheus Operator get no schema here.</summary>
+    public void DefineOperatorKinds()
+    {
+        foreach (var (group, kind) in ((string, string)[])[("cert-manager.io", "Certificate"), ("monitoring.coreos.com", "ServiceMonitor"), ("monitoring.coreos.com", "PrometheusRule")])
+        {
+            var plural = kind.ToLowerInvariant() + "s";
+            Api.Create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", $$"""
+                metadata: { name: {{plural}}.{{group}} }
+                spec:
+                  group: {{group}}
+                  scope: Namespaced
+                  names: { kind: {{kind}}, plural: {{plural}} }
+                  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } } }]
+                """);
+            Until($"{kind} is known", () => Api.Send(HttpMethod.Get, $"/apis/{group}/v1").Text.Contains(kind, StringComparison.Ordinal));
+        }
+    }
+
     /// <returns>Null if there is no such Secret.</returns>
     public string? Secret(string name, string key) => Api.List($"{Kubelet.Core}/secrets").Where(secret => secret.Text("metadata.name") == name)
         .Select(secret => Encoding.UTF8.GetString(Convert.FromBase64String($"{secret["data"]![key]}"))).SingleOrDefault();
