@@ -99,7 +99,7 @@ public static class DataFiles
         // Notes from one run for the next.
         new(Home, "HomeNote", Keeps, Writes, Writes, Keeps, "the place of the original cluster, by which a copy knows itself"),
         new(ConfigApplied, "SettingNotes", Keeps, Keeps, Keeps, Keeps, "hashes of the settings that the node has applied"),
-        new(AccessLines, "OwnLines", Deletes, Keeps, Deletes, Keeps, "hashes of the node's lines for users and `rename-command`, by which it knows an edited one"),
+        new(AccessLines, "OwnLines", Deletes, Keeps, Deletes, Keeps, "hashes of the lines for users and `rename-command`, which show an edit"),
         new(LogPlace, "LogPlace", Keeps, Keeps, Keeps, Keeps, "the path of a separate `--log-dir`"),
         new(Port, "PortChoice", Keeps, Keeps, Keeps, Keeps, "the port that the library has chosen"),
         new(RedisOwner, "DirectoryOwner", Keeps, Keeps, Keeps, Keeps, "the `redis-server` to which the directory belongs"),

@@ -6,7 +6,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Users;
 
-/// <summary>Where a node has read a line. PERSISTED.</summary>
+/// <summary>The origin of a line. PERSISTED.</summary>
 internal enum LineSource : byte
 {
     /// <summary>An argument or a variable.</summary>
@@ -15,7 +15,7 @@ internal enum LineSource : byte
     AclFile = 2,
 }
 
-/// <summary>What the cluster remembers of a line that most voters had: that of one user, or all of <c>rename-command</c> together.</summary>
+/// <summary>The cluster's record of a line that most voters had: that of one user, or all of <c>rename-command</c> together.</summary>
 /// <remarks>The users themselves cannot tell an edited line from one that a command has overtaken, because both differ from the user. The
 /// <see cref="Digest"/> can. PERSISTED from cluster level 7 on, in <see cref="KeyspaceView.SystemDatabase"/>, big-endian:
 /// <code>

@@ -5,7 +5,7 @@ using KvNode.Commands.Users;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>What a node knows about the origin of one of its lines. PERSISTED.</summary>
+/// <summary>The history of a line, as its node knows it. PERSISTED.</summary>
 internal enum LineState : byte
 {
     /// <summary>The cluster has dealt with the line, or the line is older than the node's notes. It never changes a user.</summary>
@@ -37,7 +37,7 @@ internal sealed record AccessLine(string Key, LineRecord Record, LineState State
     /// <summary>For the line of a user that is neither removed nor a <see cref="Password"/>.</summary>
     public UserRights Rights => UserRights.From(Text!.Split('\n'));
 
-    /// <summary>Those of this version of the line.</summary>
+    /// <summary>The grants of this version of the line.</summary>
     public ulong[] OwnGrants => UserName is not { } name || string.IsNullOrEmpty(Text) ? []
         : Password is { } hash ? [Grants.OfPassword(name, hash)]
         : Grants.Of(name, Rights);

@@ -60,7 +60,7 @@ internal sealed class LinePlan
     /// <summary>The lines that the transaction applies or records.</summary>
     public List<AccessLine> Decided { get; } = [];
 
-    /// <summary>Those of them that change something.</summary>
+    /// <summary>The decided lines that change something.</summary>
     public List<AccessLine> Applied { get; } = [];
 
     /// <summary>Lines that wait, because the users would exceed <see cref="CommandLimits.UsersBytesMax"/>.</summary>
