@@ -62,7 +62,7 @@ public sealed partial class RaftEngine
                     : role == RaftRole.Leader ? TimeSpan.Zero
                     : TimeSpan.FromMicroseconds(Math.Max(0, Now() - view.LastContact) / 1000),
                 IsRemoved = IsRemoved,
-                Waiting = _seats?.Keeper.Waiting ?? _joiner?.Waiting ?? WaitForLevel,
+                Waiting = _seats?.Keeper.Waiting ?? _joiner?.Waiting ?? _driver?.WaitForLevel,
                 CommitIndex = view.Commit,
                 AppliedIndex = _apply?.AppliedIndex ?? 0,
                 DurableIndex = _log?.DurableIndex ?? 0,
@@ -130,11 +130,6 @@ public sealed partial class RaftEngine
         return view.ServesAlone
             || (level == ReadLevel.LeaderLease && view.Commit <= AppliedIndex && Now() < view.LeaseEnd && view.Commit <= AppliedIndex);
     }
-
-    private string? WaitForLevel => _driver?.Membership is { } members && members.Level < _options.LevelMin && members.Contains(_identity!.NodeId)
-        ? $"the cluster is at level {members.Level}, and this release serves only from level {_options.LevelMin} on. "
-            + "The level rises when a quorum of the voters runs this release, and one of them leads"
-        : null;
 
     private bool IsLagging => _driver is { CatchUp.IsDone: false } or { Lag.IsLagging: true } || _overdueBarrier is { IsCompleted: false };
 

@@ -27,6 +27,12 @@ internal sealed class OwnCluster(RaftCore core, IPeerTransport links, Func<ulong
     /// <summary>The cluster is still at the level of an earlier release, or this node has not applied that much of its log.</summary>
     public bool IsBelowLevelMin => _membership.Level < levelMin;
 
+    /// <summary>The reason for an operator, if this node is a member of a cluster that <see cref="IsBelowLevelMin"/>. Any thread.</summary>
+    public string? WaitForLevel => _membership is var members && members.Level < levelMin && members.Contains(core.NodeId)
+        ? $"the cluster is at level {members.Level}, and this release serves only from level {levelMin} on. "
+            + "The level rises when a quorum of the voters runs this release, and one of them leads"
+        : null;
+
     /// <summary>This node is the whole cluster, and has applied all that former members may have acknowledged.</summary>
     public bool IsAloneAndCaughtUp => _isAlone && core.Applied >= _aloneFrom;
 

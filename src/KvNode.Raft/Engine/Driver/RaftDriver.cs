@@ -100,6 +100,9 @@ internal sealed class RaftDriver
     /// <summary>This node is the whole cluster. Any thread.</summary>
     public bool IsAlone => _cluster.IsAlone;
 
+    /// <inheritdoc cref="OwnCluster.WaitForLevel"/>
+    public string? WaitForLevel => _cluster.WaitForLevel;
+
     /// <inheritdoc cref="IConsensusEngine.WriteMemory"/>
     public WriteMemory WriteMemory => _memories.Least;
 
