@@ -122,7 +122,7 @@ public static class DataFiles
         // Markers, which change the next start. A restore deletes its own one last.
         new(SkippedPrefix + "*@*", "SkippedEntryNote", Keeps, Keeps, Keeps, Keeps, "marker: `--skip-entry` has come in time"),
         new(Unconfirmed, "LostDiskWatch", Keeps, Keeps, Keeps, Keeps, "marker: a former cluster may still call this new node"),
-        new(BegunAlone, "LoneMark", Deletes, Deletes, Deletes, Keeps, "marker: the node began empty, and has had no other member. It has a text once another cluster has claimed the node"),
+        new(BegunAlone, "LoneMark", Deletes, Deletes, Deletes, Keeps, "marker: the node began empty, and has had no other member"),
         new(Rejoin, "Rejoin", Keeps, Deletes, Deletes, Keeps, "marker: the node must join another cluster"),
         new(FilesLost, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a single node has lost files while it ran"),
         new(FilesLostOfMember, "LossMark", Keeps, Deletes, Deletes, Keeps, "marker: a member has lost files while it ran"),
