@@ -1,4 +1,3 @@
-using KvNode.Raft;
 using KvNode.Raft.Core;
 
 namespace KvNode.Simulation;

@@ -326,8 +326,19 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true, rewrites: []);
 
-    public ISnapshotReader OpenBackup() =>
-        OpenSnapshot(isForPeer: false, [ClusterSettings.BackupRewrite, .. executor.State.Features.Select(static feature => feature.BackupRewrite).OfType<RecordRewrite>()]);
+    public ISnapshotReader OpenBackup()
+    {
+        List<RecordRewrite> rewrites = [ClusterSettings.BackupRewrite];
+        foreach (var feature in executor.State.Features)
+        {
+            if (feature.BackupRewrite is { } rewrite)
+            {
+                rewrites.Add(rewrite);
+            }
+        }
+
+        return OpenSnapshot(isForPeer: false, [.. rewrites]);
+    }
 
     public ISnapshotWriter CreateRestore(SnapshotMeta meta) => StoreRestore.Begin(store, meta, () => NoteNewState(meta));
 

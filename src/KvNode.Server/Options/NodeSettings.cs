@@ -76,8 +76,12 @@ internal static class NodeSettings
         Setting("scrub-share", options.ScrubSharePercent),
         Setting("compression", options.Compresses ? "yes" : "no"),
         Setting("peer-compression", options.PeerCompression.ToString().ToLowerInvariant()),
+        .. OfSecurity(options),
+    ];
 
-        // The secret itself is nobody's business.
+    /// <summary>The secret itself is nobody's business.</summary>
+    private static KeyValuePair<string, string>[] OfSecurity(NodeOptions options) =>
+    [
         Setting("tls-cert-file", options.Security.CertificateFile),
         Setting("tls-key-file", options.Security.KeyFile),
         Setting("tls-ca-cert-file", options.Security.AuthorityFile),

@@ -268,7 +268,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             if (Users.Find(earlier.Login.Name) is { } user && !Users.IsPending && user.Rights.IsSameAs(earlier.Login.Rights))
             {
                 var isCertified = earlier._connection.Login.PasswordHash == UserRights.CertifiedHash;
-                Become(user, isCertified ? UserRights.CertifiedHash : user.Rights.Passwords.ElementAtOrDefault(0));
+                var firstPassword = user.Rights.Passwords is [var first, ..] ? first : null;
+                Become(user, isCertified ? UserRights.CertifiedHash : firstPassword);
             }
         }
     }

@@ -1,7 +1,6 @@
 using KvNode.Raft.Tests.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Health;
-using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
 
