@@ -160,6 +160,10 @@ public static class Linux
 
     /// <summary>As makedev(3), which is a macro in musl.</summary>
     public static ulong MakeDevice(ulong major, ulong minor) => ((major & ~0xFFFUL) << 32) | ((major & 0xFFF) << 8) | ((minor & ~0xFFUL) << 12) | (minor & 0xFF);
+
+    public static uint MajorOf(ulong device) => (uint)(((device >> 32) & ~0xFFFUL) | ((device >> 8) & 0xFFF));
+
+    public static uint MinorOf(ulong device) => (uint)(((device >> 12) & 0xFFFFFF00) | (device & 0xFF));
 }
 
 /// <summary>The numbers of Linux that depend on the processor.</summary>

@@ -23,7 +23,12 @@ internal sealed class ChurnedDisk : IDisposable
     }
 
     /// <summary>A large ext4 on a disk that is short of requests.</summary>
-    public static PageOptions Slow { get; } = new() { IsShortOfRequests = true, FileSystem = new FileSystemStatus(Linux.EXT4_SUPER_MAGIC, 1L << 40, 1L << 40) };
+    public static PageOptions Slow { get; } = new()
+    {
+        IsShortOfRequests = true,
+        MayTearWrites = false,
+        FileSystem = new FileSystemStatus(Linux.EXT4_SUPER_MAGIC, 1L << 40, 1L << 40),
+    };
 
     public DiskKeyspace Disk { get; }
 

@@ -65,9 +65,12 @@ public sealed class ExtentTests
     [InlineData(BridgeMode.Auto, Linux.EXT4_SUPER_MAGIC, false, false)]
     [InlineData(BridgeMode.Never, Linux.EXT4_SUPER_MAGIC, true, false)]
     [InlineData(BridgeMode.Always, 0x9123683EL, true, false)]
-    public void BridgesFollowTheSwitchTheDiskAndTheFileSystem(BridgeMode mode, long fileSystem, bool isShort, bool bridges)
+    [InlineData(BridgeMode.Auto, Linux.EXT4_SUPER_MAGIC, true, false, true)]
+    [InlineData(BridgeMode.Always, Linux.EXT4_SUPER_MAGIC, true, true, true)]
+    public void BridgesFollowTheSwitchTheDiskAndTheFileSystem(BridgeMode mode, long fileSystem, bool isShort, bool bridges, bool mayTear = false)
     {
-        var options = Plain with { Bridges = mode, IsShortOfRequests = isShort, FileSystem = new FileSystemStatus(fileSystem, 1L << 40, 1L << 40) };
+        var status = new FileSystemStatus(fileSystem, 1L << 40, 1L << 40);
+        var options = Plain with { Bridges = mode, IsShortOfRequests = isShort, MayTearWrites = mayTear, FileSystem = status };
         using var disk = new ChurnedDisk(options, keys: 4000, static _ => 1000);
         _ = disk.Flush(times: 3, FlushKeys);
         Assert.Equal(bridges, disk.Flush(times: 1, FlushKeys).Bytes > FlushKeys * 4096 * 1.2);

@@ -5,7 +5,7 @@ namespace KvNode.Storage;
 /// <summary>When a flush also writes the unchanged pages between two changed ones. It never does on another file system than ext4 and XFS.</summary>
 public enum BridgeMode
 {
-    /// <summary>While the disk is short of requests.</summary>
+    /// <summary>While the disk is short of requests, unless it is known to tear writes.</summary>
     Auto,
     Always,
     Never,
@@ -27,6 +27,9 @@ public sealed record PageOptions
 
     /// <summary>For tests: in the place of <see cref="RequestLimit"/>.</summary>
     internal bool? IsShortOfRequests { get; init; }
+
+    /// <summary>For tests: in the place of what <see cref="BlockDevice"/> finds.</summary>
+    internal bool? MayTearWrites { get; init; }
 
     /// <summary>For tests: in the place of the real file system.</summary>
     internal FileSystemStatus? FileSystem { get; init; }

@@ -60,7 +60,7 @@ internal sealed class PageWriter
         _options = options;
         _writeBack = new WriteBack(file);
         PageCache.StopReadahead(file);
-        _bridges = options.Pages.Bridges != BridgeMode.Never && FileSystem.WritesInPlace ? new Bridges(file) : null;
+        _bridges = FileSystem.WritesInPlace && AllowsBridges ? new Bridges(file) : null;
     }
 
     /// <summary>The disk requests of all steps so far.</summary>
@@ -70,6 +70,12 @@ internal sealed class PageWriter
     public long Bytes { get; private set; }
 
     private FileSystemStatus FileSystem => _options.Pages.FileSystem ?? FileSystemStatus.Of(_file);
+
+    private bool AllowsBridges => _options.Pages.Bridges switch
+    {
+        BridgeMode.Auto => !(_options.Pages.MayTearWrites ?? BlockDevice.MayTearWrites(_file)),
+        var mode => mode == BridgeMode.Always,
+    };
 
     private bool IsShortOfRequests => _options.Pages.IsShortOfRequests ?? _limit.IsReached(Environment.TickCount64);
 
