@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Native;
 
-/// <summary>What sysfs tells of the device below a file. Any thread.</summary>
+/// <summary>Asks sysfs about the device below a file. Any thread.</summary>
 public static class BlockDevice
 {
     /// <summary>
