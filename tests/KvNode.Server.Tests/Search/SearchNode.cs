@@ -111,7 +111,14 @@ internal sealed class SearchNode : IDisposable
         for (; NeedsStep(index); steps++)
         {
             Assert.InRange(steps, 0, 1000);
+
+            // Today's leader asks for work that an entry of an older level does not do. A leader of that level did not.
+            var before = Log.Level < ClusterLevel.Fifth ? Records(index) : null;
             Run($"FOLLOW.STEP d{index}");
+            if (before?.SequenceEqual(Records(index)) == true)
+            {
+                break;
+            }
         }
 
         return steps;

@@ -49,7 +49,7 @@ public sealed class StatisticsTests : IDisposable
         Assert.InRange(steps, 3, 20);
         Assert.Equal(StatisticsOf(_fresh), StatisticsOf(_old));
         Both("FT.ALTER i SCHEMA ADD late TEXT WEIGHT 3");
-        Assert.Equal(Settle(_fresh), Settle(_old));
+        Assert.Equal(_fresh.Settle(), _old.Settle());
         Assert.Equal(_fresh.Records(), _old.Records());
         Both("PDEL p:*");
         _old.RequireNoRecords();
@@ -65,8 +65,8 @@ public sealed class StatisticsTests : IDisposable
         Fill(new Random(1));
         _old.Log.Level = ClusterLevel.Fourth;
         Both(["FOLLOW.STEP di", .. lines.Split(';')]);
-        _ = Settle(_old);
-        _ = Settle(_fresh);
+        _ = _old.Settle();
+        _ = _fresh.Settle();
         Assert.Equal(_fresh.Records(), _old.Records());
     }
 
@@ -76,7 +76,7 @@ public sealed class StatisticsTests : IDisposable
         _fresh.Run("FT.CREATE i LANGUAGE german SCHEMA t TAG", "HSET a t x w kindern", "HSET b t x w kindes");
         Assert.Empty(StatisticsOf(_fresh));
         _fresh.Run("FT.ALTER i SCHEMA ADD w TEXT", "FT.CREATE j LANGUAGE german SCHEMA t TAG w TEXT");
-        Assert.Equal((2, 1, 2), (_fresh.Count("kinder"), Settle(_fresh), _fresh.Count("kinder")));
+        Assert.Equal((2, 1, 2), (_fresh.Count("kinder"), _fresh.Settle(), _fresh.Count("kinder")));
         Assert.Equal(_fresh.Records("j"), _fresh.Records());
     }
 
@@ -105,22 +105,6 @@ public sealed class StatisticsTests : IDisposable
     internal static bool IsOfStatistics((string Name, string Value) record) => record.Name[0] is 'c' or 'f' or 'l' or 'u';
 
     private static List<(string Name, string Value)> StatisticsOf(SearchNode node) => node.Records().FindAll(IsOfStatistics);
-
-    /// <summary>Logs steps until one changes nothing, as a leader of level 4 did. Today's leader would go on to pack the postings.</summary>
-    /// <returns>The number of the others.</returns>
-    private static int Settle(SearchNode node)
-    {
-        for (var steps = 0; ; steps++)
-        {
-            Assert.InRange(steps, 0, 1000);
-            var before = node.Records();
-            node.Run("FOLLOW.STEP di");
-            if (before.SequenceEqual(node.Records()))
-            {
-                return steps;
-            }
-        }
-    }
 
     private static string Text(Random random, int words) => Many(words, _ => random.Next(12) == 0 ? Vocabulary[random.Next(Vocabulary.Length)] : $"x{random.Next(500)}", ",");
 

@@ -37,7 +37,7 @@ public sealed class TextRecordTests : IDisposable
     {
         _node.Log.Level = firstLevel;
         Fill(random);
-        Assert.Equal(firstLevel == ClusterLevel.Fifth, _node.NeedsStep());
+        Assert.True(_node.NeedsStep());
         _node.Log.Level = ClusterLevel.Fifth;
         for (var round = 0; round < 12; round++)
         {

@@ -34,7 +34,6 @@ public sealed class VectorCodeTests : IDisposable
         _node.Log.Level = ClusterLevel.Third;
         Write(Words($"FT.CREATE i SCHEMA {FieldOf("L2", "HNSW", dimensions)} {FieldOf("IP", "FLAT", dimensions)}"));
         Write([.. Enumerable.Range(0, keys).Select(Put)]);
-        Assert.False(_node.NeedsStep());
         _node.Log.Level = ClusterLevel.Fourth;
         other.Log.Level = ClusterLevel.Fourth;
         Write(Words($"FT.ALTER i SCHEMA ADD {FieldOf("COSINE", "FLAT", dimensions)}"));
