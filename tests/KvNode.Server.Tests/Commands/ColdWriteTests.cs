@@ -36,7 +36,7 @@ public sealed class ColdWriteTests
         ("FEED|CREATE; FEED|DROP", "An operator sends them once, and a new feed walks its keys in steps."),
         ("PUBLISH; SPUBLISH", "They read no record."),
         ("SCRIPT|LOAD; SCRIPT|FLUSH; FUNCTION|LOAD; FUNCTION|DELETE; FUNCTION|FLUSH; FUNCTION|RESTORE", "They read only the system database."),
-        ("ACL|SETUSER; ACL|DELUSER; CONFIG|SET; RAFT|FOLLOW; RAFT|UNFOLLOW", "They read only the system database."),
+        ("ACL|SETUSER; ACL|DELUSER; CONFIG|SET; RAISEREV; RAFT|FOLLOW; RAFT|UNFOLLOW", "They read only the system database."),
     ];
 
     [Theory]
