@@ -15,6 +15,8 @@ internal sealed class LoneMark(string dataDirectory)
 
     public bool Exists => File.Exists(_path);
 
+    public bool IsClaimed => new FileInfo(_path) is { Exists: true, Length: > 0 };
+
     public void Set() => DurableFile.Mark(dataDirectory, DataFiles.BegunAlone);
 
     public void Remove()
@@ -28,9 +30,9 @@ internal sealed class LoneMark(string dataDirectory)
     /// <exception cref="JoinRefusedException">Another cluster has claimed the node.</exception>
     public void RefuseStartIfClaimed()
     {
-        if (Exists && File.ReadAllText(_path) is { Length: > 0 } message)
+        if (IsClaimed)
         {
-            throw new JoinRefusedException(message);
+            throw new JoinRefusedException(File.ReadAllText(_path));
         }
     }
 }

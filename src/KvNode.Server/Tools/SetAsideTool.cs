@@ -52,7 +52,7 @@ internal sealed class SetAsideTool(Invocation.SetAside order, TextWriter output)
     {
         var node = new StoppedNode(_data, _log);
         var known = node.FindMembers();
-        if (node.IsOnlyVoter(known) && !(order.Members.Length > 0 && new LoneMark(_data).Exists))
+        if (node.IsOnlyVoter(known) && !(order.Members.Length > 0 && new LoneMark(_data).IsClaimed))
         {
             throw new InvalidDataException(
                 $"the node in '{_data}' is the only voter of its cluster, so it has nobody to join. Nothing was moved. "

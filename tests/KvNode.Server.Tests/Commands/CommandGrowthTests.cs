@@ -100,7 +100,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
     [
         ("EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO SLOTSMGRT-EXEC-WRAPPER SLOTSMGRT-EXEC-WRAPPER_RO", "They cost what their commands cost."),
         ("SCRIPT|LOAD SCRIPT|FLUSH FUNCTION|LOAD FUNCTION|DELETE FUNCTION|FLUSH FUNCTION|RESTORE", "They write only the system database."),
-        ("ACL|SETUSER ACL|DELUSER CONFIG|SET RAFT|FOLLOW RAFT|UNFOLLOW", "They write only the system database."),
+        ("ACL|SETUSER ACL|DELUSER CONFIG|SET RAISEREV RAFT|FOLLOW RAFT|UNFOLLOW", "They write only the system database."),
         ("FEED|CREATE FEED|DROP FEED|LIST", "They need a feed. FeedTests and FeedLimitTests bound the walk and the page."),
         ("SPUBLISH", "Its key is a channel."),
         ("OBJECT|FREQ", "It needs a policy of eviction, and then finds its key as OBJECT IDLETIME does."),
