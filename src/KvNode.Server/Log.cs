@@ -367,9 +367,8 @@ internal static partial class Log
     [LoggerMessage(5902, LogLevel.Warning, "Loading Redis's files: {Text}")]
     public static partial void RedisFilesWarning(ILogger logger, string text);
 
-    [LoggerMessage(5903, LogLevel.Information,
-        "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. Later writes reach Redis's files only if the command line begins with redis-server")]
-    public static partial void LoadedRedisFiles(ILogger logger, long keys, string path, long milliseconds);
+    [LoggerMessage(5903, LogLevel.Information, "Loaded {Keys} keys from '{Path}' in {Milliseconds} ms. {LaterWrites}")]
+    public static partial void LoadedRedisFiles(ILogger logger, long keys, string path, long milliseconds, string laterWrites);
 
     [LoggerMessage(5920, LogLevel.Information, "Exported the keys to '{Paths}' in {Milliseconds} ms")]
     public static partial void Exported(ILogger logger, string paths, long milliseconds);

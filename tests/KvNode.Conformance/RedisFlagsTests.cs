@@ -16,13 +16,13 @@ public sealed class RedisFlagsTests : IDisposable
     public void ACacheOfAComposeFileStartsAndAnEditedLineCounts()
     {
         _ = File.CreateSymbolicLink(_directory.Sub("kvnode"), Repository.UnconfinedNodeBinary);
-        using (var node = Compose("--save 60 1 --loglevel notice --maxmemory 256mb --maxmemory-policy allkeys-lru --requirepass one"))
+        using (Compose("--save 60 1 --loglevel notice --maxmemory 256mb --maxmemory-policy allkeys-lru --requirepass one"))
         using (var client = new RespClient(_port))
         {
             Assert.Equal(("+OK", "+OK"), (client.Text("AUTH", "one"), client.Text("SET", "k", "v")));
             Assert.Equal("268435456 allkeys-lru no", Settings(client, "maxmemory", "maxmemory-policy", "protected-mode"));
             Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-max-len", "7", "timeout", "900"));
-            _ = node.LogWith("no effect here: save\n");
+            Assert.Equal("60 1", Settings(client, "save"));
         }
 
         // A new container has another host name.

@@ -25,6 +25,49 @@ public sealed class StandInExportTests : IDisposable
         _elsewhere.Dispose();
     }
 
+    /// <summary>The second start finds no file of Redis, because the backup job has moved it away.</summary>
+    [Fact]
+    public void ARedisConfOnRedissFilesExportsWithoutTheWord()
+    {
+        Stop(StartRedis(Oracle.Redis8, Volume), "SET old 1", "SAVE");
+        File.WriteAllText(_elsewhere.Sub("redis.conf"), $"bind 127.0.0.1\nport {_line.Port}\ndir {Volume}\ndbfilename dump.rdb\n");
+        using (var node = StartOnFile())
+        {
+            Run("SET saved 1", "SAVE");
+            File.Move(Dump, _elsewhere.Sub("dump.rdb"));
+            node.Kill9();
+        }
+
+        using (var node = StartOnFile())
+        {
+            Run("SET last 1");
+            Assert.Equal(0, Terminate(node));
+        }
+
+        Assert.Equal((":2", ":3"), (Do(StartRedis(Oracle.Redis8, _elsewhere.Path), "DBSIZE"), Do(StartRedis(Oracle.Redis8, Volume), "DBSIZE")));
+
+        ChildProcess StartOnFile()
+        {
+            var node = new ChildProcess(new ChildStart { Program = _line.Program, Arguments = [_elsewhere.Sub("redis.conf")] });
+            _ = node.LogWith("Listening on");
+            return node;
+        }
+    }
+
+    [Fact]
+    public void ACopyOverTheDumpLeavesTheAppendOnlyFilesAlone()
+    {
+        string[] flags = ["--appendonly", "yes"];
+        using (var node = Start(flags))
+        {
+            Run("SET k 1");
+            Assert.Equal(0, Terminate(node));
+        }
+
+        File.WriteAllText(Dump, "in place, as cp writes");
+        Assert.Equal("\"1\"", Do(StartRedis(Oracle.Redis8, Volume, flags), "GET k"));
+    }
+
     [Theory]
     [InlineData(Oracle.Redis7, "no")]
     [InlineData(Oracle.Redis7, "yes")]

@@ -185,15 +185,15 @@ internal sealed class NodeParts
     }
 
     /// <summary>Call it once, after <see cref="CreateServices"/>.</summary>
-    /// <returns>Null: the node does not stand in for <c>redis-server</c>.</returns>
+    /// <returns>Null: the node has not taken the place of a Redis.</returns>
     public RdbExport? CreateExport()
     {
-        if (Options.AsRedis is not { } redis)
+        if (Options.Export is not { } lines)
         {
             return null;
         }
 
-        var export = new RdbExport(Control!, redis, new ExportFiles(Options.DataDirectory, Options.RedisFiles, _snapshots.RoomIn, Logger));
+        var export = new RdbExport(Control!, lines, new ExportFiles(Options.DataDirectory, Options.RedisFiles, _snapshots.RoomIn, Logger));
         Control!.Export = export;
         return export;
     }

@@ -194,7 +194,7 @@ internal sealed class NodeRunner(NodeOptions options, ILogger target, RestartSet
 
     private void WarnOfSettings()
     {
-        string[] inUse = [.. options.RedisFiles.SettingsInUse(options.DataDirectory), .. options.AsRedis is null ? [] : RedisProcessOptions.ExportNames];
+        string[] inUse = [.. options.RedisFiles.SettingsInUse(options.DataDirectory), .. options.Export is null ? [] : ExportOptions.Names];
         string[] ignored = [.. options.IgnoredSettings.Except(inUse, StringComparer.Ordinal)];
         if (ignored.Length > 0)
         {

@@ -98,6 +98,9 @@ internal sealed record NodeOptions
     /// <summary>Null unless the command line begins with <c>redis-server</c>.</summary>
     public RedisProcessOptions? AsRedis { get; init; }
 
+    /// <summary>Null: the node writes none of Redis's files.</summary>
+    public ExportOptions? Export { get; init; }
+
     /// <summary>Null: the caller of the parser has not kept it.</summary>
     public StartLine? Line { get; init; }
 

@@ -10,8 +10,8 @@ internal static class NodeSettings
     public static IReadOnlyList<KeyValuePair<string, string>> Of(NodeOptions options) =>
         [.. OfFlags(options), .. OfExport(options), .. options.ReplicaGuards.Shown, .. options.HoldingSettings.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
 
-    private static KeyValuePair<string, string>[] OfExport(NodeOptions options) => options.AsRedis is { } redis
-        ? [Setting(SavePoints.Name, redis.SavePoints.Text), Setting("appendfilename", options.RedisFiles.AppendName), Setting("appenddirname", options.RedisFiles.AppendDirectory)]
+    private static KeyValuePair<string, string>[] OfExport(NodeOptions options) => options.Export is { } export
+        ? [Setting(SavePoints.Name, export.SavePoints.Text), Setting("appendfilename", options.RedisFiles.AppendName), Setting("appenddirname", options.RedisFiles.AppendDirectory)]
         : [];
 
     private static KeyValuePair<string, string>[] OfFlags(NodeOptions options) =>
@@ -25,7 +25,7 @@ internal static class NodeSettings
         }),
         Setting("cluster-enabled", options.IsClusterMode ? "yes" : "no"),
         Setting("dir", Path.GetFullPath(options.DataDirectory)),
-        Setting("dbfilename", options is { AsRedis: not null, RedisFiles.DumpName: [_, ..] and var dump } ? dump : NodeOptions.DumpFileName),
+        Setting("dbfilename", options is { Export: not null, RedisFiles.DumpName: [_, ..] and var dump } ? dump : NodeOptions.DumpFileName),
         Setting("bind", string.Join(' ', (string[])[options.Listen.Host, .. options.ListenToo.Select(static address => address.Host)])),
         Setting("daemonize", options.AsRedis is { Daemonizes: true } ? "yes" : "no"),
         Setting("pidfile", options.AsRedis?.PidFileOf(options.AsRedis.Daemonizes) ?? ""),

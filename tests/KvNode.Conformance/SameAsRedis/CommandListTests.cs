@@ -18,7 +18,7 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
         "cluster|detach cluster|overview cluster|refusals cluster|takeover "
         + "delif feed feed|create feed|drop feed|help feed|list getrev latency|timeline pdel raft raftaddpeer raftbackup raftleader raftpeers raftremovepeer raftshrinklog "
         + "raftsnapshot raftstate raftstats raft|compact raft|dump raft|follow raft|help raft|info raft|mirror raft|scrub raft|server raft|snapshot raft|transfer "
-        + "raft|unfollow sentinel sentinel|ckquorum sentinel|config "
+        + "raft|unfollow raiserev sentinel sentinel|ckquorum sentinel|config "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|get-primary-addr-by-name sentinel|help "
         + "sentinel|is-master-down-by-addr sentinel|is-primary-down-by-addr sentinel|master sentinel|masters sentinel|monitor sentinel|myid "
         + "sentinel|pending-scripts sentinel|primaries sentinel|primary sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set sentinel|slaves";

@@ -101,7 +101,7 @@ internal sealed class ExportFiles
 
             // The append-only files are of use only together.
             var hasForeignAppended = appended.Intersect(foreign, StringComparer.Ordinal).Any();
-            List<Staged> staged = targets.HasFlag(ExportTargets.AppendOnly) ? StageAppended(draft, hash, appended, hasForeignAppended) : [];
+            List<Staged> staged = targets.HasFlag(ExportTargets.AppendOnly) ? StageAppended(draft, hash, appended, hasForeignAppended, targets) : [];
             if (targets.HasFlag(ExportTargets.Dump))
             {
                 staged.Add(new Staged(draft, Dump, hash));
@@ -200,7 +200,7 @@ internal sealed class ExportFiles
     }
 
     /// <returns>In the order of their renames.</returns>
-    private List<Staged> StageAppended(string draft, string hash, string[] present, bool hasForeign)
+    private List<Staged> StageAppended(string draft, string hash, string[] present, bool hasForeign, ExportTargets targets)
     {
         if (_appended.IsSingle)
         {
@@ -213,7 +213,16 @@ internal sealed class ExportFiles
         var folder = PrivateFiles.CreateDirectory(_appended.Folder).FullName;
         Libc.SyncDirectory(_directory);
         var baseDraft = DraftIn(folder, "base");
-        LinkOrCopy(draft, baseDraft);
+        if (targets.HasFlag(ExportTargets.Dump))
+        {
+            // If both were one file, a cp of a backup over the dump would replace the base too.
+            DumpFile.Copy(draft, baseDraft, _roomIn(folder));
+        }
+        else
+        {
+            LinkOrCopy(draft, baseDraft);
+        }
+
         var number = present.Select(_appended.NumberOf).DefaultIfEmpty().Max();
         string[] whole = [_appended.BaseOf(number), _appended.IncrementOf(number), _appended.Manifest];
         if (!hasForeign && present.ToHashSet(StringComparer.Ordinal).SetEquals(whole) && File.ReadAllText(_appended.Manifest) == _appended.ManifestOf(number))

@@ -9,7 +9,7 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Writes Redis's files when Redis would, at a node that stands in for <c>redis-server</c>. Backup jobs copy them, and Redis can start on them again.</summary>
+/// <summary>Writes Redis's files when Redis would, at a node that has taken its place. Backup jobs copy them, and Redis can start on them again.</summary>
 /// <remarks>Exports run one after the other. A command cancels an export of the schedule, so that a backup job never fails because of one.
 /// SAVE and BGSAVE also write the node's own backup, which has the users, settings and indexes too.</remarks>
 #pragma warning disable CA1001 // a source of tokens without a timer has nothing to free
@@ -19,7 +19,7 @@ internal sealed class RdbExport : IRdbExport
     private const string SaveRuns = "Background save already in progress";
 
     private readonly INodeControl _node;
-    private readonly RedisProcessOptions _redis;
+    private readonly ExportOptions _redis;
     private readonly ExportFiles _files;
     private readonly ExportWriter _writer;
     private readonly SavePoints? _setBeforeStart;
@@ -42,7 +42,7 @@ internal sealed class RdbExport : IRdbExport
     private long _appendedChanges;
 
     /// <summary>The node has replayed its log.</summary>
-    public RdbExport(INodeControl node, RedisProcessOptions redis, ExportFiles files)
+    public RdbExport(INodeControl node, ExportOptions redis, ExportFiles files)
     {
         (_node, _redis, _files) = (node, redis, files);
         _writer = new ExportWriter(node, files, redis.IsValkey);

@@ -262,7 +262,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         {
             throw new TextFileException($"'{changed}' has changed since this node loaded it or wrote it, so Redis may have newer keys. "
                 + $"To go on with the node's own data, and without those keys, delete '{Path.GetFullPath(_loaded.NotePath)}'. "
-                + $"To load Redis's files again, and lose the node's writes, {DescribeClearing(noted)}");
+                + $"To load Redis's files again, and lose the node's writes that they lack, {DescribeClearing(noted)}");
         }
     }
 
@@ -272,7 +272,7 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
         // With an increment that is not empty, Redis has gone on after the export.
         var appended = new AppendOnlyFiles(options.DataDirectory, options.RedisFiles);
         var parts = isAppendOnly ? Array.FindAll(appended.List(), file => file != appended.Manifest && new FileInfo(file).Length > 0) : [path];
-        if (parts is [var only] && MemberMark.Read(only) is var members && Array.Exists(members, options.IsOwnAddress))
+        if (parts is [var only] && new FileInfo(only).Length > 0 && MemberMark.Read(only) is var members && Array.Exists(members, options.IsOwnAddress))
         {
             throw new TextFileException($"'{path}' is an export of a cluster in which this node was a member, and a second cluster must not begin from it. "
                 + $"Start the node with --join {Array.Find(members, member => !options.IsOwnAddress(member))}. If all members are lost, run kvnode restore with a backup. "
@@ -339,7 +339,9 @@ internal sealed class RedisVolume(NodeOptions options, ILogger log)
             BeginCluster(store, target.NodeId, order);
             _loaded.Save(lines);
             target.Finish();
-            Log.LoadedRedisFiles(log, store.CountKeys(), order.Path, clock.ElapsedMilliseconds);
+            Log.LoadedRedisFiles(log, store.CountKeys(), order.Path, clock.ElapsedMilliseconds, options.Export is null
+                ? "Later writes do not reach Redis's files. They do if the node starts with a redis.conf, or with the word redis-server"
+                : "Later writes reach Redis's files at each save and at a stop. After a crash, start and stop this node before you go back to Redis");
         }
         catch
         {

@@ -134,7 +134,8 @@ internal sealed class ConfigFile
             Security = options.Security with { HasConfigLines = _lines.HasOwnFileLine },
             ConfigFile = named ?? options.ConfigFile,
             HasOnlyDefaultsFile = named is null && _hasDefaults,
-            AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey } : null,
+            AsRedis = _arguments.NamesRedis ? RedisProcessOptions.Of(_lines) : null,
+            Export = ReplacesRedisIn(options.DataDirectory) ? ExportOptions.Of(_lines, _warnings) with { IsValkey = _arguments.NamesValkey } : null,
             RedisFiles = _hasOnlyFlags && !hasRedisArguments ? options.RedisFiles : RedisFiles.Of(_lines, !_hasOnlyFlags),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
@@ -159,6 +160,10 @@ internal sealed class ConfigFile
             _ => null,
         };
     }
+
+    /// <summary>Without the word <c>redis-server</c>, a Redis's file and its data show that the node has taken its place. Its backup job still copies that data.</summary>
+    private bool ReplacesRedisIn(string directory) => _arguments.NamesRedis
+        || (!_hasOnlyFlags && (RedisFiles.Of(_lines, isComplete: true).FindAny(directory) is not null || File.Exists(Path.Combine(directory, DataFiles.RedisExported))));
 
     private void AddFlag(ConfigLine line, ISetting setting)
     {

@@ -10,9 +10,6 @@ internal sealed record RedisProcessOptions
 
     public static string[] Names => ["daemonize", "supervised", "pidfile", "logfile"];
 
-    /// <summary>The lines that decide when the node exports its keys, and into which files.</summary>
-    public static string[] ExportNames => [SavePoints.Name, "appendonly", "dbfilename", "appendfilename", "appenddirname", "shutdown-on-sigterm", "shutdown-on-sigint"];
-
     /// <summary><c>daemonize yes</c>.</summary>
     public bool Daemonizes { get; private init; }
 
@@ -30,24 +27,12 @@ internal sealed record RedisProcessOptions
     /// <summary>Redis would keep its keys in a dump or an append-only file.</summary>
     public bool WritesFiles { get; private init; }
 
-    public SavePoints SavePoints { get; private init; } = SavePoints.OfRedis;
-
-    public bool IsAppendOnly { get; private init; }
-
-    /// <summary>The word is <c>valkey-server</c>.</summary>
-    public bool IsValkey { get; init; }
-
     private string? PidFile { get; init; }
 
-    private bool? SavesAtTerminate { get; init; }
-
-    private bool? SavesAtInterrupt { get; init; }
-
     /// <exception cref="Commands.TextFileException">A line is wrong.</exception>
-    public static RedisProcessOptions Of(ConfigLines lines, List<string> warnings)
+    public static RedisProcessOptions Of(ConfigLines lines)
     {
         var savesDump = lines.Last("save") is not { } save || save.Parts() is not ([] or [""]);
-        var appends = lines.Last("appendonly")?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase) == true;
         return new RedisProcessOptions
         {
             Daemonizes = lines.Last("daemonize")?.Parse<bool>(ValueParsers.TrueOrFalse) ?? false,
@@ -55,23 +40,8 @@ internal sealed record RedisProcessOptions
             PidFile = PathOf("pidfile"),
             LogFile = lines.Last("logfile")?.Value() is StandardError ? StandardError : PathOf("logfile") ?? StandardOutput,
             Port = lines.Last("port")?.Value() ?? $"{RedisListening.PortOfRedis}",
-            WritesFiles = savesDump || appends,
-            SavePoints = SavePoints.Of(lines, warnings),
-            IsAppendOnly = appends,
-            SavesAtTerminate = SavesBy("shutdown-on-sigterm"),
-            SavesAtInterrupt = SavesBy("shutdown-on-sigint"),
+            WritesFiles = savesDump || ExportOptions.Appends(lines),
         };
-
-        bool? SavesBy(string name)
-        {
-            var words = lines.Last(name)?.Parts() ?? [];
-            if (words.Contains("nosave", StringComparer.OrdinalIgnoreCase))
-            {
-                return false;
-            }
-
-            return words.Contains("save", StringComparer.OrdinalIgnoreCase) ? true : null;
-        }
 
         string? PathOf(string name) => lines.Resolve(lines.Last(name)?.Value() ?? "") switch
         {
@@ -80,15 +50,6 @@ internal sealed record RedisProcessOptions
             var path => Path.GetFullPath(path),
         };
     }
-
-    /// <param name="reason">Of a stop, such as the name of a signal.</param>
-    /// <returns>Null: the <c>save</c> lines decide.</returns>
-    public bool? SavesAt(string? reason) => reason switch
-    {
-        "SIGTERM" => SavesAtTerminate,
-        "SIGINT" => SavesAtInterrupt,
-        _ => null,
-    };
 
     /// <returns>Null: the process has none.</returns>
     public string? PidFileOf(bool isDaemon) => PidFile ?? (isDaemon ? PidFileOfDaemon : null);
