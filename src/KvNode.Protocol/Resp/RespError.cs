@@ -92,6 +92,8 @@ internal static class RespError
     /// <summary>Clients of Redis try again after this code, here or at another node.</summary>
     public static ReadOnlySpan<byte> Loading => "LOADING This node is catching up with its cluster"u8;
 
+    public static ReadOnlySpan<byte> LoadingForUpgrade => "LOADING This node serves once a quorum of its cluster runs this release: see its log"u8;
+
     public static ReadOnlySpan<byte> ClientName =>
         "ERR Client names cannot contain spaces, newlines or special characters."u8;
 

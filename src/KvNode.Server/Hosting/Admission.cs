@@ -61,6 +61,7 @@ internal sealed class Admission
 
         // A member that waits for the upgrade of the others has its users, so its operator can log in for INFO and SHUTDOWN.
         _parts.Gate.KnowsUsers = _parts.Engine.Status.IsBelowLevelMin && _parts.Engine.CanReadLocally(ReadLevel.Local) && !_parts.Users.IsPending;
+        _parts.Gate.WaitsForUpgrade = _parts.Engine.Status is { IsBelowLevelMin: true, Members.Count: > 1 };
         _lostDisk.Begin(_parts.Listening.Task);
         _founding = EndFoundingAsync();
         _parts.Features.Start(host);

@@ -21,6 +21,9 @@ internal sealed class StartupGate(TimeSpan patience)
     /// <summary>The node has its cluster's users without its state, so it takes logins for the health checks. Set before it listens.</summary>
     public bool KnowsUsers { get; set; }
 
+    /// <summary>The node is a member of a cluster that was below the minimum level at its start. Set before it listens.</summary>
+    public bool WaitsForUpgrade { get; set; }
+
     public static StartupGate CreateOpen()
     {
         var gate = new StartupGate(TimeSpan.Zero);

@@ -63,6 +63,8 @@ public sealed class EarlierProgramTests
         Upgrade(first, 1);
         _ = first.Current.LogWith($"this release needs level {ClusterLevel.Minimum}. Stop that node");
         _ = first.Current.LogWith("This node serves no client yet");
+        _ = first.Current.LogWith("or start this node with its earlier binary again");
+        Assert.DoesNotContain("--force-new-cluster", first.Current.ErrorText, StringComparison.Ordinal);
         load.WaitForMore();
         Assert.Equal(ExitCodes.Success, first.Current.Terminate());
         first.Replace(release.StartMember(1, older));

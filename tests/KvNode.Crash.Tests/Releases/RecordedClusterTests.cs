@@ -27,7 +27,7 @@ public sealed class RecordedClusterTests
         {
             if (UpgradeSteps.Info(alone, "raft_cluster_level") < ClusterLevel.Minimum)
             {
-                Assert.StartsWith("-LOADING", UpgradeSteps.Ask(alone, "GET", "user:3").ToString(), StringComparison.Ordinal);
+                Assert.StartsWith("-LOADING This node serves once a quorum", UpgradeSteps.Ask(alone, "GET", "user:3").ToString(), StringComparison.Ordinal);
             }
             else
             {

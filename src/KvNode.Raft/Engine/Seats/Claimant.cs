@@ -37,6 +37,9 @@ internal sealed record Claimant
     /// <summary>The address at which another member's id answers for another cluster. Only <c>kvnode recover</c> keeps an id like that. It serves only for advice.</summary>
     public string? RecoveredAt { get; init; }
 
+    /// <summary>The address at which a node answers that is below the minimum level. It serves only for advice.</summary>
+    public string? TooOldAt { get; init; }
+
     /// <summary>The seat with which this directory last took part.</summary>
     public Seat Home => State.Own.Address.Length > 0 ? State.Own : new Seat(0, Members.Addresses.GetValueOrDefault(Node, Address));
 

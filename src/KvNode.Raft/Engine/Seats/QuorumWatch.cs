@@ -55,7 +55,7 @@ internal sealed class QuorumWatch(SeatBook book, SeatHost host)
         else
         {
             var missing = SeatAdvice.Missing(me, me.Members, witnesses.Where(witness => !me.IsForkOf(witness)));
-            var advice = SeatAdvice.LastResort(me with { RecoveredAt = host.FindRecovered(me.Members) }, me.Members, witnesses, "Only if no quorum can come back");
+            var advice = SeatAdvice.LastResort(host.AddRefusals(me), me.Members, witnesses, "Only if no quorum can come back");
             _notices.Say("", $"this node has no quorum{(missing.Length > 0 ? $", and waits for {missing}" : "")}. {advice}");
         }
     }

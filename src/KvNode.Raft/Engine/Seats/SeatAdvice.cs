@@ -17,6 +17,13 @@ internal static class SeatAdvice
             return JoinOther(me, led.Address, "has a leader of another history");
         }
 
+        if (me.TooOldAt is { } old)
+        {
+            // The older members may still serve, so a new cluster here would be a second one.
+            return $"The member at {old} runs an older release, or holds an older level. Upgrade the other members too, or start this node with its earlier "
+                + "binary again. Run no other command here. See docs/upgrade.md";
+        }
+
         List<SeatReport> ofOwnHistory = [.. witnesses.Where(witness => !me.IsForkOf(witness))];
         if (HasQuorum(me, members, ofOwnHistory))
         {

@@ -11,8 +11,8 @@ internal sealed record SeatHost : IWitnessHost
     // The nodes that have refused the last question to their addresses, because they are of another cluster.
     private readonly ConcurrentDictionary<string, ulong> _outsiders = new(StringComparer.Ordinal);
 
-    // The addresses that have refused the last question, because their nodes were still loading their data.
-    private readonly ConcurrentDictionary<string, bool> _loading = new(StringComparer.Ordinal);
+    // The addresses whose handshake for the last question has ended in a refusal.
+    private readonly ConcurrentDictionary<string, PeerRefusedException> _refusals = new(StringComparer.Ordinal);
 
     public required NodeIdentity Identity { get; init; }
 
@@ -46,12 +46,15 @@ internal sealed record SeatHost : IWitnessHost
         }
     }
 
-    /// <inheritdoc cref="Claimant.RecoveredAt"/>
-    public string? FindRecovered(Membership members) =>
-        _outsiders.Where(node => node.Value != Identity.NodeId && members.Contains(node.Value)).Select(static node => node.Key).Min(StringComparer.Ordinal);
+    /// <summary>Adds what the refusals of the last questions have shown.</summary>
+    public Claimant AddRefusals(Claimant me) => me with
+    {
+        RecoveredAt = _outsiders.Where(node => node.Value != Identity.NodeId && me.Members.Contains(node.Value)).Select(static node => node.Key).Min(StringComparer.Ordinal),
+        TooOldAt = _refusals.Where(static node => node.Value.IsTooOld).Select(static node => node.Key).Min(StringComparer.Ordinal),
+    };
 
     /// <summary>The node at this address has answered the last question with a refusal, because it still loads its data.</summary>
-    public bool IsLoading(string address) => _loading.ContainsKey(address);
+    public bool IsLoading(string address) => _refusals.GetValueOrDefault(address) is { IsLoading: true };
 
     public Task WaitAsync(TimeSpan time) => Task.Delay(time, RunningTime.Shared, End);
 
@@ -70,7 +73,7 @@ internal sealed record SeatHost : IWitnessHost
             var request = new ControlRequest((byte)AskKind.Claim, claim.Encode(), Identity.NodeId, IsMember: true) { Timeout = patience };
             var reply = await Links.AskAsync(address, request, End, expected);
             _ = _outsiders.TryRemove(address, out _);
-            _ = _loading.TryRemove(address, out _);
+            _ = _refusals.TryRemove(address, out _);
             var isAnswer = reply.ClusterId == Identity.ClusterId && (AskReply)reply.Status == AskReply.Done;
             var report = isAnswer ? SeatReport.Decode(address, reply.From, reply.Body.Span) : null;
             if (report is null)
@@ -88,13 +91,13 @@ internal sealed record SeatHost : IWitnessHost
                 _outsiders[address] = outsider;
             }
 
-            if (e.InnerException is PeerRefusedException { IsLoading: true })
+            if (e.InnerException is PeerRefusedException refusal)
             {
-                _loading[address] = true;
+                _refusals[address] = refusal;
             }
             else
             {
-                _ = _loading.TryRemove(address, out _);
+                _ = _refusals.TryRemove(address, out _);
             }
 
             failed?.Invoke(e is OperationCanceledException ? "it does not answer in time" : e.Message);

@@ -205,7 +205,7 @@ internal sealed class SeatKeeper(RaftOptions options, SeatBook book, SeatFiles f
             _learned.UnionWith(report.Seats.Concat(report.Callers).Take(Math.Max(0, AddressesMax - _learned.Count)));
         }
 
-        var verdict = SeatRules.Decide(me with { RecoveredAt = host.FindRecovered(me.Members) }, reports, isComplete: true);
+        var verdict = SeatRules.Decide(host.AddRefusals(me), reports, isComplete: true);
         await CarryOutAsync(me, verdict);
         if (verdict is SeatVerdict.Wait)
         {

@@ -77,6 +77,9 @@ internal sealed class PeerRefusedException(PeerRefusal refusal, string message) 
 
     /// <summary>The called node runs, and has not loaded its data yet.</summary>
     public bool IsLoading { get; init; }
+
+    /// <summary>The other node is below this one's minimum level.</summary>
+    public bool IsTooOld { get; init; }
 }
 
 /// <summary>The other end has closed the connection within the handshake, without a reason. A node that stops does that too.</summary>
@@ -443,7 +446,10 @@ internal static class PeerHandshake
     private static PeerRefusedException TooOld(PeerIdentity peer, PeerIdentity self) => new(
         PeerRefusal.Version,
         $"node {peer.NodeId:x16} has cluster level {peer.Level}, and this release needs level {self.LevelMin}. Stop that node, and start it with this "
-        + $"release and without a hold below {self.LevelMin}. See docs/upgrade.md");
+        + $"release and without a hold below {self.LevelMin}. See docs/upgrade.md")
+    {
+        IsTooOld = true,
+    };
 
     private static byte[] Prove(byte[] secret, ReadOnlySpan<byte> label, byte[] hello, byte[] challenge) =>
         secret.Length == 0 ? new byte[ProofBytes] : HMACSHA256.HashData(secret.AsSpan(), [.. label, .. hello, .. challenge]);

@@ -40,7 +40,7 @@ internal sealed class StartupCheck : RareCheck, IWait
         }
         else
         {
-            pass.Reply.Error(RespError.Loading);
+            pass.Reply.Error(pass.Services.Startup.WaitsForUpgrade ? RespError.LoadingForUpgrade : RespError.Loading);
             pass.Connection.HangUp();
         }
 
