@@ -82,7 +82,7 @@ public sealed class HarmlessRepairTests
         WaitForLines(cluster, "The old store has taken all writes", members: 1);
         WaitForLines(cluster, "The store is repaired", members: 2);
         Assert.All(cluster.Nodes, node => WaitForCleanPass(cluster, node));
-        Assert.All(cluster.Nodes, static node => Assert.Equal((1, "kept"), (Ask(node, "DBSIZE").Integer, Ask(node, "GET", "sound").Text)));
+        Assert.All(cluster.Nodes, static node => Assert.Equal((1, "kept"), (Ask(node, "DBSIZE").Integer, Ask(node, "GET", "intact").Text)));
         _ = Assert.Single(cluster.Nodes, static node => node.AllLog().Contains("This node tries its old store", StringComparison.Ordinal));
         Assert.DoesNotContain(cluster.Nodes, static node => File.Exists(Path.Combine(node.Data, "fallback")));
         cluster.RequireEqualAndSound();
@@ -106,7 +106,7 @@ public sealed class HarmlessRepairTests
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", paths[2].Value, "--data", directory.Sub("data")]);
         using var restored = NodeProcess.Start(directory.Sub("data"));
         using var client = restored.Connect();
-        Assert.Equal(("kept", 2), (client.Call("GET", "sound").Text, client.Call("EXISTS", "key0", "key1", "key2", "all").Integer));
+        Assert.Equal(("kept", 2), (client.Call("GET", "intact").Text, client.Call("EXISTS", "key0", "key1", "key2", "all").Integer));
     }
 
     [Fact]
@@ -211,11 +211,12 @@ public sealed class HarmlessRepairTests
         Assert.False(File.Exists(Path.Combine(right.Data, "repair")));
     }
 
+    /// <summary>The intact key comes first, because a node looks at its first key by itself, and would begin a repair.</summary>
     private static Harness.Cluster StartWithRottenKeys(bool isOneBit)
     {
         var cluster = Start(3);
         using var client = new RetryingClient(() => cluster.Nodes);
-        _ = client.Pipeline([["SET", "sound", "kept"], .. Keys.Select(static (key, i) => (RespArgument[])["SET", key, ValueOf(i)])]);
+        _ = client.Pipeline([["SET", "intact", "kept"], .. Keys.Select(static (key, i) => (RespArgument[])["SET", key, ValueOf(i)])]);
         Rot(cluster, isOneBit, [.. cluster.Nodes]);
         return cluster;
     }
@@ -237,7 +238,7 @@ public sealed class HarmlessRepairTests
             node.Start();
         }
 
-        cluster.WaitUntil(() => cluster.Nodes.All(static node => !Ask(node, "SET", "sound", "kept").IsError), "not all serve");
+        cluster.WaitUntil(() => cluster.Nodes.All(static node => !Ask(node, "SET", "intact", "kept").IsError), "not all serve");
     }
 
     private static void SendToStuck(Harness.Cluster cluster, RespArgument[] command)

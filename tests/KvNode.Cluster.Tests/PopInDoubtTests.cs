@@ -63,6 +63,9 @@ public sealed class PopInDoubtTests : IDisposable
         var id = killed.Call("CLIENT", "ID").Integer;
         var followers = cluster.Nodes.Where(node => node != leader).ToList();
         followers.ForEach(static node => node.Faults.Set("write=ENOSPC allocate=ENOSPC"));
+
+        // The injector keeps its last orders for 20 ms.
+        Thread.Sleep(50);
         var logged = leader.TryInfo()!.LastLog;
         _ = Send(worker, "BRPOP list 0");
         cluster.WaitUntil(() => leader.TryInfo()?.LastLog > logged, "the pop is not logged");
