@@ -112,7 +112,14 @@ public sealed class ShardSet : IDisposable
             node.Expect($"CLUSTER ADDSLOTSRANGE {Slots * shard / nodes.Length} {(Slots * (shard + 1) / nodes.Length) - 1}", "+OK");
         }
 
-        Array.ForEach(nodes[1..], node => node.Expect($"CLUSTER MEET 127.0.0.1 {_nodes[0].Port}", "+OK"));
+        foreach (var node in nodes[1..])
+        {
+            if (node.Ask($"CLUSTER MEET 127.0.0.1 {_nodes[0].Port}") is not "+OK" and var refusal)
+            {
+                Assert.Fail(string.Join('\n', [refusal, nodes[0].Ask("CLUSTER GETSLOTMIGRATIONS"), .. _nodes.Select(static one => one.ErrorText)]));
+            }
+        }
+
         foreach (var node in nodes)
         {
             RedisServers.Until(
