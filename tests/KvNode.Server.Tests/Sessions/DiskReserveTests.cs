@@ -163,6 +163,11 @@ public sealed class DiskReserveTests : IDisposable
         Assert.Equal(ReserveUse.Most, Measure(period: 1, durable: 230, live: 9080, room: 20));
         Assert.Equal(ReserveUse.Little, Measure(period: 2, durable: 240, live: 9080, room: 20));
 
+        // On a small disk, the few jobs of a producer that share an ID with a taken one are more than a sixteenth.
+        Assert.Equal(ReserveUse.Little, Measure(period: 2, durable: 300, live: 50_000_000, room: 6_000_000));
+        Assert.Equal(ReserveUse.Little, Measure(period: 2, durable: 310, live: 50_450_000, room: 5_550_000));
+        Assert.Equal(ReserveUse.Some, Measure(period: 2, durable: 320, live: 51_200_000, room: 4_800_000));
+
         ReserveUse Measure(long period, ulong durable, long live, long room) => growth.Measure(new ReserveSample(period, durable, live, room), term: 1, durable + 10);
     }
 

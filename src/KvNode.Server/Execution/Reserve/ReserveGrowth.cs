@@ -25,6 +25,9 @@ internal sealed class ReserveGrowth
     // Entries that were admitted before the reserve began may still be uncommitted.
     private const int EarlierEntriesMax = 16;
 
+    // The first taken job lets its producer add so much, because all its jobs share some IDs. That must not keep the other workers from starting.
+    private const int GrowthOfProducersBytes = 4 * Limits.JobIdCreditBytes;
+
     private (long Period, ulong Term)? _stay;
     private ulong _lastEarlierIndex;
     private long? _firstLiveBytes;
@@ -48,7 +51,7 @@ internal sealed class ReserveGrowth
         return ((double)grownBytes / (grownBytes + sample.RoomBytes + 1)) switch
         {
             < 1.0 / 16 => ReserveUse.Little,
-            < 1.0 / 4 => ReserveUse.Some,
+            < 1.0 / 4 => grownBytes < GrowthOfProducersBytes ? ReserveUse.Little : ReserveUse.Some,
             < 2.0 / 3 => ReserveUse.Much,
             _ => ReserveUse.Most,
         };
