@@ -446,7 +446,7 @@ internal static class PeerHandshake
     private static PeerRefusedException TooOld(PeerIdentity peer, PeerIdentity self) => new(
         PeerRefusal.Version,
         $"node {peer.NodeId:x16} has cluster level {peer.Level}, and this release needs level {self.LevelMin}. Stop that node, and start it with this "
-        + $"release and without a hold below {self.LevelMin}. See docs/upgrade.md")
+        + $"release and without a hold below {self.LevelMin}. Take a backup first, because an upgraded quorum cannot go back. See docs/upgrade.md")
     {
         IsTooOld = true,
     };
