@@ -186,7 +186,6 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("stream-idmp-duration 3600", "duplicates")]
     [InlineData("import-mode yes", "expire")]
     [InlineData("aof-timestamp-enabled yes", "--backup-to")]
-    [InlineData("hide-user-data-from-log yes", "name a key")]
     public void AWrongValueOrAGuardWithoutEffectBeginsNoCluster(string line, string reason)
     {
         var options = _folder.Options(line);
@@ -197,6 +196,9 @@ public sealed class RedisSettingsTests : IDisposable
     [Fact]
     public void TheDefaultsOfTheseLinesMeetNoObjection() => Assert.Null(_folder.Options(
         "stream-idmp-duration 100\nimport-mode yes\nimport-mode no\naof-timestamp-enabled no\nreplica-serve-stale-data yes\nsave \"\"\nsave 3600 1 300 100").Objection);
+
+    [Fact]
+    public void ALineOfValkeysStockFileMeetsNoObjection() => Assert.Null(_folder.Options("hide-user-data-from-log yes").Objection);
 
     [Theory]
     [InlineData("databases 32", "32", 0)]

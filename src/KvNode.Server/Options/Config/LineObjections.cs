@@ -52,7 +52,6 @@ internal sealed class LineObjections(List<string> warnings)
             $"streams would let duplicates in sooner, because only XCFGSET changes the default of {IdmpDefault}",
         ("import-mode", not "no") => "keys would expire and be evicted during an import. REPLICAOF and kvnode sync copy keys with their times",
         ("aof-timestamp-enabled", not "no") => "a node keeps no append-only file of single writes. With --backup-to, kvnode restore can go back to any time",
-        ("hide-user-data-from-log", not "no") => "a warning in the log can name a key",
         _ => null,
     };
 }
