@@ -395,7 +395,7 @@ internal static class Limits
     /// <summary>The replies to a client's writes go into a file beyond one in so many bytes of <c>--client-output-buffer</c>.</summary>
     public const int ReplyMemoryShare = 8;
 
-    /// <summary>Such a file is read in pieces of this size.</summary>
+    /// <summary>The file of a long reply is read in pieces of this size.</summary>
     public const int ReplyFilePieceBytes = 512 * KiB;
 
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>

@@ -63,7 +63,7 @@ internal interface IReplySink
     /// holds its lane's lock.</summary>
     bool TryMoveReads(int reads, CommandBatch target) => false;
 
-    /// <summary>It waits for the true outcome of its write, and takes no <c>-UNKNOWN</c> while the log can still tell. Any thread.</summary>
+    /// <summary>The client waits for the true outcome of its write, and takes no <c>-UNKNOWN</c> while the log can still tell. Any thread.</summary>
     bool AwaitsOutcome => false;
 
     /// <summary>Its write may be in a log, and has had no outcome in time. Only if it <see cref="AwaitsOutcome"/>. Apply thread; must not block.</summary>

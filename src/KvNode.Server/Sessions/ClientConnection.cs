@@ -223,7 +223,12 @@ internal sealed class ClientConnection : IDisposable
             return true;
         }
 
-        var reason = mayUseFile ? "the disk has no room for it" : IsOverHttp ? "an answer over HTTP must fit into it" : "this reply must fit into it";
+        var reason = (mayUseFile, IsOverHttp) switch
+        {
+            (true, _) => "the disk has no room for it",
+            (_, true) => "an answer over HTTP must fit into it",
+            _ => "this reply must fit into it",
+        };
         RespError.Say(
             reply,
             $"{code} the reply of about {bytes} bytes is longer than --client-output-buffer ({bytesMax}), and {reason}, so nothing was changed; "

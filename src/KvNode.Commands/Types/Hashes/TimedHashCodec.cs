@@ -7,7 +7,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Hashes;
 
 /// <summary>Payloads of hashes whose fields have times: see <see cref="RdbTimedFields"/>.
-/// It writes the form that Redis reads since 7.4, and for a file of Valkey that server's form.</summary>
+/// The codec writes the form that Redis reads since 7.4, and for a file of Valkey that server's form.</summary>
 internal sealed class TimedHashCodec : IRdbCodec
 {
     public IReadOnlyList<RdbEncoding> Encodings { get; } =

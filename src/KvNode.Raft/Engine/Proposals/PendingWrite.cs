@@ -28,7 +28,7 @@ internal struct PendingWrite
     /// <summary>The term of the last leader that had it. No entry of a later term can hold it, unless it is given again.</summary>
     public ulong GivenTerm { get; private set; }
 
-    /// <summary>It was given up, and this node may still apply it.</summary>
+    /// <summary>The write was given up, and this node may still apply it.</summary>
     public bool IsInDoubt { get; private set; }
 
     /// <summary>To be answered with <see cref="Outcome"/>.</summary>

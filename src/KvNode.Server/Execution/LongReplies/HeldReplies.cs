@@ -14,7 +14,7 @@ internal sealed class HeldReplies(ReplyDisk? disk)
 
     public int Count => _pieces.Count;
 
-    /// <summary>It has no descriptor and no space until a reply spills.</summary>
+    /// <summary>The file has no descriptor and no space until a reply spills.</summary>
     public ReplyFile? File { get; private set; } = disk is null ? null : new ReplyFile(disk);
 
     /// <summary>So many further bytes in memory would bring the client near its limit, and it can take them from a file.</summary>

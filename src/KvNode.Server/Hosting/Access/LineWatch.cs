@@ -69,7 +69,12 @@ internal sealed class LineWatch : IAsyncDisposable
     {
         var status = _engine.Status;
         var isAlone = status.Members is [var only] && only.Id == status.NodeId;
-        var state = HadNotes ? LineState.Edited : _isNew || HasRecords() ? LineState.Unknown : LineState.Settled;
+        var state = LineState.Edited;
+        if (!HadNotes)
+        {
+            state = _isNew || HasRecords() ? LineState.Unknown : LineState.Settled;
+        }
+
         _own.Take([.. _userWatch.First.Lines, .. _renames], state, IsRemoved);
         _lacksRemovals = state == LineState.Unknown;
         _proposer = proposer;

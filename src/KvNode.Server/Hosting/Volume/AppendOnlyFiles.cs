@@ -40,7 +40,7 @@ internal sealed class AppendOnlyFiles(string directory, RedisFiles names)
 
     public string IncrementOf(long number) => Path.Combine(Folder, string.Create(CultureInfo.InvariantCulture, $"{names.AppendName}.{number}.incr.aof"));
 
-    /// <summary>It lists an empty increment. Redis would otherwise choose a name for one, and append to an old file that a crash may have left there.</summary>
+    /// <summary>The manifest lists an empty increment. Redis would otherwise choose a name for one, and append to an old file that a crash may have left there.</summary>
     public string ManifestOf(long number)
     {
         return string.Create(CultureInfo.InvariantCulture, $"file {Quote(BaseOf(number))} seq {number} type b\nfile {Quote(IncrementOf(number))} seq {number} type i\n");

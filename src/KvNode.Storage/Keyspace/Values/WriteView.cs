@@ -109,7 +109,7 @@ public sealed class WriteView : KeyspaceView
 
     internal override StoreNotes Notes => _notes;
 
-    /// <summary>It begins anew after a snapshot has replaced the state.</summary>
+    /// <summary>The kept names begin anew after a snapshot has replaced the state.</summary>
     internal KeptNames KeptNames => field = field is not null && field.Notes == Layers.Top.Notes ? field : new KeptNames(Layers.Top.Notes);
 
     /// <summary>The last sequence number given to a write.</summary>
