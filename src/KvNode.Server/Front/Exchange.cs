@@ -12,9 +12,6 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
     // Messages wait for the replies that the pipeline keeps.
     private bool _holdsMessages;
 
-    /// <summary>The error of the last session that did not accept the client; null: there was none since the caller cleared it.</summary>
-    public byte[]? SetupError { get; set; }
-
     public async ValueTask RunAsync(Pipeline pipeline)
     {
         await SendAsync(pipeline, 0, pipeline.Count);
@@ -283,9 +280,8 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
         }
     }
 
-    private void NoteLoss(Pipeline pipeline, int index, ShardChannel channel)
+    private static void NoteLoss(Pipeline pipeline, int index, ShardChannel channel)
     {
-        SetupError = channel.SetupError ?? SetupError;
         var hasNotRun = channel.HasNotSeen(pipeline.OffsetOf(index)) || channel.IsLoginRefused;
         pipeline[index].Fate = hasNotRun ? Fate.Refused : Fate.Lost;
     }

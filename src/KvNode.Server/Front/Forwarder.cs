@@ -75,8 +75,8 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     private async ValueTask TrySnapshotAsync(Pipeline pipeline, int first, int end)
     {
         exchange.EmitAnswered(pipeline, first);
-        var snapshot = new KeySnapshot(fronts, exchange);
-        if (!await snapshot.TryReadAsync(pipeline, first, end, FrontLimits.SnapshotReplyBytesMax) || snapshot.Error is not null)
+        var attempt = await new KeySnapshot(fronts, exchange).ReadAsync(pipeline, first, end, FrontLimits.SnapshotReplyBytesMax);
+        if (!attempt.IsCurrent)
         {
             pipeline.Reset(first, end);
         }
@@ -108,12 +108,10 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
             }
             else if (fate == Fate.Overtaken || (fate == Fate.Unsent && !mayRepeat))
             {
-                pipeline.Answer(i, exchange.SetupError ?? FailureOf(pipeline[i], fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
+                pipeline.Answer(i, pipeline.FindSetupError(i, i + 1) ?? FailureOf(pipeline[i], fate == Fate.Overtaken ? FrontErrors.Overtaken : FrontErrors.StillMoving));
                 pipeline[i].HasFailed = true;
             }
         }
-
-        exchange.SetupError = null;
     }
 
     private ReadOnlySpan<byte> FailureOf(Request request, string error) => request.IsPublish ? FrontErrors.NoReceivers : output.ErrorOfShards(error);

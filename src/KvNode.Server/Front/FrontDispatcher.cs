@@ -261,7 +261,6 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     private async ValueTask RunAloneAsync(PendingCommand command)
     {
         front.Output.IsMuted = _isMuted;
-        front.Exchange.SetupError = null;
         var crossing = CrossingOf(command.Spec, command.Args);
         if (command.Spec.Name == "RESET")
         {

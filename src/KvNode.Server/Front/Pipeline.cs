@@ -66,6 +66,20 @@ internal sealed class Pipeline : IDisposable
     /// <summary>The channel that has it, or has had it last.</summary>
     public ShardChannel? ChannelOf(int index) => _places[index].Channel;
 
+    /// <summary>The error of a session that has ended without a reply to one of these requests, because it did not accept the client. Null: there is none.</summary>
+    public byte[]? FindSetupError(int first, int end)
+    {
+        for (var i = first; i < end; i++)
+        {
+            if (this[i].Fate != Fate.Answered && ChannelOf(i) is { End.IsClosed: true, SetupError: { } error })
+            {
+                return error;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>Its offset in that channel.</summary>
     public long OffsetOf(int index) => _places[index].Offset;
 

@@ -15,6 +15,7 @@ internal sealed class AllSlots(FrontParts front)
     public async ValueTask<byte[][][]?> ReadAsync(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<byte[][][], bool>? accepts = null)
     {
         var patience = front.NewPatience();
+        byte[]? setupError;
         do
         {
             var rule = front.Routes.Rule;
@@ -26,7 +27,7 @@ internal sealed class AllSlots(FrontParts front)
             }
 
             var shards = front.Routes.OwnersOf(needed);
-            var replies = await SendAsync(shards, [ChannelWords.WatchSlotsCommand, .. commands, ChannelWords.CheckCommand], isWrite: false);
+            (var replies, setupError) = await SendAsync(shards, [ChannelWords.WatchSlotsCommand, .. commands, ChannelWords.CheckCommand], isWrite: false);
             if (replies.SelectMany(static ofShard => ofShard).FirstOrDefault(static reply => reply is [(byte)'-', ..]) is { } error)
             {
                 front.Output.Reply(error);
@@ -44,7 +45,7 @@ internal sealed class AllSlots(FrontParts front)
         }
         while (await patience.TryRepeatAsync());
 
-        front.Output.Reply(front.Exchange.SetupError ?? front.ErrorOf(FrontErrors.StillMoving));
+        front.Output.Reply(setupError ?? front.ErrorOf(FrontErrors.StillMoving));
         return null;
     }
 
@@ -95,7 +96,7 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         var needed = scope.Rule.SlotsOf(command.Spec, command.Args, scope.Database);
-        var replies = await SendAsync(front.Routes.OwnersOf(needed), [ChannelWords.WatchSlotsCommand, command.Raw, ChannelWords.CheckCommand], isWrite: true);
+        var (replies, _) = await SendAsync(front.Routes.OwnersOf(needed), [ChannelWords.WatchSlotsCommand, command.Raw, ChannelWords.CheckCommand], isWrite: true);
         var results = Array.ConvertAll(replies, static ofShard => ofShard[1]);
         var error = Array.Find(results, static result => result is [(byte)'-', ..]);
         if (Array.TrueForAll(results, static result => result is [(byte)'-', ..] && !result.AsSpan().StartsWith("-UNKNOWN "u8)))
@@ -138,7 +139,7 @@ internal sealed class AllSlots(FrontParts front)
     }
 
     /// <returns>For each shard, its replies. One that has not come is empty.</returns>
-    private async ValueTask<byte[][][]> SendAsync(ulong[] shards, byte[][] commands, bool isWrite)
+    private async ValueTask<(byte[][][] Replies, byte[]? SetupError)> SendAsync(ulong[] shards, byte[][] commands, bool isWrite)
     {
         using var pipeline = new Pipeline();
         foreach (var shard in shards)
@@ -147,7 +148,8 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         await front.Exchange.RunAsync(pipeline);
-        return [.. Enumerable.Range(0, pipeline.Count).Select(i => pipeline[i].Fate == Fate.Answered ? pipeline.ReplyOf(i).ToArray() : []).Chunk(commands.Length)];
+        var replies = Enumerable.Range(0, pipeline.Count).Select(i => pipeline[i].Fate == Fate.Answered ? pipeline.ReplyOf(i).ToArray() : []);
+        return ([.. replies.Chunk(commands.Length)], pipeline.FindSetupError(0, pipeline.Count));
     }
 
     private void AnswerSum(IEnumerable<byte[]> integers)

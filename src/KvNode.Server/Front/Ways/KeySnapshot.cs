@@ -3,17 +3,23 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
+/// <summary>The result of one attempt of a <see cref="KeySnapshot"/>.</summary>
+/// <param name="IsCurrent">The pipeline has the replies, and they are from one moment.</param>
+/// <param name="ShardError">The client gets this error of a shard in place of the values, without a further attempt.</param>
+/// <param name="SetupError">See <see cref="Pipeline.FindSetupError"/>.</param>
+internal readonly record struct SnapshotAttempt(bool IsCurrent, byte[]? ShardError = null, byte[]? SetupError = null)
+{
+    /// <summary>A key or a slot has changed, or a channel has closed.</summary>
+    public bool MayRepeat => !IsCurrent && ShardError is null;
+}
+
 /// <summary>Reads named keys of several slots as they were at one moment. <see cref="Execution.ReadProbes"/> says why two rounds prove that.</summary>
 internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
 {
-    /// <summary>After a successful attempt: a shard's error, which the client gets in place of the values. Null: there is none.</summary>
-    public byte[]? Error { get; private set; }
-
     /// <summary>One attempt. The pipeline keeps the replies.</summary>
     /// <param name="reads">Each of the range <see cref="Request.IsPlainRead"/>, and has its shard.</param>
     /// <param name="bytesMax">Longer replies fail the attempt.</param>
-    /// <returns>False: a key or a slot has changed, or a channel has closed.</returns>
-    public async ValueTask<bool> TryReadAsync(Pipeline reads, int first, int end, long bytesMax = long.MaxValue)
+    public async ValueTask<SnapshotAttempt> ReadAsync(Pipeline reads, int first, int end, long bytesMax = long.MaxValue)
     {
         using var watches = new Pipeline();
         using var checks = new Pipeline();
@@ -31,25 +37,20 @@ internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
         }
 
         var isOneShard = watches.Count == 1 && watches[0].Fate == Fate.Sent;
-        var mayRead = isOneShard || HaveSucceeded(watches, 0, watches.Count);
+        var mayRead = isOneShard || FindFailure(watches, 0, watches.Count) is null;
         if (mayRead)
         {
             await exchange.SendAsync(reads, first, end, watches);
         }
 
         await EndProbesAsync(watches, checks, reads, mayRead ? first..end : default, bytesMax);
-        var isCurrent = mayRead && HaveSucceeded(watches, 0, watches.Count) && HaveSucceeded(reads, first, end) && HaveSucceeded(checks, 0, checks.Count);
-        for (var i = 0; isCurrent && i < checks.Count; i++)
-        {
-            isCurrent = new ReplyReader(checks.ReplyOf(i).Span).ReadText().Length > 0;
-        }
-
-        if (!isCurrent && Error is null)
+        var attempt = FindFailure(watches, 0, watches.Count) ?? FindFailure(reads, first, end) ?? FindFailure(checks, 0, checks.Count) ?? new(AreUnchanged(checks));
+        if (attempt.MayRepeat)
         {
             _ = Interlocked.Increment(ref fronts.Services.Stats.Front.RepeatedReads);
         }
 
-        return isCurrent || Error is not null;
+        return attempt;
     }
 
     /// <summary>A check goes to the session that has the probe. It covers the reads only if these went there too.</summary>
@@ -83,18 +84,31 @@ internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
         return true;
     }
 
-    private bool HaveSucceeded(Pipeline pipeline, int first, int end)
+    /// <returns>Null: each of these requests has a reply that is about its keys.</returns>
+    private static SnapshotAttempt? FindFailure(Pipeline pipeline, int first, int end)
     {
         for (var i = first; i < end; i++)
         {
             if (pipeline[i].Fate != Fate.Answered)
             {
-                return false;
+                return new SnapshotAttempt(IsCurrent: false, SetupError: pipeline.FindSetupError(i, end));
             }
 
             if (FrontErrors.IsOfShard(pipeline.ReplyOf(i).Span))
             {
-                Error ??= pipeline.ReplyOf(i).ToArray();
+                return new SnapshotAttempt(IsCurrent: false, ShardError: pipeline.ReplyOf(i).ToArray());
+            }
+        }
+
+        return null;
+    }
+
+    private static bool AreUnchanged(Pipeline checks)
+    {
+        for (var i = 0; i < checks.Count; i++)
+        {
+            if (new ReplyReader(checks.ReplyOf(i).Span).ReadText().IsEmpty)
+            {
                 return false;
             }
         }

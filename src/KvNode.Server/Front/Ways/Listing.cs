@@ -34,7 +34,8 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             _ = Interlocked.Increment(ref front.Session.Services.Stats.Front.RepeatedReads);
             if (!await patience.TryRepeatAsync())
             {
-                front.Output.Reply(front.Exchange.SetupError ?? front.ErrorOf(FrontErrors.StillChanging));
+                var setupError = _parts.Find(static part => part.Channel.SetupError is not null)?.Channel.SetupError;
+                front.Output.Reply(setupError ?? front.ErrorOf(FrontErrors.StillChanging));
                 return;
             }
         }
@@ -147,13 +148,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
     {
         foreach (var part in _parts)
         {
-            if (await front.Channels.NextAsync(part.Channel, cut) == Arrival.Closed)
-            {
-                front.Exchange.SetupError = part.Channel.SetupError;
-                return Outcome.Changed;
-            }
-
-            if (FrontErrors.IsRefusal(part.Channel.Current))
+            if (await front.Channels.NextAsync(part.Channel, cut) == Arrival.Closed || FrontErrors.IsRefusal(part.Channel.Current))
             {
                 return Outcome.Changed;
             }

@@ -86,24 +86,20 @@ internal sealed class SplitCalls(FrontParts front)
         }
 
         var patience = front.NewPatience();
+        SnapshotAttempt attempt;
         do
         {
             pipeline.Restart(front.Routes.OwnerOf);
-            var snapshot = new KeySnapshot(front.Fronts, front.Exchange);
-            if (await snapshot.TryReadAsync(pipeline, 0, pipeline.Count))
-            {
-                if (snapshot.Error is { } error)
-                {
-                    front.Output.Reply(error);
-                }
-
-                return snapshot.Error is null;
-            }
+            attempt = await new KeySnapshot(front.Fronts, front.Exchange).ReadAsync(pipeline, 0, pipeline.Count);
         }
-        while (await patience.TryRepeatAsync());
+        while (attempt.MayRepeat && await patience.TryRepeatAsync());
 
-        front.Output.Reply(front.Exchange.SetupError ?? front.ErrorOf(FrontErrors.StillChanging));
-        return false;
+        if (!attempt.IsCurrent)
+        {
+            front.Output.Reply(attempt.ShardError ?? attempt.SetupError ?? front.ErrorOf(FrontErrors.StillChanging));
+        }
+
+        return attempt.IsCurrent;
     }
 
     /// <summary>An error of a write says that it had no effect. So the client gets a part's error only if no part can have had one.</summary>
