@@ -141,7 +141,7 @@ measure_follow() {
     row "a reader of new keys: writes a second beside it" "$writes"
     row "its pages, and the reads that began again" "$pages and $(($(repeated_reads) - before))"
     row "its skipped keys, and its pages that were too short" "$skipped and $short"
-    row "its \`-TRYAGAIN\` errors" "$tryagain"
+    row "its \`-RETRY\` errors" "$tryagain"
     row "its longest wait for a page: ms" "$worst"
 }
 

@@ -59,7 +59,7 @@ int main(int argc, char **argv) {
         dprintf(reader, "KEYS event:* PIVOT " EVENT " LIMIT %d\r\n", last, last / KEYS_OF_TAG, PAGE_KEYS);
         const char *header = read_line(replies);
         if (now() - began > worst) worst = now() - began;
-        if (strncmp(header, "-TRYAGAIN", 9) == 0) {
+        if (strncmp(header, "-RETRY", 6) == 0) {
             tryagain++;
             continue;
         }

@@ -216,16 +216,18 @@ public sealed class FrontFaultTests : IDisposable
         {
             var load = _load = new FrontLoad(_sharded);
             var (passing, growing) = (new KeyChain($"passing:{++number}:", window: 6), new KeyChain($"growing:{number}:", window: null));
-            string[] lists = [.. "abcdef".SelectMany(tag => (string[])[$"loose:{number}:{{{tag}}}", $"strict:{number}:{{{tag}}}"])];
             load.Start(random, new ChainWriter(load, passing), new ChainReader(load, passing), new ChainReader(load, passing));
             load.Start(random, new ChainWriter(load, growing), new ChainFollower(load, growing));
-            load.Start(random, new ListWriter(load, lists), new StableScanner(load, "stable:*", stable));
+            load.Start(random, new ListWriter(load, ListsOf($"{number}")), new StableScanner(load, "stable:*", stable));
+            load.Start(random, new ListWriter(load, ListsOf($"go:{number}"), RetryRules.OfGoRedis), new ListWriter(load, ListsOf($"py:{number}"), RetryRules.OfRedisPy));
             load.WaitForRounds(2);
             chapter();
             load.StopAndCheck();
             Console.WriteLine($"chapter {number} is right after {clock.Elapsed.TotalSeconds:f0} s");
         }
         while (clock.Elapsed < Soak.Time(TimeSpan.Zero));
+
+        static string[] ListsOf(string name) => [.. "abcdef".SelectMany(tag => (string[])[$"loose:{name}:{{{tag}}}", $"strict:{name}:{{{tag}}}"])];
     }
 
     private void MoveThrough(Fault fault, Random random)
@@ -271,10 +273,11 @@ public sealed class FrontFaultTests : IDisposable
                 var errors = Unreachable();
                 _sharded.Links.Partition(shard.Indices, [.. others.Select(static node => node.Index)]);
                 _load.WaitUntil(() => Unreachable() > errors, "no client notices the partition");
+                _load.WaitForRounds(8);
                 break;
         }
 
-        int Unreachable() => _load.Errors.Where(static error => error.Key.StartsWith("CLUSTERDOWN No member", StringComparison.Ordinal)).Sum(static error => error.Value);
+        int Unreachable() => _load.Errors.Where(static error => error.Key.StartsWith("SHARDDOWN ", StringComparison.Ordinal)).Sum(static error => error.Value);
     }
 
     private void Heal()

@@ -11,11 +11,10 @@ namespace KvNode.Server.Front;
 /// <summary>The channels of one client, and each wait of its front. While the front waits, it sends the replies so far and passes messages on.</summary>
 internal sealed class ClientChannels(Fronts fronts, Session session, ShardChannel own, Alarm alarm, FrontOutput output, MessageOutlet messages) : IDisposable
 {
+    private static readonly TimeSpan ProbeTime = TimeSpan.FromMilliseconds(FrontLimits.ProbeMilliseconds);
+
     // It is replaced and never changed, because other threads measure it.
     private volatile ShardChannel[] _all = [own];
-
-    // The shards that have not answered in time since the client's last bytes came. The rest of a pipeline does not wait as long again.
-    private Dictionary<ulong, string?>? _problems;
 
     // As the other sessions have them.
     private ClientLogin? _login;
@@ -30,6 +29,10 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     public BlockedWait? Blocked { get; set; }
 
     public LostChannels Lost => _lost ??= new LostChannels(session, this, messages);
+
+    public ShardFailures Failures => field ??= new ShardFailures(fronts, session, own, this, output);
+
+    public ClientStalls Stalls { get; } = new(session);
 
     /// <summary>Any thread; about.</summary>
     public long HeldBytes => _all.Sum(static channel => channel.End.HeldBytes);
@@ -51,7 +54,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     }
 
     /// <summary>Finds or opens a channel. No reply may be due on an earlier one to that shard.</summary>
-    /// <returns>Null: no member answers, and <see cref="Unreachable"/> says so.</returns>
+    /// <returns>Null: no member answers, and <see cref="ShardFailures.Unreachable"/> says so.</returns>
     public async ValueTask<ShardChannel?> OpenAsync(ulong shard, Purpose purpose = Purpose.Commands)
     {
         if (Find(shard, purpose) is { } open)
@@ -62,19 +65,17 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
         CloseAll(earlier => earlier.Shard == shard && earlier.Purpose == purpose);
         var channel = new ShardChannel(shard, purpose, alarm);
         var began = Stopwatch.GetTimestamp();
-        string? problem = null;
         while (!fronts.TryOpen(channel, alarm.Loop, session.Connection.Socket, session.Info.RemoteAddress, session.Info.LocalAddress))
         {
-            var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
-            if (_problems?.ContainsKey(shard) == true)
+            if (fronts.Outages.IsDown(shard) || Stopwatch.GetElapsedTime(began) > fronts.Patience + ProbeTime)
             {
                 return null;
             }
 
-            if (!await TryWaitAsync(attempt, fronts.Patience - Stopwatch.GetElapsedTime(began)))
+            var attempt = fronts.Links.ConnectAsync(shard, alarm.Loop);
+            if (!await TryWaitAsync(attempt, ProbeTime) || await attempt is not null)
             {
-                (_problems ??= [])[shard] = problem;
-                return null;
+                fronts.Outages.Suspect(shard, Stopwatch.GetElapsedTime(began));
             }
 
             if (Find(shard, purpose) is { } resumed)
@@ -82,17 +83,12 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
                 // The wait has replaced a lost channel.
                 return resumed;
             }
-
-            problem = await attempt ?? problem;
         }
 
         _all = [.. _all, channel];
         Introduce(channel);
         return channel;
     }
-
-    /// <summary>The error after <see cref="OpenAsync"/> has failed.</summary>
-    public ReadOnlySpan<byte> Unreachable(ulong shard) => output.ErrorOfShards(FrontErrors.Unreachable(fronts.Routes.NameOf(shard), _problems![shard]));
 
     public void Close(ShardChannel channel)
     {
@@ -101,8 +97,6 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     }
 
     public void CloseAll(Func<ShardChannel, bool> isMeant) => Array.ForEach(Array.FindAll(_all, channel => channel != own && isMeant(channel)), Close);
-
-    public void NoteInput() => _problems = null;
 
     /// <summary>Sends the commands that were added to any channel.</summary>
     public void Flush()
@@ -179,7 +173,7 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
                 continue;
             }
 
-            if (arrival == Arrival.Closed && (channel == own || output.IsWithinReply || (channel.IsVital && !Lost.TryAdd(channel))))
+            if (arrival == Arrival.Closed && ((channel == own && !Failures.IsOwnSessionLost) || output.IsWithinReply || (channel.IsVital && !Lost.TryAdd(channel))))
             {
                 throw new FrontClosedException("its session has ended");
             }
@@ -200,13 +194,8 @@ internal sealed class ClientChannels(Fronts fronts, Session session, ShardChanne
     }
 
     /// <returns>False: the time is over.</returns>
-    public async ValueTask<bool> TryWaitAsync(Task task, TimeSpan time)
+    private async ValueTask<bool> TryWaitAsync(Task task, TimeSpan time)
     {
-        if (time <= TimeSpan.Zero)
-        {
-            return false;
-        }
-
         await WaitAsync(task.WaitAsync(time));
         return task.IsCompleted;
     }

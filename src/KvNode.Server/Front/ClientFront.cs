@@ -18,6 +18,7 @@ internal sealed class ClientFront : IFront
     // The read of the client's input that is under way.
     private ValueTask<ReadResult> _reading;
     private volatile bool _isReading;
+    private long _arrivedMs;
     private Action? _noteRead;
 
     public ClientFront(Fronts fronts, ConnectionContext connection)
@@ -39,6 +40,7 @@ internal sealed class ClientFront : IFront
         _frontEnd.User = own;
         _noteRead = NodeWork.Guard(() =>
         {
+            _arrivedMs = Environment.TickCount64;
             _isReading = false;
             alarm.Set(mayRunHere: true);
         });
@@ -73,7 +75,16 @@ internal sealed class ClientFront : IFront
         var input = _connection.Transport.Input;
         while (true)
         {
-            var result = await ReadAsync(input, front);
+            ReadResult result;
+            if (!front.Channels.Failures.IsSentAway)
+            {
+                result = await ReadAsync(input, front);
+            }
+            else if (!input.TryRead(out result))
+            {
+                return;
+            }
+
             front.Session.Info.LastActiveMs = Environment.TickCount64;
             front.Session.Connection.Channel!.IsServedElsewhere = false;
             try
@@ -119,6 +130,8 @@ internal sealed class ClientFront : IFront
             {
                 await front.Channels.PauseAsync(awaited: null, isIdle: true);
             }
+
+            front.Channels.Stalls.Restart(_arrivedMs);
         }
 
         return await _reading;

@@ -40,28 +40,35 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             }
 
             lastShard = shard;
-            last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
-            if (last is null && channels.Blocked is { IsRepeated: true })
+            var isDown = channels.Failures.MayBeDown(shard) && await channels.Failures.IsDownAsync(pipeline[i]);
+            var channel = isDown ? null : last ??= used?.GetValueOrDefault(shard) ?? channels.Find(shard) ?? await OpenAsync(shard);
+            if (channel is null && channels.Blocked is { IsRepeated: true })
             {
                 throw new FrontClosedException("the shard of its blocked command has gone");
             }
 
-            if (last is null)
+            if (channel is null)
             {
-                pipeline.Answer(i, pipeline[i].IsPublish ? FrontErrors.NoReceivers : channels.Unreachable(shard));
+                pipeline.Answer(i, pipeline[i].IsPublish ? FrontErrors.NoReceivers : channels.Failures.Unreachable(shard));
                 pipeline[i].HasFailed = true;
                 continue;
             }
 
-            Send(pipeline, i, last);
+            Send(pipeline, i, channel);
         }
 
         channels.Flush();
     }
 
     /// <summary>Sends a request on a channel of the caller's choice, who flushes it.</summary>
+    /// <exception cref="FrontClosedException">It is a write, and the client <see cref="ClientStalls.HasGivenUp"/>.</exception>
     public void Send(Pipeline pipeline, int index, ShardChannel channel)
     {
+        if (pipeline[index].IsWrite && channels.Stalls.HasGivenUp)
+        {
+            throw new FrontClosedException("it has closed after a long wait, and may have sent its writes again");
+        }
+
         channels.FollowDatabase(channel);
         pipeline.Send(index, channel);
         if (channel.Shard != ShardRoutes.Own)
@@ -199,10 +206,11 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             return true;
         }
 
+        var reworded = channels.Failures.Translate(pipeline[index].Shard, error, RunsScript(pipeline, index));
         if (leadingError is not null && reply.StartsWith("-EXECABORT "u8))
         {
             // The front has said QUEUED, so the client learns the cause only now.
-            pipeline.Answer(index, [.. "-EXECABORT Transaction discarded because of: "u8, .. leadingError.AsSpan(1)]);
+            pipeline.Answer(index, [.. "-EXECABORT Transaction discarded because of: "u8, .. (reworded ?? leadingError).AsSpan(1)]);
             return true;
         }
 
@@ -213,8 +221,16 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             return true;
         }
 
-        return false;
+        if (reworded is not null)
+        {
+            pipeline.Answer(index, reworded);
+        }
+
+        return reworded is not null;
     }
+
+    private bool RunsScript(Pipeline pipeline, int index) =>
+        fronts.ClientTable.TryFindForClients(pipeline.ArgsOf(index), out var spec) && (spec.RunsScript || spec.Reach.InnerCommandAt > 0);
 
     /// <summary>A new prefix of <c>spread-keys</c> reaches the nodes one by one. Until it has, a shard may give a key another slot than this node did.</summary>
     private static void CorrectSlot(ref Request request, ReadOnlySpan<byte> refusal)

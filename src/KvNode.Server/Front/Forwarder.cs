@@ -12,6 +12,11 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
     {
         Patience? patience = null;
         var triedEnd = 0;
+        for (var next = 0; FindChannelLacking(pipeline, ref next) is { } shard;)
+        {
+            _ = await channels.OpenAsync(shard);
+        }
+
         for (var first = 0; first < pipeline.Count;)
         {
             if (session.Services.Node.Pause.IsOn)
@@ -43,9 +48,15 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
                 await SettleAsync(pipeline, first, end, patience ??= new Patience(channels, fronts.Patience));
             }
 
+            var waitedAt = first;
             while (first < pipeline.Count && pipeline[first].Fate == Fate.Answered)
             {
                 first++;
+            }
+
+            if (first > waitedAt)
+            {
+                channels.Stalls.NoteProgress();
             }
 
             if (emits)
@@ -70,6 +81,26 @@ internal sealed class Forwarder(Fronts fronts, Session session, ClientChannels c
         }
 
         return true;
+    }
+
+    /// <summary>Finds a shard that the pipeline needs after its first write, and to which the client has no channel.</summary>
+    /// <remarks>The front waits for such shards before it runs anything. Take an INCR at a healthy shard, and then a GET at one that has just died. If the INCR
+    /// ran first, the client's timeout would end the wait for the GET, and its library would send both again.</remarks>
+    /// <param name="next">The search goes on there.</param>
+    private ulong? FindChannelLacking(Pipeline pipeline, ref int next)
+    {
+        for (var followsWrite = next > 0; next < pipeline.Count;)
+        {
+            var request = pipeline[next++];
+            if (followsWrite && request.Slot != Request.NoSlot && fronts.Routes.OwnerOf(request.Slot) is var shard && channels.Find(shard) is null)
+            {
+                return shard;
+            }
+
+            followsWrite |= request.IsWrite;
+        }
+
+        return null;
     }
 
     private async ValueTask TrySnapshotAsync(Pipeline pipeline, int first, int end)

@@ -49,7 +49,6 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
     {
         _received = received;
         _gate.HasCaughtUp = false;
-        front.Channels.NoteInput();
         while (true)
         {
             var step = Gather();
@@ -62,7 +61,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             else if (_alone is { } command)
             {
                 await RunAloneAsync(command);
-                if (front.Session.Connection.ClosesAfterReply)
+                if (front.Session.Connection.ClosesAfterReply && !front.Channels.Failures.IsOwnSessionLost)
                 {
                     step = Step.Close;
                 }
@@ -286,6 +285,7 @@ internal sealed class FrontDispatcher(FrontParts front) : IDisposable
             _ => _node.RunAsync(command),
         });
         front.Exchange.ReleaseMessages();
+        front.Channels.Stalls.NoteProgress();
         _alone = null;
     }
 

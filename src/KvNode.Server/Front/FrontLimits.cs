@@ -63,6 +63,18 @@ internal static class FrontLimits
     /// <summary>The pause between two calls of a shard that does not answer, and between two attempts to end a client's wait there.</summary>
     public const int CallPauseMilliseconds = 50;
 
+    /// <summary>The probe of a suspected shard has at least so long before the shard counts as down. A call that takes longer starts a probe.</summary>
+    public const int ProbeMilliseconds = 500;
+
+    /// <summary>The pause between two probes grows up to this. So soon the requests for a shard succeed after its return.</summary>
+    public const int ProbePauseMillisecondsMax = 200;
+
+    /// <summary>A shard that is marked <c>fail</c> has been silent for at least so long.</summary>
+    public const int MarkedSilenceMilliseconds = 5000;
+
+    /// <summary>After a longer wait, a client that has closed has given up its remaining commands. The default timeouts of libraries are longer.</summary>
+    public const int StallMilliseconds = 1000;
+
     /// <summary>A plain INFO shows counts of the other shards' keys that are at most so old, if they answer within <see cref="CountsWaitMilliseconds"/>.</summary>
     public const int CountsAgeMillisecondsMax = 1000;
 

@@ -60,11 +60,12 @@ internal sealed class FrontOutput(PipeWriter writer, ClientInfo client, FrontSta
         Write(push[1..]);
     }
 
-    /// <exception cref="FrontClosedException">The client has gone.</exception>
+    /// <summary>The replies to a client that has gone are dropped, because its remaining commands must still run. The end of its input ends the front.</summary>
+    /// <exception cref="FrontClosedException">The client has gone within a long reply, whose rest nobody needs.</exception>
     public async ValueTask FlushAsync()
     {
         _unflushed = 0;
-        if ((await writer.FlushAsync()).IsCompleted)
+        if ((await writer.FlushAsync()).IsCompleted && IsWithinReply)
         {
             throw new FrontClosedException("it has gone");
         }

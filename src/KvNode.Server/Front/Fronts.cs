@@ -29,6 +29,7 @@ internal sealed class Fronts : IFronts, IDisposable
         Routes = new ShardRoutes(services);
         Links = new ShardLinks(Routes, call, _silentBeatsMax, _stopping.Token);
         Calls = new ShardCalls(this);
+        Outages = new ShardOutages(this, _stopping.Token);
         Users = new OtherUsers(this);
         Counts = new OtherCounts(this);
         services.Node.ClusterPause?.OrderOtherShards = milliseconds => ShardPauses.OrderAsync(this, milliseconds);
@@ -48,6 +49,8 @@ internal sealed class Fronts : IFronts, IDisposable
     public ShardLinks Links { get; }
 
     public ShardCalls Calls { get; }
+
+    public ShardOutages Outages { get; }
 
     public OtherUsers Users { get; }
 
@@ -105,6 +108,7 @@ internal sealed class Fronts : IFronts, IDisposable
     {
         _ = Routes.CheckLayout();
         Links.Poll();
+        Outages.Poll();
         Users.Poll();
         _missed.Poll();
         MarkIdleWrites();

@@ -16,12 +16,12 @@ internal static class LostWrites
 
     /// <param name="offset">The start of the first lost write in its channel.</param>
     /// <param name="index">That write is in no entry up to this one.</param>
-    /// <returns>Null: no member has answered within <c>--leader-wait</c>.</returns>
+    /// <returns>Null: no member has answered within <c>--leader-wait</c>, or the shard is down.</returns>
     public static async Task<ChannelOutcomes?> AskAsync(Fronts fronts, ulong shard, LinkPosition link, uint channel, long offset, ulong index)
     {
         var question = Encode(Outcomes, Of(link.Id), Of(channel), Of((ulong)offset), Of(Math.Max(index, link.Index)));
         var began = Stopwatch.GetTimestamp();
-        while (fronts.Patience - Stopwatch.GetElapsedTime(began) is var left && left > TimeSpan.Zero)
+        while (fronts.Patience - Stopwatch.GetElapsedTime(began) is var left && left > TimeSpan.Zero && !fronts.Outages.IsDown(shard))
         {
             if (await fronts.Calls.AskAsync(shard, question, left) is { } answer)
             {
@@ -31,6 +31,7 @@ internal static class LostWrites
             await Task.Delay(FrontLimits.CallPauseMilliseconds);
         }
 
+        fronts.Outages.Suspect(shard, Stopwatch.GetElapsedTime(began));
         return null;
     }
 

@@ -53,7 +53,8 @@ internal sealed class Pipeline : IDisposable
 
     /// <summary>Adds a command for one shard, whatever slots that has.</summary>
     /// <inheritdoc cref="Add" path="/returns"/>
-    public int AddFor(ulong shard, ReadOnlySpan<byte> command, bool isWrite = false) => Add(new Request { Shard = shard, IsLoose = true, IsWrite = isWrite }, command);
+    public int AddFor(ulong shard, ReadOnlySpan<byte> command, bool isWrite = false) =>
+        Add(new Request { Shard = shard, IsForShard = true, IsLoose = true, IsWrite = isWrite }, command);
 
     /// <summary>Adds a command that the front has answered itself.</summary>
     public void AddAnswered(ReadOnlySpan<byte> reply, bool isMuted) => Answer(Add(new Request { IsLoose = true, IsMuted = isMuted }, []), reply);

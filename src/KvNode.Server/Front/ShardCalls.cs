@@ -9,12 +9,16 @@ internal sealed class ShardCalls(Fronts fronts)
 {
     private const string Address = "balancer:0";
 
-    /// <returns>Null: the shard has not answered in time, or with an error.</returns>
-    public async Task<byte[]?> AskAsync(ulong shard, byte[] command, TimeSpan? timeout = null)
+    /// <returns>Null: the shard is down, or has not answered in time, or with an error.</returns>
+    public async Task<byte[]?> AskAsync(ulong shard, byte[] command, TimeSpan? timeout = null) =>
+        await ExchangeAsync(shard, command, timeout ?? fronts.Patience, isProbe: false) is [not (byte)'-', ..] reply ? reply : null;
+
+    /// <param name="isProbe">It also calls a shard that is down.</param>
+    /// <returns>The reply, which may be an error. Null: there is none.</returns>
+    public async Task<byte[]?> ExchangeAsync(ulong shard, byte[] command, TimeSpan time, bool isProbe)
     {
         var began = Stopwatch.GetTimestamp();
         var alarm = new Alarm(SocketLoop.At(0));
-        var time = timeout ?? fronts.Patience;
         using var timer = new Timer(NodeWork.Guard(_ => alarm.Set(mayRunHere: false)), state: null, time, TimeSpan.FromMilliseconds(FrontLimits.CallPauseMilliseconds));
         while (!IsOver())
         {
@@ -34,7 +38,7 @@ internal sealed class ShardCalls(Fronts fronts)
             }
 
             var arrival = channel.Peek(Cut.Whole);
-            var reply = arrival == Arrival.Reply && channel.Current[0] != '-' ? channel.Current.ToArray() : null;
+            var reply = arrival == Arrival.Reply ? channel.Current.ToArray() : null;
             channel.Close();
             if (arrival != Arrival.Closed || shard == ShardRoutes.Own)
             {
@@ -47,7 +51,7 @@ internal sealed class ShardCalls(Fronts fronts)
 
         return null;
 
-        bool IsOver() => Stopwatch.GetElapsedTime(began) >= time;
+        bool IsOver() => Stopwatch.GetElapsedTime(began) >= time || (!isProbe && fronts.Outages.IsDown(shard));
     }
 
     /// <inheritdoc cref="AskAsync"/>

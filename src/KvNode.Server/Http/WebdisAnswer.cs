@@ -123,8 +123,8 @@ internal readonly struct WebdisAnswer(ReadOnlyMemory<byte> word, HttpFormat form
             "WRONGTYPE" or "BUSYGROUP" or "BUSYKEY" or "EXECABORT" => StatusCodes.Status409Conflict,
             "NOAUTH" => StatusCodes.Status401Unauthorized,
             "NOPERM" => StatusCodes.Status403Forbidden,
-            "TRY" or "UNKNOWN" or "READONLY" or "TRYAGAIN" or "MOVED" or "CLUSTERDOWN" or "LOADING" or "BUSY" or "MISCONF" or "OOM" or "NOREPLICAS" =>
-                StatusCodes.Status503ServiceUnavailable,
+            "TRY" or "UNKNOWN" or "READONLY" or "TRYAGAIN" or "MOVED" or "CLUSTERDOWN" or "LOADING" or "BUSY" or "MISCONF" or "OOM" or "NOREPLICAS"
+                or "SHARDDOWN" or "RETRY" => StatusCodes.Status503ServiceUnavailable,
             _ => StatusCodes.Status400BadRequest,
         };
     }

@@ -29,7 +29,7 @@ internal static class TargetError
 
     public static TargetErrorKind KindOf(string text) => CodeOf(text) switch
     {
-        "LOADING" or "MASTERDOWN" or "CLUSTERDOWN" or "TRYAGAIN" or "BUSY" or "NOREPLICAS" or "UNKNOWN" => TargetErrorKind.Later,
+        "LOADING" or "MASTERDOWN" or "CLUSTERDOWN" or "TRYAGAIN" or "BUSY" or "NOREPLICAS" or "UNKNOWN" or "SHARDDOWN" or "RETRY" => TargetErrorKind.Later,
         "READONLY" or "MOVED" or "ASK" or "TRY" => TargetErrorKind.Elsewhere,
         "OOM" or "MISCONF" or "NOAUTH" or "NOPERM" or "WRONGPASS" => TargetErrorKind.Final,
         _ => TargetErrorKind.Refusal,

@@ -214,27 +214,48 @@ internal sealed class ChainFollower(FrontLoad load, KeyChain chain) : IFrontClie
     public override string ToString() => $"the follower of {chain.Pattern}";
 }
 
+/// <summary>The replies after which a client library, at its defaults, sends a whole pipeline again.</summary>
+/// <remarks>ioredis and StackExchange.Redis repeat nothing after an error. ioredis, go-redis and redis-py also repeat commands whose connection breaks, and
+/// a <see cref="FrontLoad"/> fails if a living node breaks one.</remarks>
+internal static class RetryRules
+{
+    /// <summary>Of go-redis and redis-py.</summary>
+    public const int RetriesMax = 3;
+
+    public static bool OfGoRedis(RespValue[] replies) => HasWord(replies[0], "CLUSTERDOWN", "TRYAGAIN", "LOADING", "READONLY", "MASTERDOWN", "NOREPLICAS");
+
+    /// <summary>It takes these for errors of the connection.</summary>
+    public static bool OfRedisPy(RespValue[] replies) => Array.Exists(replies, static reply => HasWord(reply, "LOADING", "NOAUTH"));
+
+    private static bool HasWord(RespValue reply, params string[] words) => reply.IsError && words.Contains(reply.Text.Split(' ')[0], StringComparer.Ordinal);
+}
+
 /// <summary>Pipelines RPUSH of rising numbers to some lists. Each list must have the acknowledged numbers once and in order, and no refused one.</summary>
 /// <param name="keys">Some may be loose, and some may share a slot.</param>
-internal sealed class ListWriter(FrontLoad load, string[] keys) : IFrontClient
+/// <param name="repeats">One of the <see cref="RetryRules"/>; null: the client repeats nothing.</param>
+internal sealed class ListWriter(FrontLoad load, string[] keys, Func<RespValue[], bool>? repeats = null) : IFrontClient
 {
     private readonly List<(string Key, bool? HasRun)> _pushes = [];
 
     public void RunRound(RespClient connection, Random random)
     {
         var first = _pushes.Count;
-        var key = keys[0];
+        var key = keys[random.Next(keys.Length)];
         for (var left = random.Next(1, 24); left > 0; left--)
         {
             key = random.Next(2) == 0 ? key : keys[random.Next(keys.Length)];
-            connection.Send("RPUSH", key, _pushes.Count);
             _pushes.Add((key, null));
         }
 
-        connection.Flush();
-        for (var i = first; i < _pushes.Count; i++)
+        var replies = Push(connection, first);
+        for (var i = 0; i < RetryRules.RetriesMax && repeats?.Invoke(replies) == true; i++)
         {
-            _pushes[i] = (_pushes[i].Key, load.HasRun(connection.Read()));
+            replies = Push(connection, first);
+        }
+
+        foreach (var (i, reply) in replies.Index())
+        {
+            _pushes[first + i] = (_pushes[first + i].Key, load.HasRun(reply));
         }
     }
 
@@ -249,6 +270,17 @@ internal sealed class ListWriter(FrontLoad load, string[] keys) : IFrontClient
     }
 
     public override string ToString() => $"the writer of {keys[0]} and other lists: {_pushes.Count} writes";
+
+    private RespValue[] Push(RespClient connection, int first)
+    {
+        for (var i = first; i < _pushes.Count; i++)
+        {
+            connection.Send("RPUSH", _pushes[i].Key, i);
+        }
+
+        connection.Flush();
+        return [.. _pushes[first..].Select(_ => connection.Read())];
+    }
 }
 
 /// <summary>Walks over keys that never change with SCAN, and must get each once and in order.</summary>

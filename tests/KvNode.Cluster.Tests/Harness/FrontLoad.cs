@@ -55,7 +55,7 @@ internal sealed partial class FrontLoad(ShardedCluster sharded, Func<TimeSpan, R
         }
     }
 
-    /// <summary>Counts an error. Only UNKNOWN leaves a write open, and only TRYAGAIN and CLUSTERDOWN may refuse a command.</summary>
+    /// <summary>Counts an error. Only UNKNOWN leaves a write open, and only four words may refuse a command.</summary>
     /// <returns>Null: unknown.</returns>
     public bool? HasRun(RespValue reply, bool isWrite = true)
     {
@@ -69,7 +69,7 @@ internal sealed partial class FrontLoad(ShardedCluster sharded, Func<TimeSpan, R
         return error.Split(' ')[0] switch
         {
             "UNKNOWN" when isWrite => null,
-            "TRYAGAIN" or "CLUSTERDOWN" => false,
+            "SHARDDOWN" or "RETRY" or "TRYAGAIN" or "CLUSTERDOWN" => false,
             not "MOVED" and not "TRY" when address is not null && Replies.FateOf(error) == Fate.NotExecuted => false,
             _ => throw new ClusterFailureException($"a client gets {reply}"),
         };

@@ -22,7 +22,7 @@ internal static class Replies
     [
         "CLUSTERDOWN ", "TRYAGAIN ", "TRY ", "MOVED ", "ERR leader not known", "MISCONF ", "LOADING ", "ERR raft not ready",
         "ERR server is shutting down", "ERR raft is already shutdown", "ERR timed out enqueuing operation",
-        "ERR max number of clients reached", "CORRUPT ",
+        "ERR max number of clients reached", "CORRUPT ", "SHARDDOWN ", "RETRY ",
     ];
 
     private static readonly string[] Unknown = ["UNKNOWN "];

@@ -96,7 +96,7 @@ public sealed class FrontSetupTests
         front.Until("SET a 1; SET b 2; CONFIG SET loose-keys *", "+OK +OK +OK");
         var name = shards.Data(1).Call("CLUSTER", "MYSHARDID").Text[..16];
         shards.Nodes[1].Kill9();
-        front.ExpectMatch("GET b; GET a; KEYS *; SCAN 0; DBSIZE; MGET a b; FLUSHALL; GET b", "^'2' (-CLUSTERDOWN .*){6} '2'$");
+        front.ExpectMatch("GET b; GET a; KEYS *; SCAN 0; DBSIZE; MGET a b; FLUSHALL; GET b", "^'2' (-SHARDDOWN .*){6} '2'$");
         front.ExpectMatch("ACL SETUSER late on >one ~* +@all", $"^-UNKNOWN .*safe to repeat: {name}$");
         shards.Restart(1);
         front.Until("ACL SETUSER late on >one ~* +@all", "+OK");

@@ -120,7 +120,7 @@ public sealed class SpreadSettingTests
 
         shards.Nodes[0].Kill9();
         other.Until($"CLUSTER FORGET {id}", "+OK");
-        front.ExpectMatch("GET job; KEYS *; GET session:{b}", "^-CLUSTERDOWN .* -CLUSTERDOWN .* '1'$");
+        front.ExpectMatch("GET job; KEYS *; GET session:{b}", "^-SHARDDOWN .* -SHARDDOWN .* '1'$");
         var overview = Tool.Run(Repository.NodeBinary, ["shards", $"127.0.0.1:{shards.Nodes[1].Port}"]);
         Assert.Equal((1, true), (overview.ExitCode, overview.Text.Contains("no shard has the anchor slot", StringComparison.Ordinal)));
         var refused = Rebalance("1");
@@ -146,7 +146,7 @@ public sealed class SpreadSettingTests
         using var replacement = NodeProcess.Start(directory.Sub("data"), "--cluster-mode");
         using var newcomer = replacement.Connect();
         newcomer.Until($"CLUSTER MEET 127.0.0.1 {shards.Nodes[1].Port}", "+OK");
-        front.ExpectMatch("GET job", "^-CLUSTERDOWN");
+        front.ExpectMatch("GET job", "^-SHARDDOWN Hash slot not served");
         other.Until("CLUSTER ADDSLOTS ANCHOR", "+OK");
         front.Until("GET job", "nil");
     }

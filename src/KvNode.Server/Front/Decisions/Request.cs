@@ -31,6 +31,9 @@ internal struct Request()
 
     public ulong Shard { get; set; }
 
+    /// <summary>It has no slot, and still needs the state of its shard. Other requests without a slot concern only the node or the connection.</summary>
+    public bool IsForShard { get; init; }
+
     public bool IsWrite { get; set; }
 
     /// <summary>The request has no effect except through its shard's log. So the shard can tell its outcome after its link has broken.</summary>

@@ -3,7 +3,6 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Server.Admin;
-using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -90,17 +89,15 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         Array.ForEach(shards, shard => pipeline.AddFor(shard, command.Raw, isWrite: true));
         await front.Exchange.RunAsync(pipeline);
         return [.. shards.Select((shard, i) =>
-            new ShardAnswer(shard, pipeline[i].Fate == Fate.Answered && IsDefinite(pipeline.ReplyOf(i).Span) ? pipeline.ReplyOf(i).ToArray() : null, State: null))];
+            new ShardAnswer(shard, pipeline[i].Fate == Fate.Answered && !FrontErrors.IsFailure(pipeline.ReplyOf(i).Span) ? pipeline.ReplyOf(i).ToArray() : null, State: null))];
     }
 
     /// <summary>The anchor shard decides on a new prefix, and the others learn it from there. So its reply stands for all.</summary>
     private async ValueTask<ShardAnswer[]> SendToAnchorAsync()
     {
         var reply = await front.AskAsync(new Request { Slot = front.Routes.Rule.MessageSlot, IsWrite = true }, command.Raw);
-        return Array.ConvertAll(front.Routes.All, shard => new ShardAnswer(shard, IsDefinite(reply) ? reply : null, State: null));
+        return Array.ConvertAll(front.Routes.All, shard => new ShardAnswer(shard, FrontErrors.IsFailure(reply) ? null : reply, State: null));
     }
-
-    private static bool IsDefinite(ReadOnlySpan<byte> reply) => !OutcomeError.IsUnavailable(reply) && !reply.StartsWith("-TRYAGAIN "u8);
 
     private async ValueTask<ShardAnswer[]> AddStatesAsync(ShardAnswer[] answers)
     {

@@ -15,6 +15,9 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
     private CancellationTokenRegistration _moved;
     private CancellationTokenRegistration _changed;
 
+    // The shards that were down when the client subscribed.
+    private readonly Dictionary<ulong, CancellationTokenRegistration> _awaited = [];
+
     public long HeldBytes => _names.HeldBytes;
 
     private LostChannels Lost => front.Channels.Lost;
@@ -55,6 +58,12 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         _moved = default;
         _changed = default;
         _layout = null;
+        foreach (var registration in _awaited.Values)
+        {
+            registration.Dispose();
+        }
+
+        _awaited.Clear();
         _names.Clear();
         front.Messages.IsSubscriber = false;
         front.Channels.CloseAll(static channel => channel.Purpose == Purpose.Messages);
@@ -183,7 +192,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
         }
     }
 
-    /// <inheritdoc cref="OpenAsync" path="/exception"/>
+    /// <inheritdoc cref="AwaitReturn" path="/exception"/>
     private async ValueTask<ShardChannel[]> ChannelsForAsync(TopicKind kind, byte[] name)
     {
         var layout = _layout ??= front.Routes.CheckLayout();
@@ -203,25 +212,38 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
             }
         }
 
-        var channels = new ShardChannel[shards.Length];
-        foreach (var (i, shard) in shards.Index())
+        var channels = new List<ShardChannel>();
+        foreach (var shard in shards)
         {
-            channels[i] = await OpenAsync(shard);
+            if (!await front.Channels.Failures.IsDownAsync(shard, isRead: false) && await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
+            {
+                channel.IsVital = true;
+                channels.Add(channel);
+            }
+            else
+            {
+                AwaitReturn(shard);
+            }
         }
 
-        return channels;
+        return [.. channels];
     }
 
-    /// <exception cref="FrontClosedException">The shard does not answer. Redis never refuses a subscription, and some clients would not try again after an error.</exception>
-    private async ValueTask<ShardChannel> OpenAsync(ulong shard)
+    /// <summary>Lets a subscription succeed without a shard that has failed, where nobody can publish. When the shard returns, the connection closes, so that
+    /// the client subscribes again. StackExchange.Redis subscribes in its handshake, and could otherwise not reach the healthy shards.</summary>
+    /// <exception cref="FrontClosedException">The shard is not marked <c>fail</c>, so another node may reach it. Redis never refuses a subscription, and some
+    /// clients would not try again after an error.</exception>
+    private void AwaitReturn(ulong shard)
     {
-        if (await front.Channels.OpenAsync(shard, Purpose.Messages) is { } channel)
+        if (front.Fronts.Outages.Find(shard) is not { } outage || !front.Routes.Others.Any(other => other.Id == shard && other.IsFailed))
         {
-            channel.IsVital = true;
-            return channel;
+            throw new FrontClosedException("a shard that it would listen to does not answer");
         }
 
-        throw new FrontClosedException("a shard that it would listen to does not answer");
+        if (!_awaited.ContainsKey(shard))
+        {
+            _awaited[shard] = outage.Ended.UnsafeRegister(static session => ((Session)session!).Connection.CutOff("a shard that it listens to is back"), front.Session);
+        }
     }
 
     /// <returns>The reply to FRONT.MARK; <see cref="ulong.MaxValue"/>: there is none.</returns>
@@ -250,7 +272,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
 
             if (channel.Current[0] == '-')
             {
-                error ??= channel.Current.ToArray();
+                error ??= front.Channels.Failures.Translate(channel.Shard, channel.Current) ?? channel.Current.ToArray();
                 front.Exchange.NoteRefusal(channel, channel.Current);
             }
 

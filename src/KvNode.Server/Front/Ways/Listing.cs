@@ -72,9 +72,9 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
         foreach (var shard in front.Routes.OwnersOf(needed))
         {
-            if (await front.Channels.OpenAsync(shard, Purpose.Listings) is not { } channel)
+            if (await front.Channels.Failures.IsDownAsync(shard, isRead: true) || await front.Channels.OpenAsync(shard, Purpose.Listings) is not { } channel)
             {
-                front.Output.Reply(front.Channels.Unreachable(shard));
+                front.Output.Reply(front.Channels.Failures.Unreachable(shard));
                 return Outcome.Answered;
             }
 
@@ -155,7 +155,7 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
 
             if (part.Channel.Current[0] == '-')
             {
-                front.Output.Reply(part.Channel.Current);
+                front.Output.Reply(front.Channels.Failures.Translate(part.Channel.Shard, part.Channel.Current) ?? part.Channel.Current);
                 return Outcome.Answered;
             }
 

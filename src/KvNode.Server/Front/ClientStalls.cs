@@ -1,0 +1,36 @@
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Front;
+
+/// <summary>Tells a client that has given up from one that has only sent its last commands. The front's task.</summary>
+/// <remarks>A client may send 100 SETs and close at once, and expects them all to be stored. But a library that closes after its timeout sends the same
+/// commands again on a new connection, so the rest of the old pipeline must not run. Both closes look alike, and only a long wait tells them apart.</remarks>
+internal sealed class ClientStalls(Session session)
+{
+    private long _waitBeganMs = Environment.TickCount64;
+    private bool _hasStalled;
+
+    /// <summary>The time since the client's commands have last made progress.</summary>
+    public TimeSpan PresentWait => TimeSpan.FromMilliseconds(Environment.TickCount64 - _waitBeganMs);
+
+    /// <summary>The client has closed, and one wait since its last pause was long.</summary>
+    public bool HasGivenUp => HasStalled && (session.Info.Ended.IsCancellationRequested || session.Connection.Socket?.HasPeerEndedByNow() == true);
+
+    private bool HasStalled => _hasStalled || PresentWait.TotalMilliseconds > FrontLimits.StallMilliseconds;
+
+    /// <summary>Commands have come while the front was waiting for its client.</summary>
+    /// <param name="arrivedMs">As <see cref="Environment.TickCount64"/>.</param>
+    public void Restart(long arrivedMs)
+    {
+        _waitBeganMs = arrivedMs;
+        _hasStalled = false;
+    }
+
+    /// <summary>A command or a run has its replies.</summary>
+    public void NoteProgress()
+    {
+        var nowMs = Environment.TickCount64;
+        _hasStalled |= nowMs - _waitBeganMs > FrontLimits.StallMilliseconds;
+        _waitBeganMs = nowMs;
+    }
+}

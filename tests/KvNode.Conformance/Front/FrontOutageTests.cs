@@ -1,0 +1,113 @@
+using System.Diagnostics;
+using System.Net.Sockets;
+using KvNode.Testing;
+
+namespace KvNode.Conformance.Front;
+
+/// <summary>A shard that is down, and clients that close. Of two shards, the first has the key <c>b</c> and all channels, and the second has <c>a</c>.</summary>
+public sealed class FrontOutageTests
+{
+    private const int LeaderWaitMilliseconds = 2000;
+
+    private static readonly string[] ShortWait = ["--leader-wait", $"{LeaderWaitMilliseconds}"];
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void OnlyTheFirstRequestsWaitForADeadShard(bool isFrozen)
+    {
+        using var shards = new ShardSet(2, static _ => ShortWait);
+        var (front, name) = (shards.Front(0), NameOf(shards, 1));
+        front.Until("SET a 1; SET b 0", "+OK +OK");
+        (isFrozen ? (Action)shards.Nodes[1].Freeze : shards.Nodes[1].Kill9)();
+        front.ExpectMatch("GET a; INCR b", $"^-SHARDDOWN Shard {name} is unavailable: .* :1$");
+        BusyMachine.RequireInTime(() =>
+        {
+            var (other, clock) = (shards.Front(0), Stopwatch.StartNew());
+            Assert.All(["GET a", "INCR a", "MGET a b", "KEYS *", "SCAN 0", "DBSIZE", "BLPOP a 0"], command => other.ExpectMatch(command, $"^-SHARDDOWN Shard {name} "));
+            other.ExpectMatch("MULTI; INCR a; EXEC; GET b", @"^\+OK \+QUEUED -SHARDDOWN .* '1'$");
+            Assert.All(["INFO", "INFO keyspace", "CONFIG GET timeout", "HELLO 3"], command => other.ExpectMatch(command, "^[^-]"));
+            return [new MeasuredTime("requests beside a dead shard", clock.Elapsed, TimeSpan.FromMilliseconds(LeaderWaitMilliseconds))];
+        });
+
+        if (isFrozen)
+        {
+            shards.Nodes[1].Process.Signal(Posix.SignalContinue);
+        }
+        else
+        {
+            shards.Restart(1);
+        }
+
+        front.Until("GET a", "'1'");
+    }
+
+    [Fact]
+    public void AShardsOwnErrorGetsTheWordOfTheBalancerPortButAScriptsErrorStays()
+    {
+        using var shards = new ShardSet(2);
+        var (front, data) = (shards.Front(0), shards.Data(1));
+        front.Until("SET a 1", "+OK");
+        Assert.Equal("-TRYAGAIN it is locked", front.Text("EVAL", "return redis.error_reply('TRYAGAIN it is locked')", 1, "a"));
+        data.Expect("CONFIG SET min-replicas-to-write 1", "+OK");
+        data.UntilMatch("SET a 2", "^-NOREPLICAS ");
+        front.ExpectMatch("SET a 2; EVAL return\\x201 1 a; INCR b", $"^(-SHARDDOWN Shard {NameOf(shards, 1)} is unavailable: Not enough good replicas to write. ){{2}}:1$");
+    }
+
+    /// <summary>A library that closes after its timeout sends the pipeline again.</summary>
+    [Theory]
+    [InlineData("GET a; INCR b")]
+    [InlineData("INCR b; GET a")]
+    public void NoWriteRunsForAClientThatHasClosedDuringALongWait(string pipeline)
+    {
+        using var shards = new ShardSet(2, static _ => ShortWait);
+        shards.Nodes[1].Kill9();
+        var client = shards.Front(0);
+        _ = client.Post(pipeline);
+
+        // The front cannot tell this from a close, and the test sees when the front has ended.
+        client.Socket.Shutdown(SocketShutdown.Send);
+        _ = client.ReadToEnd();
+        shards.Front(0).Expect("GET b", "nil");
+    }
+
+    [Fact]
+    public void AllWritesOfAClientThatClosesAtOnceAreStored()
+    {
+        using var shards = new ShardSet(2);
+        var front = shards.Front(0);
+        front.Until("SET a 1; SET b 1", "+OK +OK");
+        var round = 0;
+        BusyMachine.RequireInTime(() =>
+        {
+            // A stall of a second rightly drops the rest, and so does a start or an election just before.
+            var prefix = $"{++round}:";
+            var clock = Stopwatch.StartNew();
+            using (var client = new RespClient(shards.FrontPort(0), RedisServers.Patience))
+            {
+                _ = client.Post(string.Join("; ", Enumerable.Range(0, 100).Select(i => $"SET {prefix}{i} 1")));
+            }
+
+            var limit = TimeSpan.FromSeconds(10);
+            _ = SpinWait.SpinUntil(() => front.Call("EXISTS", $"{prefix}99").Integer == 1, limit);
+            var time = clock.Elapsed;
+            Assert.True(time >= limit || front.Call("KEYS", $"{prefix}*").Count == 100);
+            return [new MeasuredTime("the last write of a client that has closed", time, limit)];
+        });
+    }
+
+    /// <summary>StackExchange.Redis subscribes in its handshake, and with RESP3 on its only connection.</summary>
+    [Fact]
+    public void ASubscriberKeepsItsConnectionUntilTheShardOfTheChannelsIsBack()
+    {
+        using var shards = new ShardSet(2, static _ => ShortWait);
+        shards.Nodes[0].Kill9();
+        shards.Data(1).UntilCount("shards_failed", 1);
+        var client = shards.Front(1, protocol: 3);
+        client.ExpectMatch("SUBSCRIBE news; SET a 1; PUBLISH news lost", @"'subscribe', 'news', :1. \+OK :0$");
+        shards.Restart(0);
+        Assert.Empty(client.ReadToEnd());
+    }
+
+    private static string NameOf(ShardSet shards, int shard) => shards.Data(shard).Call("CLUSTER", "MYSHARDID").Text[..16];
+}
