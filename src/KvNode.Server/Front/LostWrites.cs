@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using static KvNode.Server.Front.ChannelWords;
@@ -8,7 +7,6 @@ using static KvNode.Server.Front.ChannelWords;
 namespace KvNode.Server.Front;
 
 /// <summary>Both sides of FRONT.OUTCOMES, by which a front asks any member of a shard what has become of the writes on a broken link.</summary>
-/// <remarks>ON THE WIRE. The reply is an array of strings: 1 if the list is complete, else 0; then the offset and the reply of each write that has run.</remarks>
 internal static class LostWrites
 {
     /// <summary>The command has no effect except through the log, so a member can tell its outcome. A variant of a write may run in another way.</summary>
@@ -25,7 +23,7 @@ internal static class LostWrites
         {
             if (await fronts.Calls.AskAsync(shard, question, left) is { } answer)
             {
-                return Read(answer);
+                return OutcomesReply.Read(answer);
             }
 
             await Task.Delay(FrontLimits.CallPauseMilliseconds);
@@ -47,20 +45,6 @@ internal static class LostWrites
 
         var outcomes = await services.SlowCommandPool.RunAsync(
             SlowQueue.Other, () => origins.Kept!.Find(link, (uint)NumberIn(cx.Args[2]), (long)NumberIn(cx.Args[3]), NumberIn(cx.Args[4])), cx.Gone);
-        cx.Reply.Bulks([Of(outcomes.IsComplete ? 1UL : 0), .. outcomes.Replies.SelectMany(static write => (byte[][])[Of((ulong)write.Key), write.Value])]);
-    }
-
-    private static ChannelOutcomes Read(ReadOnlySpan<byte> answer)
-    {
-        var reader = new ReplyReader(answer);
-        var writes = reader.ReadArray() / 2;
-        var outcomes = new ChannelOutcomes([], IsComplete: NumberIn(reader.ReadText()) == 1);
-        for (var i = 0; i < writes; i++)
-        {
-            var offset = (long)NumberIn(reader.ReadText());
-            outcomes.Replies[offset] = reader.ReadText().ToArray();
-        }
-
-        return outcomes;
+        OutcomesReply.Write(cx.Reply, outcomes);
     }
 }

@@ -1,5 +1,4 @@
 using KvNode.Commands.Stats;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
@@ -8,7 +7,7 @@ namespace KvNode.Server.Front;
 internal sealed class OtherCounts(Fronts fronts)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, KeyValuePair<int, KeyspaceCounts>[]> _byShard = [];
+    private readonly Dictionary<ulong, DatabaseCounts[]> _byShard = [];
     private Task _recent = Task.CompletedTask;
     private long _recentBeganMs = long.MinValue / 2;
 
@@ -42,13 +41,12 @@ internal sealed class OtherCounts(Fronts fronts)
         {
             foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
             {
-                var numbers = KeySplit.ElementsOf(reply).ConvertAll(static element => (long)ChannelWords.NumberIn(new ReplyReader(element.Span).ReadText()));
-                _byShard[shard] = [.. numbers.Chunk(5).Select(static line => KeyValuePair.Create((int)line[0], new KeyspaceCounts(line[1], line[2], line[3], line[4])))];
+                _byShard[shard] = DatabaseCounts.Read(reply);
             }
 
             fronts.Services.Stats.Front.UncountedShards = others.Length - replies.Count(static reply => reply is not null);
             fronts.Services.Stats.Front.KeysElsewhere = others.SelectMany(shard => _byShard.GetValueOrDefault(shard.Id) ?? [])
-                .AggregateBy(static database => database.Key, new KeyspaceCounts(0, 0, 0, 0), static (sum, database) => sum.Add(database.Value)).ToDictionary();
+                .AggregateBy(static line => line.Database, new KeyspaceCounts(0, 0, 0, 0), static (sum, line) => sum.Add(line.Counts)).ToDictionary();
         }
     }
 }

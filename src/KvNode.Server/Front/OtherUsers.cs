@@ -97,7 +97,7 @@ internal sealed class OtherUsers(Fronts fronts)
         var byShard = _byShard.Where(known => Array.Exists(differing, shard => shard.Id == known.Key)).ToDictionary();
         foreach (var (shard, reply) in asked.Zip(replies).Where(static answer => answer.Second is not null))
         {
-            byShard[shard] = ShardCalls.ItemsIn(reply!).ToDictionary(static user => user.Key, static user => UserRights.From(user.Value.Split('\n')), StringComparer.Ordinal);
+            byShard[shard] = StateItem.Read(reply).ToDictionary(static user => user.Key, static user => UserRights.From(user.Value.Split('\n')), StringComparer.Ordinal);
         }
 
         _byShard = byShard;

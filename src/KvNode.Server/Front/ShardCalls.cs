@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Protocol.Resp;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Front;
@@ -57,9 +56,4 @@ internal sealed class ShardCalls(Fronts fronts)
     /// <inheritdoc cref="AskAsync"/>
     public Task<byte[]?[]> AskEachAsync(IEnumerable<ulong> shards, byte[] command, TimeSpan? timeout = null) =>
         Task.WhenAll(shards.Select(shard => AskAsync(shard, command, timeout)));
-
-    /// <summary>Reads the reply of FRONT.STATE.</summary>
-    public static Dictionary<string, string> ItemsIn(byte[] reply) => KeySplit.ElementsOf(reply)
-        .Select(static element => ReplyReader.TextOf(element.Span)).Chunk(2)
-        .ToDictionary(static item => item[0], static item => item[1], StringComparer.Ordinal);
 }

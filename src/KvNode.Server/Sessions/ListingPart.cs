@@ -1,20 +1,12 @@
 using KvNode.Commands.Table.Shards;
-using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>One shard's part of a front's KEYS. A verdict precedes the reply, so that the front can stream a list of any length.</summary>
-/// <remarks>
-/// <para>The list comes from the view of the first round. The second round passes a read barrier and ends the probe, so the walk may take as long as
-/// it needs. ON THE WIRE:</para>
-/// <code>
-/// verdict = null                      nothing of the list is known to be current
-///         / [ slots, null ]           the list is current, and has the keys of these slots
-///         / [ slots, key ]            it is current before this key
-/// </code>
-/// </remarks>
+/// <summary>One shard's part of a front's KEYS. A <see cref="ListingVerdict"/> precedes the reply, so that the front can stream a list of any length.</summary>
+/// <remarks>The list comes from the view of the first round. The second round passes a read barrier and ends the probe, so the walk may take as long as
+/// it needs.</remarks>
 /// <param name="probe">Null: the front needs only the slots, and the list comes from a new view.</param>
 internal sealed class ListingPart(SessionServices services, RangeProbe? probe) : IDisposable
 {
@@ -50,18 +42,8 @@ internal sealed class ListingPart(SessionServices services, RangeProbe? probe) :
     /// <param name="view">It has counted the keys of the reply.</param>
     public byte[] Verdict(StoreReadView view)
     {
-        using var verdict = new RespWriter();
-        if (probe is not null && (_isViewStale || probe.HasAnyChange || view.EarliestExpiryMs <= _endMs))
-        {
-            verdict.NullArray();
-            return verdict.Written.ToArray();
-        }
-
-        verdict.ArrayHeader(2);
-        verdict.Bulk(SlotTexts.TextOf(SlotTable.In(view) ?? SlotTable.AllServed));
-        var change = probe?.FindFirstChange(view, _endMs!.Value);
-        verdict.BulkOrNull(change is not null, change);
-        return verdict.Written.ToArray();
+        var isStale = probe is not null && (_isViewStale || probe.HasAnyChange || view.EarliestExpiryMs <= _endMs);
+        return isStale ? ListingVerdict.EncodeStale() : ListingVerdict.Encode(SlotTable.In(view) ?? SlotTable.AllServed, probe?.FindFirstChange(view, _endMs!.Value));
     }
 
     public void Dispose()

@@ -51,17 +51,6 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         Row(PauseWrites, 2, "milliseconds. Pauses the writes at all members, or ends that with 0. Returns the problems.", ShardPauses.AnswerAsync),
     ];
 
-    /// <summary>Reads the reply of <see cref="Tell"/> or <see cref="Cursor"/>.</summary>
-    /// <returns>False: it is null or an error.</returns>
-    public static bool TryReadPosition(ReadOnlySpan<byte> reply, out byte[] next, out ScanProgress progress)
-    {
-        var reader = new ReplyReader(reply);
-        var isFound = reader.ReadArray() == 2;
-        next = isFound ? reader.ReadText().ToArray() : [];
-        progress = isFound ? ScanProgress.Read(reader.ReadText()) : default;
-        return isFound;
-    }
-
     private static LocalCommand Row(string name, int arity, string summary, LocalHandler run) => new(name, arity, Hidden, "server", summary, run);
 
     private static AsyncCommand Row(string name, int arity, string summary, AsyncHandler run) => new(name, arity, KeySpec.None, Hidden, "server", summary, run);
@@ -74,18 +63,6 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
     {
         step();
         reply.Ok();
-    }
-
-    private static void WritePosition(RespWriter reply, bool isFound, byte[] next, ScanProgress progress)
-    {
-        if (isFound)
-        {
-            reply.Bulks([next, progress.Encode()]);
-        }
-        else
-        {
-            reply.NullArray();
-        }
     }
 
     private async ValueTask LoginAsync(AsyncContext cx)
@@ -152,7 +129,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
 
         if (cx.Reply.Length == 0)
         {
-            cx.Reply.Bulk(SlotTexts.TextOf(probe.Table));
+            ProbeReply.Write(cx.Reply, probe.Table);
         }
     }
 
@@ -162,7 +139,7 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         var probe = channel.Probe;
         channel.ReplaceProbe(null);
         var isUnchanged = probe is { HasAnyChange: false } && probe.EarliestExpiryMs > services.Store.ClockMs;
-        cx.Reply.BulkOrNull(isUnchanged, isUnchanged ? SlotTexts.TextOf(probe!.Table) : []);
+        ProbeReply.Write(cx.Reply, isUnchanged ? probe!.Table : null);
     }
 
     private async ValueTask ListAsync(AsyncContext cx)
@@ -207,13 +184,17 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         cx.Reply.Ok();
     }
 
-    private void TellPosition(ref LocalContext cx) =>
-        WritePosition(cx.Reply, services.Executor.Cursors.TryTakeSuccessor(NumberIn(cx.Args[1]), out var next, out var progress), next, progress);
+    private void TellPosition(ref LocalContext cx)
+    {
+        var isFound = services.Executor.Cursors.TryTakeSuccessor(NumberIn(cx.Args[1]), out var next, out var progress);
+        ScanPosition.Write(cx.Reply, isFound ? new ScanPosition(next, progress) : null);
+    }
 
     private async ValueTask FindCursorAsync(AsyncContext cx)
     {
         await CursorFetch.RunAsync(services, cx.Args[1]);
-        WritePosition(cx.Reply, services.Executor.Cursors.TryFind(NumberIn(cx.Args[1]), out var next, out var progress), next, progress);
+        var isFound = services.Executor.Cursors.TryFind(NumberIn(cx.Args[1]), out var next, out var progress);
+        ScanPosition.Write(cx.Reply, isFound ? new ScanPosition(next, progress) : null);
     }
 
     /// <summary>Reads a state with all acknowledged writes, or answers why there is none.</summary>
@@ -230,19 +211,19 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
     }
 
     private ValueTask FindScriptAsync(AsyncContext cx) =>
-        ReadAsync(cx, view => cx.Reply.BulkOrNull(ScriptCommands.TryFindSource(view, cx.Args[1], out var source), source));
+        ReadAsync(cx, view => SourceReply.Write(cx.Reply, ScriptCommands.TryFindSource(view, cx.Args[1], out var source), source));
 
     private ValueTask DescribeStateAsync(AsyncContext cx) => ReadAsync(cx, view =>
     {
         var users = services.Executor.State.Users.In(view).Values;
-        IEnumerable<byte[][]> items = Encoding.ASCII.GetString(cx.Args[1]) switch
+        IEnumerable<StateItem> items = Encoding.ASCII.GetString(cx.Args[1]) switch
         {
-            Users => users.Select(static user => (byte[][])[Of(user.Name), Of(user.Rights.Canonical)]),
-            Rules => users.Select(static user => (byte[][])[Of(user.Name), UserDirectory.RecordOf(user.Rights)]),
-            Functions => [[Of(Functions), DigestOfFunctions(view)]],
-            _ => ClusterSettings.Rows.Select(row => (byte[][])[Of(row.Name), Of(row.TextOf(ClusterSettings.In(view)))]),
+            Users => users.Select(static user => new StateItem(user.Name, Of(user.Rights.Canonical))),
+            Rules => users.Select(static user => new StateItem(user.Name, UserDirectory.RecordOf(user.Rights))),
+            Functions => [new StateItem(Functions, DigestOfFunctions(view))],
+            _ => ClusterSettings.Rows.Select(row => new StateItem(row.Name, Of(row.TextOf(ClusterSettings.In(view))))),
         };
-        cx.Reply.Bulks([.. items.SelectMany(static item => item)]);
+        StateItem.Write(cx.Reply, items);
     });
 
     private static byte[] DigestOfFunctions(StoreReadView view) =>
@@ -257,7 +238,6 @@ internal sealed class ChannelCommands(SessionServices services, MissedMessages m
         }
 
         var databases = await services.SlowCommandPool.RunAsync(SlowQueue.Other, () => NodeInfo.CountKeys(services.Node, isExact), cx.Gone);
-        var numbers = databases.SelectMany(static line => (long[])[line.Key, line.Value.Keys, line.Value.Expiring, line.Value.AverageTtlMs, line.Value.Timed]);
-        cx.Reply.Bulks([.. numbers.Select(static number => Of((ulong)number))]);
+        DatabaseCounts.Write(cx.Reply, databases.Select(static line => new DatabaseCounts(line.Key, line.Value)));
     }
 }

@@ -4,7 +4,7 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
-/// <summary>The names of the <see cref="ChannelCommands"/>, and how a front writes them. ON THE WIRE.</summary>
+/// <summary>The names of the <see cref="ChannelCommands"/>, and the words of their arguments and replies. ON THE WIRE.</summary>
 internal static class ChannelWords
 {
     public const string Login = "FRONT.LOGIN";
@@ -56,4 +56,32 @@ internal static class ChannelWords
     public static byte[] Of(ulong number) => Of(number.ToString(CultureInfo.InvariantCulture));
 
     public static ulong NumberIn(ReadOnlySpan<byte> word) => ulong.Parse(word, CultureInfo.InvariantCulture);
+
+    public static bool IsString(ReadOnlySpan<byte> reply) => reply is [(byte)'$', not (byte)'-', ..];
+
+    public static void WriteStrings(RespWriter reply, byte[][]? strings)
+    {
+        if (strings is null)
+        {
+            reply.NullArray();
+        }
+        else
+        {
+            reply.Bulks(strings);
+        }
+    }
+
+    /// <returns>Null: the reply is null or an error.</returns>
+    public static byte[][]? StringsIn(ReadOnlySpan<byte> reply)
+    {
+        var reader = new ReplyReader(reply);
+        var count = reader.ReadArray();
+        var strings = count < 0 ? null : new byte[count][];
+        for (var i = 0; i < count; i++)
+        {
+            strings![i] = reader.ReadText().ToArray();
+        }
+
+        return strings;
+    }
 }

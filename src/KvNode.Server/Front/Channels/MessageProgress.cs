@@ -1,5 +1,4 @@
 using KvNode.Commands.PubSub;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
@@ -48,31 +47,22 @@ internal sealed class MessageProgress
     /// <returns>The pushes that the client lacks; null: they are not known.</returns>
     public List<byte[]>? TakeMissed(ReadOnlySpan<byte> reply)
     {
-        var reader = new ReplyReader(reply);
-        var words = reader.ReadArray();
-        if (words < 1)
+        if (MissedList.Read(reply) is not { } missed)
         {
             return null;
         }
 
-        var end = ChannelWords.NumberIn(reader.ReadText());
-        var (pushes, copies) = (new List<byte[]>(), 0);
-        for (var i = 1; i < words; i += 2)
-        {
-            copies += ChannelWords.NumberIn(reader.ReadText()) == Position ? 1 : 0;
-            pushes.Add(reader.ReadText().ToArray());
-        }
-
+        var copies = missed.Messages.Count(message => message.Position == Position);
         if (_copies > 0 && _copies < copies)
         {
             // Members order the copies of one message differently, so nobody knows which ones the client has.
             return null;
         }
 
-        pushes.RemoveRange(0, _copies > 0 ? copies : 0);
-        _replayedThrough = end;
+        List<byte[]> pushes = [.. missed.Messages.Skip(_copies > 0 ? copies : 0).Select(static message => message.Push)];
+        _replayedThrough = missed.End;
         _next = 0;
-        MoveTo(end);
+        MoveTo(missed.End);
         return pushes;
     }
 

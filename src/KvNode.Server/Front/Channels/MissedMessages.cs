@@ -31,11 +31,10 @@ internal sealed class MissedMessages(SessionServices services)
         var pushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         services.Executor.Channels.AfterMessages(pushed.SetResult);
         await pushed.Task.WaitAsync(cx.Gone);
-        cx.Reply.Integer((long)position);
+        MarkReply.Write(cx.Reply, position);
     }
 
-    /// <summary>FRONT.MISSED, after the session has subscribed. ON THE WIRE: null if messages are missing. Else an array of strings: the position at which
-    /// the list ends, and then the position and the push of each message for the session's subscriptions, from the given position on.</summary>
+    /// <summary>FRONT.MISSED, after the session has subscribed. It returns the messages for the session's subscriptions, from the given position on.</summary>
     public async ValueTask FindAsync(AsyncContext cx)
     {
         var client = (ClientState)cx.Connection;
@@ -52,14 +51,7 @@ internal sealed class MissedMessages(SessionServices services)
         }
 
         _subscribers[client] = true;
-        if (await services.SlowCommandPool.RunAsync(SlowQueue.Other, () => List(client.Subscriptions, ChannelWords.NumberIn(cx.Args[1])), cx.Gone) is { } words)
-        {
-            cx.Reply.Bulks([.. words]);
-        }
-        else
-        {
-            cx.Reply.NullArray();
-        }
+        MissedList.Write(cx.Reply, await services.SlowCommandPool.RunAsync(SlowQueue.Other, () => List(client.Subscriptions, ChannelWords.NumberIn(cx.Args[1])), cx.Gone));
     }
 
     /// <summary>Once a second.</summary>
@@ -94,12 +86,12 @@ internal sealed class MissedMessages(SessionServices services)
         return position;
     }
 
-    private List<byte[]>? List(Subscriptions subscriptions, ulong first)
+    private MissedList? List(Subscriptions subscriptions, ulong first)
     {
         var last = Kept.Released;
         var patterns = Array.ConvertAll(subscriptions.Names(TopicKind.Pattern), static name => (Name: name, Matcher: new KeyMatcher(name)));
         using var push = new RespWriter(protocol: 3);
-        List<byte[]> words = [ChannelWords.Of(last)];
+        var list = new MissedList(End: last, []);
         var isComplete = Kept.TryVisit(first, last, (position, kind, body) =>
         {
             var channel = new ReplyReader(body).ReadText();
@@ -116,13 +108,13 @@ internal sealed class MissedMessages(SessionServices services)
                 }
             }
         });
-        return isComplete ? words : null;
+        return isComplete ? list : null;
 
         void Add(ulong position, TopicKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> body)
         {
             push.Reset();
             Delivery.Write(push, kind, name, body);
-            words.AddRange(ChannelWords.Of(position), push.Written.ToArray());
+            list.Messages.Add((position, push.Written.ToArray()));
         }
     }
 }

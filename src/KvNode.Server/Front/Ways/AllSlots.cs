@@ -1,8 +1,16 @@
 using KvNode.Commands.Table.Shards;
-using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
+
+/// <summary>One shard's part of an attempt of <see cref="AllSlots"/>.</summary>
+/// <param name="Replies">To the caller's commands. One that has not come is empty.</param>
+/// <param name="Served">The shard has served these slots all the while. Null: they have changed, or it has not said.</param>
+internal sealed record ShardPart(byte[][] Replies, SlotSet? Served)
+{
+    /// <summary>To the only command.</summary>
+    public byte[] Reply => Replies.Single();
+}
 
 /// <summary>Commands that need each slot exactly once, and promise no snapshot: DBSIZE, RANDOMKEY, PDEL, FLUSHALL, and a page of SCAN.</summary>
 /// <remarks>Each shard runs the command between FRONT.WATCH and FRONT.CHECK, which say which slots it has served all the while.</remarks>
@@ -10,12 +18,13 @@ internal sealed class AllSlots(FrontParts front)
 {
     /// <summary>Sends the same reads to the owners of the slots, until one attempt has covered each slot once.</summary>
     /// <param name="slotsBy">Names the slots. It is asked for each attempt, because the rule may gain a prefix.</param>
-    /// <param name="accepts">Looks at the replies of an attempt, and may ask for another one. Null: it does not.</param>
-    /// <returns>For each shard, its replies. Null after the client has got an error.</returns>
-    public async ValueTask<byte[][][]?> ReadAsync(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<byte[][][], bool>? accepts = null)
+    /// <param name="read">Reads one shard's replies, none of which is an error. By null it asks for another attempt.</param>
+    /// <returns>One result for each shard. Null after the client has got an error.</returns>
+    public async ValueTask<T[]?> ReadAsync<T>(Func<SpreadRule, SlotSet> slotsBy, byte[][] commands, Func<ShardPart, T?> read)
+        where T : class
     {
         var patience = front.NewPatience();
-        byte[]? setupError;
+        Attempt attempt;
         do
         {
             var rule = front.Routes.Rule;
@@ -26,38 +35,35 @@ internal sealed class AllSlots(FrontParts front)
                 return null;
             }
 
-            var shards = front.Routes.OwnersOf(needed);
-            (var replies, setupError) = await SendAsync(shards, [ChannelWords.WatchSlotsCommand, .. commands, ChannelWords.CheckCommand], isWrite: false);
-            if (replies.SelectMany(static ofShard => ofShard).FirstOrDefault(static reply => reply is [(byte)'-', ..]) is { } error)
+            attempt = await SendAsync(needed, rule, commands, isWrite: false);
+            if (attempt.Error is { } error)
             {
                 front.Output.Reply(error);
                 return null;
             }
 
-            var ofCommands = Array.ConvertAll(replies, static ofShard => ofShard[1..^1]);
-            var areAnswered = Array.TrueForAll(replies, static ofShard => !Array.Exists(ofShard, static reply => reply.Length == 0));
-            if (areAnswered && CoverOnce(needed, rule, replies.Select(static ofShard => ofShard[^1])) && accepts?.Invoke(ofCommands) != false)
+            if (attempt.IsComplete && attempt.Parts.Select(read).OfType<T>().ToArray() is var results && results.Length == attempt.Parts.Length)
             {
-                return ofCommands;
+                return results;
             }
 
             _ = Interlocked.Increment(ref front.Session.Services.Stats.Front.RepeatedReads);
         }
         while (await patience.TryRepeatAsync());
 
-        front.Output.Reply(setupError ?? front.ErrorOf(FrontErrors.StillMoving));
+        front.Output.Reply(attempt.SetupError ?? front.ErrorOf(FrontErrors.StillMoving));
         return null;
     }
 
     /// <summary>The same for the slots in which a command finds keys.</summary>
-    public ValueTask<byte[][][]?> ReadAsync(PendingCommand command, byte[][] commands, Func<byte[][][], bool>? accepts = null) =>
-        ReadAsync(rule => rule.SlotsOf(command.Spec, command.Args, front.Session.Info.Database), commands, accepts);
+    public ValueTask<T[]?> ReadAsync<T>(PendingCommand command, byte[][] commands, Func<ShardPart, T?> read)
+        where T : class => ReadAsync(rule => rule.SlotsOf(command.Spec, command.Args, front.Session.Info.Database), commands, read);
 
     public async ValueTask CountAsync(PendingCommand command)
     {
-        if (await ReadAsync(command, [command.Raw]) is { } replies)
+        if (await ReadAsync(command, [command.Raw], static part => part.Reply) is { } counts)
         {
-            AnswerSum(replies.Select(static ofShard => ofShard[0]));
+            AnswerSum(counts);
         }
     }
 
@@ -65,18 +71,18 @@ internal sealed class AllSlots(FrontParts front)
     /// The anchor slot counts as much as an average shard.</summary>
     public async ValueTask DrawKeyAsync(PendingCommand command)
     {
-        if (await ReadAsync(command, [ChannelWords.WatchSlotsCommand, command.Raw]) is not { } replies)
+        if (await ReadAsync(command, [command.Raw], static part => part) is not { } parts)
         {
             return;
         }
 
-        var found = Array.FindAll(replies, static ofShard => ofShard[1] is [(byte)'$', not (byte)'-', ..]);
-        var weights = Array.ConvertAll(found, ofShard => WeightOf(SlotsIn(ofShard[0], front.Routes.Rule)!));
+        var found = Array.FindAll(parts, static part => ChannelWords.IsString(part.Reply));
+        var weights = Array.ConvertAll(found, part => WeightOf(part.Served!));
         var drawn = Random.Shared.Next(Math.Max(1, weights.Sum()));
         var at = Array.FindIndex(weights, weight => (drawn -= weight) < 0);
-        front.Output.Reply(at < 0 ? replies[0][1] : found[at][1]);
+        front.Output.Reply(at < 0 ? parts[0].Reply : found[at].Reply);
 
-        int WeightOf(SlotSet slots) => Math.Max(1, slots.Count + (slots.HasAnchor ? ClusterSlots.Count / replies.Length : 0));
+        int WeightOf(SlotSet slots) => Math.Max(1, slots.Count + (slots.HasAnchor ? ClusterSlots.Count / parts.Length : 0));
     }
 
     /// <summary>PDEL, FLUSHDB and FLUSHALL. Over shards they are not atomic, so their keys must be loose, or have one slot.</summary>
@@ -88,7 +94,7 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         // Nothing is deleted unless all owners answer. This node may learn a new prefix meanwhile.
-        var areReady = await ReadAsync(command, []) is not null;
+        var areReady = await ReadAsync(command, [], static part => part) is not null;
         var scope = front.ScopeOfLists;
         if (!areReady || IsRefused(command, scope))
         {
@@ -96,14 +102,14 @@ internal sealed class AllSlots(FrontParts front)
         }
 
         var needed = scope.Rule.SlotsOf(command.Spec, command.Args, scope.Database);
-        var (replies, _) = await SendAsync(front.Routes.OwnersOf(needed), [ChannelWords.WatchSlotsCommand, command.Raw, ChannelWords.CheckCommand], isWrite: true);
-        var results = Array.ConvertAll(replies, static ofShard => ofShard[1]);
+        var attempt = await SendAsync(needed, scope.Rule, [command.Raw], isWrite: true);
+        var results = Array.ConvertAll(attempt.Parts, static part => part.Reply);
         var error = Array.Find(results, static result => result is [(byte)'-', ..]);
         if (Array.TrueForAll(results, static result => result is [(byte)'-', ..] && !result.AsSpan().StartsWith("-UNKNOWN "u8)))
         {
             front.Output.Reply(error);
         }
-        else if (error is not null || Array.Exists(results, static result => result.Length == 0) || !CoverOnce(needed, scope.Rule, replies.Select(static ofShard => ofShard[2])))
+        else if (error is not null || !attempt.IsComplete)
         {
             front.Refuse(FrontErrors.PartlyDone(error ?? "-a slot has moved or a link broke meanwhile, so send it again\r\n"u8));
         }
@@ -117,15 +123,6 @@ internal sealed class AllSlots(FrontParts front)
         }
     }
 
-    /// <param name="checks">The replies of FRONT.CHECK.</param>
-    private static bool CoverOnce(SlotSet needed, SpreadRule rule, IEnumerable<byte[]> checks)
-    {
-        var served = checks.Select(check => SlotsIn(check, rule)).ToArray();
-        return Array.TrueForAll(served, static slots => slots is not null) && SnapshotRules.CoverOnce(needed, served!);
-    }
-
-    private static SlotSet? SlotsIn(byte[] reply, SpreadRule rule) => reply is [(byte)'$', not (byte)'-', ..] ? SlotTexts.Parse(new ReplyReader(reply).ReadText(), rule) : null;
-
     /// <returns>True after the client has got the error.</returns>
     private bool IsRefused(PendingCommand deletion, in KeyScope scope)
     {
@@ -138,18 +135,24 @@ internal sealed class AllSlots(FrontParts front)
         return refusal is not null;
     }
 
-    /// <returns>For each shard, its replies. One that has not come is empty.</returns>
-    private async ValueTask<(byte[][][] Replies, byte[]? SetupError)> SendAsync(ulong[] shards, byte[][] commands, bool isWrite)
+    private async ValueTask<Attempt> SendAsync(SlotSet needed, SpreadRule rule, byte[][] commands, bool isWrite)
     {
+        byte[][] probed = [ChannelWords.WatchSlotsCommand, .. commands, ChannelWords.CheckCommand];
         using var pipeline = new Pipeline();
-        foreach (var shard in shards)
+        foreach (var shard in front.Routes.OwnersOf(needed))
         {
-            Array.ForEach(commands, command => pipeline.AddFor(shard, command, isWrite));
+            Array.ForEach(probed, command => pipeline.AddFor(shard, command, isWrite));
         }
 
         await front.Exchange.RunAsync(pipeline);
-        var replies = Enumerable.Range(0, pipeline.Count).Select(i => pipeline[i].Fate == Fate.Answered ? pipeline.ReplyOf(i).ToArray() : []);
-        return ([.. replies.Chunk(commands.Length)], pipeline.FindSetupError(0, pipeline.Count));
+        byte[][] replies = [.. Enumerable.Range(0, pipeline.Count).Select(i => pipeline[i].Fate == Fate.Answered ? pipeline.ReplyOf(i).ToArray() : [])];
+        ShardPart[] parts = [.. replies.Chunk(probed.Length).Select(ofShard => new ShardPart(ofShard[1..^1], ProbeReply.Read(ofShard[^1], rule)))];
+        var areAnswered = Array.TrueForAll(replies, static reply => reply.Length > 0) && Array.TrueForAll(parts, static part => part.Served is not null);
+        return new Attempt(
+            parts,
+            IsComplete: areAnswered && SnapshotRules.CoverOnce(needed, parts.Select(static part => part.Served!)),
+            Error: Array.Find(replies, static reply => reply is [(byte)'-', ..]),
+            SetupError: pipeline.FindSetupError(0, pipeline.Count));
     }
 
     private void AnswerSum(IEnumerable<byte[]> integers)
@@ -158,4 +161,9 @@ internal sealed class AllSlots(FrontParts front)
         reply.Integer(integers.Sum(static integer => KeySplit.IntegerIn(integer)));
         front.Output.Reply(reply.Written);
     }
+
+    /// <param name="IsComplete">All replies have come, and each needed slot was served by exactly one shard.</param>
+    /// <param name="Error">The first one among the replies.</param>
+    /// <param name="SetupError">See <see cref="Pipeline.FindSetupError"/>.</param>
+    private sealed record Attempt(ShardPart[] Parts, bool IsComplete, byte[]? Error, byte[]? SetupError);
 }

@@ -118,7 +118,7 @@ internal sealed class Broadcast(FrontParts front, PendingCommand command)
         var question = ChannelWords.Encode(ChannelWords.State, ChannelWords.Of(kind));
         var states = await front.Channels.WaitAsync(Task.WhenAll(answers.Select(
             answer => answer.Reply is null ? Task.FromResult<byte[]?>(null) : front.Fronts.Calls.AskAsync(answer.Shard, question))));
-        return [.. answers.Zip(states, (answer, state) => answer with { State = state is null ? null : Describe(ShardCalls.ItemsIn(state), names) })];
+        return [.. answers.Zip(states, (answer, state) => answer with { State = state is null ? null : Describe(StateItem.Read(state), names) })];
     }
 
     private static string Describe(Dictionary<string, string> items, string[] names) => string.Join('\0', names.Select(name => items.GetValueOrDefault(name, "\0")));

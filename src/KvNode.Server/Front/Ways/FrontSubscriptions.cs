@@ -254,7 +254,7 @@ internal sealed class FrontSubscriptions(FrontParts front) : IDisposable
             return ulong.MaxValue;
         }
 
-        var position = channel.Current[0] == ':' ? (ulong)KeySplit.IntegerIn(channel.Current) : ulong.MaxValue;
+        var position = MarkReply.Read(channel.Current) ?? ulong.MaxValue;
         channel.Take();
         return position;
     }
@@ -298,12 +298,12 @@ internal static class ShardChannelCounts
 {
     public static async ValueTask RunAsync(FrontParts front, PendingCommand command)
     {
-        if (await new AllSlots(front).ReadAsync(static rule => rule.Slots, [command.Raw]) is not { } replies)
+        if (await new AllSlots(front).ReadAsync(static rule => rule.Slots, [command.Raw], static part => part) is not { } parts)
         {
             return;
         }
 
-        var lists = Array.ConvertAll(replies, static ofShard => KeySplit.ElementsOf(ofShard[0]));
+        var lists = Array.ConvertAll(parts, static part => KeySplit.ElementsOf(part.Reply));
         var reply = front.Output.BeginOwn();
         if (command.Spec.Name == "PUBSUB|SHARDCHANNELS")
         {

@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Front;
 
@@ -107,7 +106,7 @@ internal sealed class KeySnapshot(Fronts fronts, Exchange exchange)
     {
         for (var i = 0; i < checks.Count; i++)
         {
-            if (new ReplyReader(checks.ReplyOf(i).Span).ReadText().IsEmpty)
+            if (!ProbeReply.IsUnchanged(checks.ReplyOf(i).Span))
             {
                 return false;
             }

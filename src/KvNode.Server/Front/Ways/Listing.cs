@@ -297,17 +297,14 @@ internal sealed class Listing(FrontParts front, PendingCommand command)
             }
         }
 
-        public bool TryTakeVerdict(ReadOnlySpan<byte> verdict, SpreadRule rule)
+        public bool TryTakeVerdict(ReadOnlySpan<byte> reply, SpreadRule rule)
         {
-            var reader = new ReplyReader(verdict);
-            if (reader.ReadArray() < 0)
+            if (ListingVerdict.Read(reply, rule) is not { } verdict)
             {
                 return false;
             }
 
-            Served = SlotTexts.Parse(reader.ReadText(), rule);
-            _ = reader.Read(out var change, out var length);
-            FirstChange = length < 0 ? null : change.ToArray();
+            (Served, FirstChange) = verdict;
             return true;
         }
     }

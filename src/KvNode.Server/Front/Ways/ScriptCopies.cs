@@ -1,4 +1,3 @@
-using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Front;
@@ -40,7 +39,7 @@ internal static class ScriptCopies
     public static async Task<bool> TryBringAsync(Fronts fronts, byte[] name, ulong[] targets)
     {
         var find = ChannelWords.Encode(ChannelWords.Script, name);
-        var sources = Array.ConvertAll(await fronts.Calls.AskEachAsync(targets, find), SourceIn);
+        var sources = Array.ConvertAll(await fronts.Calls.AskEachAsync(targets, find), SourceReply.Read);
         ulong[] lacking = [.. targets.Where((_, i) => sources[i] is null)];
         if (lacking.Length == 0)
         {
@@ -48,7 +47,7 @@ internal static class ScriptCopies
         }
 
         var others = fronts.Routes.Others.Where(static shard => !shard.IsFailed).Select(static shard => shard.Id).Append(ShardRoutes.Own).Except(targets);
-        var source = sources.OfType<byte[]>().FirstOrDefault() ?? (await fronts.Calls.AskEachAsync(others, find)).Select(SourceIn).OfType<byte[]>().FirstOrDefault();
+        var source = sources.OfType<byte[]>().FirstOrDefault() ?? (await fronts.Calls.AskEachAsync(others, find)).Select(SourceReply.Read).OfType<byte[]>().FirstOrDefault();
         return source is not null && Array.TrueForAll(await fronts.Calls.AskEachAsync(lacking, ChannelWords.Encode(ChannelWords.Keep, source)), static reply => reply is not null);
     }
 
@@ -61,6 +60,4 @@ internal static class ScriptCopies
             _ = await TryBringAsync(fronts, name, shards);
         }
     }
-
-    private static byte[]? SourceIn(byte[]? reply) => reply is null or [(byte)'$', (byte)'-', ..] ? null : new ReplyReader(reply).ReadText().ToArray();
 }
