@@ -33,6 +33,19 @@ public sealed class LostReplyTests : IDisposable
     }
 
     [Fact]
+    public void AScriptsOwnErrorOutlivesTheLeader()
+    {
+        using var client = _far.Connect();
+        var leader = _far.HoldReplies();
+        client.Send("EVAL", "redis.call('INCR', KEYS[1]) return {err = 'AGAIN'}", 1, "{lost}count");
+        client.Flush();
+        _far.WaitUntil(() => Ask(leader, "EXISTS", "{lost}count").Text != "0", "the script does not run");
+        leader.Kill9();
+        Assert.Equal("-AGAIN", client.Read().ToString());
+        Assert.Equal("1", client.Call("GET", "{lost}count").Text);
+    }
+
+    [Fact]
     public void AJobOutlivesTheLeaderAndAnIdleWorkerWaitsOn()
     {
         using var busy = _far.Connect();

@@ -27,6 +27,9 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>It came to <c>--balancer-addr</c>, where all members pass for one master. Its <see cref="Id"/> is its <see cref="IdInCluster"/>.</summary>
     public bool IsAtBalancerPort { get; init; }
 
+    /// <summary>Its commands come from a front at another shard, which runs release 1.5.0.</summary>
+    public bool HasEarlierFront { get; init; }
+
     public ClientIds Ids { get; init; }
 
     public long IdInCluster => Ids.InCluster(Id);

@@ -35,6 +35,8 @@ internal static class ScriptCommands
     /// <summary>The cost of a script that reads, so that it runs on a thread of its own.</summary>
     private const long LongRead = CommandLimits.PromptCostMax + 1;
 
+    public static ReadOnlySpan<byte> NoScript => "NOSCRIPT No matching script. Please use EVAL."u8;
+
     public static ReadOnlySpan<byte> NothingRuns => "NOTBUSY No scripts in execution right now."u8;
 
     public static ReadOnlySpan<byte> MayWrite => "ERR Can not execute a script with write flag using *_ro command."u8;
@@ -208,7 +210,7 @@ internal static class ScriptCommands
         if ((known?.Name ?? ScriptName.Parse(args[1])) is not { } name
             || (!ScriptStore.TryFind(view, name, out var source) && (source = local?.Find(name.Digits)).IsEmpty))
         {
-            reply.Error("NOSCRIPT No matching script. Please use EVAL."u8);
+            reply.Error(NoScript);
             return null;
         }
 

@@ -213,7 +213,7 @@ internal sealed class ScriptRunner : IFeature
         }
 
         view.Database = database;
-        End(host, args, outcome, reply);
+        End(host, args, outcome, reply, isForFront: isInOneSlot && used is null);
     }
 
     private static ScriptSettings SettingsOf(ClusterSettings ofCluster, MemoryBound memory, ScriptUse? used, int level, int seed)
@@ -231,7 +231,8 @@ internal sealed class ScriptRunner : IFeature
         return used is null ? settings : used.Limit(settings);
     }
 
-    private void End(ScriptHost host, CommandArgs args, in ScriptOutcome outcome, RespWriter reply)
+    /// <param name="isForFront">A front gets the reply as that of a whole request.</param>
+    private void End(ScriptHost host, CommandArgs args, in ScriptOutcome outcome, RespWriter reply, bool isForFront)
     {
         if (outcome.Defect is { } defect)
         {
@@ -243,24 +244,34 @@ internal sealed class ScriptRunner : IFeature
         var overBudget = host.OverBudget;
         host.Watch.End(args, overBudget is null ? outcome.Reply : default);
         GiveBack(host);
-        Answer(overBudget is null ? outcome : throw overBudget, reply);
+        if (overBudget is not null)
+        {
+            throw overBudget;
+        }
+
+        // Only the node gives the reply of a hand-over, and the session must recognize it.
+        var isOwnReply = isForFront && !outcome.Reply.AsSpan().SequenceEqual(ShardCheck.HandingOverReply);
+        Answer(isOwnReply ? outcome with { Reply = ScriptErrorMark.Add(outcome.Reply, ClientInfo.Behind(reply)) } : outcome, reply);
     }
 
-    /// <summary>A script that a shard has refused a command keeps none of its writes, even if it has caught the error.</summary>
+    /// <summary>A script that a shard has refused a command keeps none of its writes. From cluster level 7 on it may catch the error and go on, as in
+    /// Redis Cluster. Symfony's cache, for example, deletes the keys that its script can reach, and leaves the others to the client.</summary>
     /// <param name="isLogged">All nodes run it. Otherwise it cannot take its transaction back.</param>
     /// <param name="outcome">Gets the reply for the client.</param>
     /// <returns>True when the caller must take the writes back.</returns>
     private static bool IsVoidInShard(ScriptHost host, ScriptUse? used, int level, bool isLogged, ref ScriptOutcome outcome)
     {
         used?.Slot ??= host.Slots.Slot;
-        if (level >= ClusterLevel.Third && host.Slots.HasMetHandOver && (isLogged || used is null))
+        var hasGoneOn = level >= ClusterLevel.Seventh && outcome.End == ScriptEnd.Returned && host.HasWritten;
+        var mustWait = host.Slots.HasMetHandOver || (hasGoneOn && host.Slots.HasMetUnsettledSlot);
+        if (level >= ClusterLevel.Third && mustWait && (isLogged || used is null))
         {
             used?.HasMetHandOver = true;
             outcome = outcome with { Reply = ShardCheck.HandingOverReply };
             return true;
         }
 
-        if (level >= ClusterLevel.Third && host.Slots.FirstRefusal is { } refusal && host.HasWritten)
+        if (level >= ClusterLevel.Third && (hasGoneOn ? host.Slots.AllShardsRefusal : host.Slots.FirstRefusal) is { } refusal && host.HasWritten)
         {
             outcome = outcome.End == ScriptEnd.Returned ? outcome with { Reply = [(byte)'-', .. refusal, .. "\r\n"u8] } : outcome;
             return true;

@@ -30,6 +30,12 @@ internal sealed class ScriptSlots
     /// <summary>That command may pass when a hand-over has ended.</summary>
     public bool HasMetHandOver { get; private set; }
 
+    /// <summary>Any command was refused while its slots were being handed over, to this shard or from it.</summary>
+    public bool HasMetUnsettledSlot { get; private set; }
+
+    /// <summary>The error of a command such as KEYS, which a front's script must not run; null: there was none. Redis would run it, so no script expects that.</summary>
+    public byte[]? AllShardsRefusal { get; private set; }
+
     /// <summary>The script has done what <see cref="ScriptSlotRule.Strict"/> refuses.</summary>
     public bool BreaksStrictRule { get; private set; }
 
@@ -56,6 +62,7 @@ internal sealed class ScriptSlots
         (_table, _isStrict, Slot) = (table, table is not null && rule == ScriptSlotRule.Strict, slot);
         _hasOneSlot = isChecked && script is not Script { HasHeader: false } && !script.Flags.HasFlag(ScriptFlags.AllowCrossSlotKeys);
         (FirstRefusal, HasMetHandOver, ReachesUnnamedKeys) = (null, false, false);
+        (AllShardsRefusal, HasMetUnsettledSlot) = (null, false);
 
         // The anchor shard runs it as a standalone cluster would.
         BreaksStrictRule = isChecked && script.Flags.HasFlag(ScriptFlags.NoCluster) && _frontSlot != ClusterSlots.Anchor;
@@ -75,8 +82,10 @@ internal sealed class ScriptSlots
         ReachesUnnamedKeys |= check.ReachesUnnamedKeys;
         if (_isOfFront && RefusalForFront(spec, check) is { } outside)
         {
-            FirstRefusal ??= Encoding.ASCII.GetBytes(outside);
-            return Encoding.ASCII.GetBytes(outside);
+            var text = Encoding.ASCII.GetBytes(outside);
+            FirstRefusal ??= text;
+            AllShardsRefusal ??= check.NeedsAllShards ? text : null;
+            return text;
         }
 
         if (_forecasts && Forecast is null && (RefusalForFront(spec, check) ?? check.Unsupported) is { } error)
@@ -99,6 +108,7 @@ internal sealed class ScriptSlots
             (FirstRefusal, HasMetHandOver) = (refusal.ToArray(), !isForbidden && check.WaitsIn(_table));
         }
 
+        HasMetUnsettledSlot |= !refusal.IsEmpty && !isForbidden && (check.WaitsIn(_table) || check.IsLeaving(_table));
         return refusal;
     }
 

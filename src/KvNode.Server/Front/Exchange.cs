@@ -214,7 +214,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             return true;
         }
 
-        if (pipeline[index].NamesScript && error.StartsWith("-NOSCRIPT "u8))
+        if (pipeline[index].NamesScript && FrontErrors.IsNoScript(error))
         {
             pipeline.Answer(index, error);
             pipeline[index].Fate = Fate.Refused;

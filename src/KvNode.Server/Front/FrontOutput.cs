@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Stats;
 using KvNode.Protocol.Resp;
 
@@ -43,6 +44,12 @@ internal sealed class FrontOutput(PipeWriter writer, ClientInfo client, FrontSta
 
     public void Reply(ReadOnlySpan<byte> bytes, bool isEnd = true)
     {
+        if (!IsWithinReply && ScriptErrorMark.IsOn(bytes))
+        {
+            // The mark has stayed until now, so that no part of the front could take this error for a shard's.
+            bytes = ScriptErrorMark.Remove(bytes);
+        }
+
         IsWithinReply = !isEnd;
         if (!IsMuted)
         {

@@ -78,6 +78,13 @@ public sealed class FrontHttpTests : IDisposable
     }
 
     [Fact]
+    public void AScriptsOwnErrorArrivesUnchanged()
+    {
+        var answer = Post("/pipeline", """[["EVAL","redis.call('incr',KEYS[1]) return {err='MOVED 1 a:1'}","1","{a}"],["GET","{a}"]]""");
+        Assert.Equal("""[{"error":"MOVED 1 a:1"},{"result":"2"}]""", answer.Body);
+    }
+
+    [Fact]
     public void AClientThatLeavesEndsItsWaitAtAnotherShard()
     {
         var owner = _shards.Data(2);

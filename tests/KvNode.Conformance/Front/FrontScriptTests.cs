@@ -57,12 +57,29 @@ public sealed class FrontScriptTests
     [InlineData("redis.call('flushall')", "would see only one shard")]
     [InlineData("redis.call('set','{a}x','1')redis.call('set','d','1')", "same slot")]
     [InlineData("redis.call('get','b')", "same slot")]
-    [InlineData("redis.pcall('set','d','1')", "same slot")]
+    [InlineData("redis.pcall('set','d','1')redis.pcall('keys','*')", "would see only one shard")]
     public void AScriptThatLeavesItsSlotIsRefusedAndRolledBack(string call, string error)
     {
         var front = _shards.Front();
         front.ExpectMatch($"EVAL redis.call('set',KEYS[1],'1'){call} 1 a", $"^-ERR .*{error}");
         front.Expect("KEYS *", "[]");
+    }
+
+    /// <summary>Symfony's cache invalidates a tag so. Its client deletes the members that are left.</summary>
+    [Fact]
+    public void AScriptThatCatchesTheRefusalOfAForeignKeyKeepsItsWrites()
+    {
+        const string Invalidate = """
+            for _, page in ipairs(redis.call('smembers', KEYS[1])) do
+                if pcall(redis.call, 'del', page) then redis.call('srem', KEYS[1], page) end
+            end
+            redis.call('rename', KEYS[1], '{a}left')
+            return redis.call('sort', '{a}left', 'alpha')
+            """;
+        var front = _shards.Front();
+        front.Expect("SADD a {a}page b d; SET {a}page 1; SET b 1; SET d 1", ":3 +OK +OK +OK");
+        Assert.Equal(["b", "d"], front.Call("EVAL", Invalidate, 1, "a").Texts());
+        front.Expect("KEYS *", "['b', 'd', '{a}left']");
     }
 
     [Fact]

@@ -174,12 +174,17 @@ public sealed partial class BesideRedisClusterTests : IDisposable
             {
                 string[] words = ["EVAL", header + "redis.call('GET', ARGV[1]) return redis.call('INCR', ARGV[2])", .. rest.Split(' ')];
                 _ = CompareOnce(hasFixedReply: true, words);
+
+                words[1] = header + "redis.call('INCR', ARGV[2]) redis.pcall('GET', ARGV[1]) return redis.call('INCR', ARGV[2])";
+                _ = CompareOnce(hasFixedReply: true, words);
             }
         }
 
         foreach (var port in (int[])[_ours[0], _theirs[0]])
         {
             using var client = new RespClient(port, Patience);
+            _ = client.Call("EVAL", "redis.call('SET', KEYS[1], 'kept') pcall(redis.call, 'DEL', '{h}a')", "1", "{s}g");
+            Assert.Equal("kept", client.Call("GET", "{s}g").Text);
             _ = (client.Call("MULTI"), client.Call("GET", "{s}a"), client.Call("EVAL", "#!lua\nreturn redis.call('GET', '{t}a')", "0"));
             Assert.StartsWith("ERR Script attempted to access keys", client.Call("EXEC")[1].Text, StringComparison.Ordinal);
         }

@@ -54,17 +54,39 @@ public sealed class ScriptSlotTests : IDisposable
     }
 
     [Theory]
-    [InlineData(Transfer)]
-    [InlineData("redis.call('DECR','a') redis.pcall('INCR',ARGV[1]) return 'done'")]
-    [InlineData("pcall(redis.call,'GET',ARGV[1]) return redis.call('DECR','a')")]
-    public void AScriptThatMeetsASlotThatHasLeftLeavesNoWrite(string script)
+    [InlineData(Transfer, ClusterLevel.Seventh)]
+    [InlineData(Transfer, ClusterLevel.Sixth)]
+    [InlineData("redis.call('DECR','a') redis.pcall('INCR',ARGV[1]) return 'done'", ClusterLevel.Sixth)]
+    [InlineData("pcall(redis.call,'GET',ARGV[1]) return redis.call('DECR','a')", ClusterLevel.Sixth)]
+    public void AScriptThatMeetsASlotThatHasLeftLeavesNoWrite(string script, int level)
     {
+        _shard.Node.Level = level;
         _shard.Set(SlotState.Foreign);
         _ = _client.Ask(Lines("HELLO 3", "CONFIG SET notify-keyspace-events KA", "PSUBSCRIBE *"));
         Assert.StartsWith(NonLocal, _client.Ask("EVAL", script, "1", "a", "{h}"), StringComparison.Ordinal);
         Assert.Equal(":0\r\n", _client.Ask("EXISTS", "a"));
         _ = _shard.Write("PUBLISH c last");
         Assert.DoesNotContain("keyspace", _client.AskUntil("last\r\n"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AScriptThatCatchesTheErrorKeepsItsWrites()
+    {
+        _shard.Set(SlotState.Foreign);
+        Assert.Equal(":2\r\n$1\r\n2\r\n", _client.Ask([Eval("redis.call('INCR','a') redis.pcall('INCR','{h}') return redis.call('INCR','a')"), .. Lines("GET a")]));
+    }
+
+    /// <summary>The script's first refusal is that of a slot which is foreign for good.</summary>
+    [Theory]
+    [InlineData((int)SlotState.Sealed)]
+    [InlineData((int)SlotState.Closing)]
+    public void AScriptThatCatchesTheErrorOfAHandOverKeepsNoWrite(int state)
+    {
+        var foreign = ClusterSlots.Of("b"u8);
+        var script = Eval("redis.call('INCR','a') redis.pcall('INCR','b') redis.pcall('INCR','{h}') return 1");
+        _shard.Set(TableWith((SlotState)state).With(SlotSet.Of(foreign, foreign), SlotState.Foreign, owner: 7));
+        using var client = _shard.Node.Connect(_shard.Node.Services.Options with { HandOverWait = TimeSpan.FromMilliseconds(20) });
+        Assert.Equal($"-{ShardCheck.HandingOver}\r\n{Nil}", client.Ask([script, .. Lines("GET a")]));
     }
 
     [Fact]
@@ -98,6 +120,7 @@ public sealed class ScriptSlotTests : IDisposable
     [InlineData((int)SlotState.Sealed, Walk, true, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n")]
     [InlineData((int)SlotState.Sealed, "#!lua flags=no-writes\nreturn #redis.call('KEYS','*')", false, ":0\r\n")]
     [InlineData((int)SlotState.Closing, "return redis.call('INCR','a') + redis.call('INCR','{h}')", false, ":2\r\n")]
+    [InlineData((int)SlotState.Closing, "redis.call('INCR','a') redis.pcall('INCR','{h}') return redis.call('INCR','a') + redis.call('INCR','{h}')", false, ":4\r\n")]
     public async Task AScriptWaitsForAHandOverAndRunsOnce(int state, string script, bool isInTransaction, string replies)
     {
         _shard.Set((SlotState)state);

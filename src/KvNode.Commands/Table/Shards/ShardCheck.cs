@@ -39,7 +39,7 @@ internal struct ShardCheck
     public static ReadOnlySpan<byte> CrossSlotInScript => "ERR Script attempted to access keys that do not hash to the same slot"u8;
 
     /// <summary>The beginning of the error that stands for MOVED with an anchored key. A client of Redis Cluster would compute another slot for that key.</summary>
-    public static ReadOnlySpan<byte> AnchoredError => "-ANCHORED "u8;
+    public static ReadOnlySpan<byte> AnchoredError => "-ANCHORED The shard at "u8;
 
     /// <inheritdoc cref="CallKeys.Slot"/>
     public readonly int? Slot => _keys.Slot;
@@ -131,6 +131,9 @@ internal struct ShardCheck
         SlotRefusal.NotServed => !table.IsSuspended && table[Slot!.Value] == SlotState.Closing,
         _ => false,
     };
+
+    /// <summary>The shard has offered its slot to another one, and does not know the decision.</summary>
+    public readonly bool IsLeaving(SlotTable table) => !table.IsSuspended && RefusalBy(table) == SlotRefusal.NotServed && table[Slot!.Value] == SlotState.Sealed;
 
     /// <returns>False after the error has been written.</returns>
     public readonly bool Admits(SlotTable table, RespWriter reply)

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
@@ -43,6 +44,7 @@ internal sealed class ChannelSession : IChannelUser
             FileDescriptor = -1,
             ConnectedAtMs = now,
             IsAtBalancerPort = true,
+            HasEarlierFront = link is { CallerLevel: < ClusterLevel.Seventh },
             LastActiveMs = now,
             Stats = services.Stats,
             Monitors = services.Node.Monitors,

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
 using KvNode.Sockets;
@@ -18,7 +19,7 @@ namespace KvNode.Server.Front;
 ///   3 Credit   u64: the receiver may send so many more
 ///   4 Signal   u64: a ChannelSignal
 ///   5 Close    u64: the bytes that the closing end has seen
-///   6 Beat     nothing
+///   6 Beat     nothing. The one before the first Open has u8: the cluster level of the caller's program. Release 1.5.0 neither sends nor reads it
 ///   7 Retire   nothing: the called node stops soon. The caller answers with the same frame
 ///   8 Position u64 u64: a LinkPosition. The called node sends it first, and in the place of each beat
 /// </code>
@@ -76,6 +77,9 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
     /// <summary>At the called end. If it returns null, the link closes.</summary>
     public Func<LinkPosition?>? Report { get; init; }
 
+    /// <summary>At the called end, before the first channel.</summary>
+    public Action<int>? TakeCallerLevel { get; init; }
+
     public bool HasGoneSilent { get; private set; }
 
     /// <summary>The <see cref="Environment.TickCount64"/> of the last bytes of a channel, in either direction, or of the retirement.</summary>
@@ -121,6 +125,11 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
             if (_isRetired)
             {
                 return null;
+            }
+
+            if (_lastId == 0)
+            {
+                Add(Kind.Beat, id: 0, [ClusterLevel.OfThisProgram]);
             }
 
             // A new link follows before an id could come again.
@@ -212,6 +221,9 @@ internal sealed class Link(PeerChannel connection, SocketLoop loop, Action<Chann
                 break;
             case Kind.Position when accept is null && payload.Length == 2 * sizeof(ulong):
                 TakePosition(new LinkPosition((ulong)NumberIn(payload[..sizeof(ulong)]), (ulong)NumberIn(payload[sizeof(ulong)..])));
+                break;
+            case Kind.Beat when payload is [var level, ..]:
+                TakeCallerLevel?.Invoke(level);
                 break;
             case Kind.Beat:
                 break;
