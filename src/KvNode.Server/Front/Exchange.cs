@@ -206,7 +206,7 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
             return true;
         }
 
-        var reworded = channels.Failures.Translate(pipeline[index].Shard, error, RunsScript(pipeline, index));
+        var reworded = channels.Failures.Translate(pipeline[index].Shard, error);
         if (leadingError is not null && reply.StartsWith("-EXECABORT "u8))
         {
             // The front has said QUEUED, so the client learns the cause only now.
@@ -228,9 +228,6 @@ internal sealed class Exchange(Fronts fronts, Session session, ClientChannels ch
 
         return reworded is not null;
     }
-
-    private bool RunsScript(Pipeline pipeline, int index) =>
-        fronts.ClientTable.TryFindForClients(pipeline.ArgsOf(index), out var spec) && (spec.RunsScript || spec.Reach.InnerCommandAt > 0);
 
     /// <summary>A new prefix of <c>spread-keys</c> reaches the nodes one by one. Until it has, a shard may give a key another slot than this node did.</summary>
     private static void CorrectSlot(ref Request request, ReadOnlySpan<byte> refusal)

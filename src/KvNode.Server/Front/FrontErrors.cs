@@ -26,13 +26,6 @@ internal static class FrontErrors
 
     public const string Silence = "it is silent";
 
-    /// <summary>The beginnings of the errors by which a node refuses a script, or loses its outcome.</summary>
-    private static readonly string[] NodesOwn =
-    [
-        "-CLUSTERDOWN ", "-LOADING This node ", "-MASTERDOWN Link ", "-NOREPLICAS Not enough ", "-MISCONF Errors ", "-UNKNOWN leadership lost ", "-UNKNOWN no quorum ",
-        "-TRYAGAIN The command was not executed", "-TRYAGAIN The leader changed ", "-TRYAGAIN The users changed ", $"-{ShardCheck.HandingOver}",
-    ];
-
     /// <summary>In place of an error, for a <see cref="Request.IsPublish"/>.</summary>
     public static ReadOnlySpan<byte> NoReceivers => ":0\r\n"u8;
 
@@ -58,13 +51,6 @@ internal static class FrontErrors
 
     /// <summary>The text of an error after its first word.</summary>
     public static string ReasonIn(ReadOnlySpan<byte> error) => Encoding.UTF8.GetString(error[(error.IndexOf((byte)' ') + 1)..^2]);
-
-    /// <summary>False: a script has made this error itself, so it says nothing about the shard.</summary>
-    public static bool IsNodesOwn(ReadOnlySpan<byte> error)
-    {
-        var text = Encoding.UTF8.GetString(error);
-        return Array.Exists(NodesOwn, beginning => text.StartsWith(beginning, StringComparison.Ordinal));
-    }
 
     public static string PartlyDone(ReadOnlySpan<byte> error) =>
         $"UNKNOWN the write was split over shards, and only some parts may have taken effect: {Encoding.UTF8.GetString(error[1..^2])}";

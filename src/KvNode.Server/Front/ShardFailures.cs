@@ -65,11 +65,10 @@ internal sealed class ShardFailures(Fronts fronts, Session session, ShardChannel
     }
 
     /// <summary>Takes note of a session's error, and gives it the words of the balancer port.</summary>
-    /// <param name="mayBeOfScript">A script may have made the error.</param>
     /// <returns>Null: the client gets the error as it is.</returns>
-    public byte[]? Translate(ulong shard, ReadOnlySpan<byte> error, bool mayBeOfScript = false)
+    public byte[]? Translate(ulong shard, ReadOnlySpan<byte> error)
     {
-        if (!fronts.Routes.IsSharded || (mayBeOfScript && !FrontErrors.IsNodesOwn(error)))
+        if (!fronts.Routes.IsSharded)
         {
             return null;
         }
