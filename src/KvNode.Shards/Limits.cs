@@ -84,6 +84,12 @@ internal static class ShardLimits
     /// <summary>MEET and REPLICATE look so often whether their change is done.</summary>
     public const int ShardPlanPollMilliseconds = 20;
 
+    /// <summary>MEET asks so often whether the move of an ADDSLOTS has failed, and then orders it again.</summary>
+    public const int ShardPlanRetryMilliseconds = 2_000;
+
+    /// <summary>MEET waits up to so long for such a move while it runs without an obstacle.</summary>
+    public const int ShardPlanMillisecondsMax = 3 * ShardChangeMilliseconds;
+
     /// <summary>REPLICATE asks so often that its shard be forgotten.</summary>
     public const int ShardReleaseTries = 100;
 

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
@@ -24,9 +23,9 @@ internal static class SlotPlan
 {
     public const string Add = "PLAN.ADD";
     public const string Meet = "PLAN.MEET";
+    public const string Give = "PLAN.GIVE";
 
     private const string Wish = "PLAN.WISH";
-    private const string Give = "PLAN.GIVE";
     private const string End = "PLAN.END";
     private const string StepName = "SHARD.WISH";
 
@@ -144,22 +143,9 @@ internal static class SlotPlan
         var state = request.Host.State;
         foreach (var (target, slots) in plan)
         {
-            foreach (var source in state.Shards.All.Where(source => source.Id != target.Id && source.Slots.Overlaps(slots)))
-            {
-                _ = await AskAsync(request, source, Give, ShardMember.TextOf(target.Leader, isShard: true), source.Slots.Intersect(slots).ToString());
-            }
-
-            for (var clock = Stopwatch.StartNew(); !IsServed(state.Shards, target.Id, slots); await Task.Delay(ShardLimits.ShardPlanPollMilliseconds, request.Gone))
-            {
-                if (clock.ElapsedMilliseconds > ShardLimits.ShardChangeMilliseconds)
-                {
-                    throw new IOException($"the slots {slots} have not reached {target.Address}. CLUSTER GETSLOTMIGRATIONS at their owner says why");
-                }
-            }
+            var move = new PlannedMove(target, slots, (source, words) => AskAsync(request, source, words));
+            await move.CarryOutAsync(state, request.Gone);
         }
-
-        static bool IsServed(ShardMap map, ulong target, SlotSet slots) =>
-            map.All.All(shard => shard.Id == target ? slots.IsSubsetOf(shard.Slots) : !shard.Slots.Union(shard.Pending).Overlaps(slots));
     }
 
     private static async Task<Protocol.Client.ServerReply> AskAsync(ShardRequest request, ShardRecord shard, params string[] words)

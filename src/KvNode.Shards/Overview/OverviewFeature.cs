@@ -16,7 +16,8 @@ namespace KvNode.Shards.Overview;
 /// has those of all shards at one moment.</remarks>
 internal sealed class OverviewFeature : IFeature, IShardService
 {
-    private const string Status = "STATUS";
+    public const string Status = "STATUS";
+
     private const string OwnStatus = "OWNSTATUS";
 
     // A shard whose leader has not answered after five seconds is shown as down.
@@ -154,7 +155,7 @@ internal sealed class OverviewFeature : IFeature, IShardService
 
         if (host.State.Moves.State.Jobs.FindLast(static job => job.IsOver) is { Phase: JobPhase.Failed } failed)
         {
-            yield return $"its last move, of {failed.Slots.Count} slots to shard {ShardRecord.NameOf(failed.Target)}, has failed: {failed.Message}";
+            yield return $"{ShardStatus.LastMove} of {failed.Slots.Count} slots to shard {ShardRecord.NameOf(failed.Target)}, has failed: {failed.Message}";
         }
     }
 

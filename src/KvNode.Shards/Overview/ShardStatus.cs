@@ -19,6 +19,9 @@ internal sealed record ShardStatus(string Id, string State, MemberStatus[] Membe
     /// <summary>The end of a <see cref="Problem"/>. The slots of the reply cannot show it, because they do not say whether there is an anchor slot.</summary>
     public const string NoAnchor = "no shard has the anchor slot: restore the anchor shard, or send CLUSTER ADDSLOTS ANCHOR";
 
+    /// <summary>A <see cref="Problem"/> has these words if the last job that has ended has failed.</summary>
+    public const string LastMove = "its last move,";
+
     public string Problem { get; init; } = "";
 
     /// <summary>The asked node knows no owner of the anchor slot.</summary>
