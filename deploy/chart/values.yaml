@@ -4,6 +4,8 @@
 members: 3
 # Plain clients reach all shards at NAME-balancer. At NAME-clients, several shards are one Redis Cluster.
 shards: 1
+# Before one cluster becomes several shards, the hook runs "kvnode shards check". It goes on in spite of these obstacles, such as [requests, feeds].
+accept: []
 # If a shard has no slots, the hook gives all shards equal shares.
 rebalance: true
 # The hook migrates the slots of the shards that a smaller "shards" removes. Without this, it refuses to remove a shard that has slots.

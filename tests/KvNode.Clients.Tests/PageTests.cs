@@ -82,7 +82,7 @@ public sealed class PageTests
         var port = Ports.Free();
         using var anchor = Nodes.Start(directory.Sub("anchor"), "--cluster-mode", "--spread-keys", "session:*");
         using var other = Nodes.Start(directory.Sub("other"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
-        var growth = Tool.Run(Repository.NodeBinary, ["shards", "add", $"127.0.0.1:{anchor.Port}", $"127.0.0.1:{other.Port}"]);
+        var growth = Tool.Run(Repository.NodeBinary, ["shards", "add", "--accept", "meet", $"127.0.0.1:{anchor.Port}", $"127.0.0.1:{other.Port}"]);
         Assert.True(growth.ExitCode == 0, growth.Errors);
         using var person = Libraries.Run(port, "node", "page-anchor.js");
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);

@@ -21,7 +21,8 @@ public sealed class ThreeShards : IDisposable
         BalancerPorts = [Ports.Free(), Ports.Free(), Ports.Free()];
         _shards = [.. Enumerable.Range(0, Count).AsParallel().AsOrdered().Select(Start)];
         _shards[0].Require("CONFIG", "SET", "spread-keys", SpreadKeys, "loose-keys", LooseKeys);
-        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", AddressOf(_shards[0].Ports[0]), .. _shards[1..].SelectMany(static shard => shard.Ports).Select(AddressOf)]);
+        var added = _shards[1..].SelectMany(static shard => shard.Ports).Select(AddressOf);
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", "--accept", "meet", AddressOf(_shards[0].Ports[0]), .. added]);
         Array.ForEach(_shards, static shard => ClusterOfThree.Until(() => shard.Ask("CLUSTER", "SLOTS").Count == Count, "a shard does not know the others"));
     }
 

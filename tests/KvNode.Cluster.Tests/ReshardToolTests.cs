@@ -63,7 +63,7 @@ public sealed class ReshardToolTests : IDisposable
         // The new nodes have no password until they have met the first.
         var (a, b, c) = (StartNode(), StartNode(), StartNode());
         Assert.Equal("+OK", Text(a, "CONFIG", "SET", "requirepass", Password));
-        string[] add = ["add", AddressOf(a), AddressOf(b), AddressOf(c)];
+        string[] add = ["add", "--accept", "meet", AddressOf(a), AddressOf(b), AddressOf(c)];
         Fail(add, "NOAUTH");
         _password = Password;
         Fill(a, "key:");
@@ -76,7 +76,7 @@ public sealed class ReshardToolTests : IDisposable
         var weak = StartNode("--durability", "low");
         var refusal = Text(weak, "CLUSTER", "MEET", "127.0.0.1", $"{a.Port}");
         Assert.StartsWith("-ERR this cluster cannot become a new shard", refusal, StringComparison.Ordinal);
-        Fail(["add", AddressOf(a), AddressOf(weak)], refusal[1..]);
+        Fail(["add", "--accept", "meet", AddressOf(a), AddressOf(weak)], refusal[1..]);
 
         Assert.Contains("spread-keys", Succeed([.. add, "--no-rebalance"]), StringComparison.Ordinal);
         Assert.Equal($":{Keys}", Text(a, "DBSIZE"));

@@ -42,8 +42,8 @@ public sealed class ClusterModeTests : IDisposable
         using var client = _node.Connect();
         Assert.Equal("cluster", client.Call("HELLO").Field("mode")?.Text);
         Assert.Contains("redis_mode:cluster", client.Call("INFO", "server").Text, StringComparison.Ordinal);
-        Assert.Equal(
-            "# Cluster\r\ncluster_enabled:1\r\ncluster_crossslot_commands:0\r\nbalancer_forwarded_requests:0\r\nbalancer_repeated_reads:0\r\nbalancer_errors:0\r\nbalancer_uncounted_shards:0\r\n",
+        Assert.Matches(
+            "^# Cluster\r\ncluster_enabled:1\r\ncluster_crossslot_commands:0\r\ncluster_data_port_client:[\\d.:]*\r\nbalancer_forwarded_requests:0\r\nbalancer_repeated_reads:0\r\nbalancer_errors:0\r\nbalancer_uncounted_shards:0\r\n$",
             client.Call("INFO", "cluster").Text);
         var slots = client.Call("CLUSTER", "SLOTS")[0];
         Assert.Equal((0, 16_383, _node.Port), (slots[0].Integer, slots[1].Integer, slots[2][1].Integer));

@@ -30,7 +30,7 @@ public sealed class FencingTokenTests(FencingTokenTests.Export export) : IClassF
         var port = Ports.Free();
         using var first = NodeProcess.Start(_directory.Sub("first"), "--cluster-mode", "--balancer-addr", $"127.0.0.1:{port}");
         using var second = NodeProcess.Start(_directory.Sub("second"), "--cluster-mode");
-        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}"]);
+        _ = Tool.RunOk(Repository.NodeBinary, ["shards", "add", "--accept", "meet", $"127.0.0.1:{first.Port}", $"127.0.0.1:{second.Port}"]);
         Assert.Contains("errors: 0,", Pipe(port).Text, StringComparison.Ordinal);
         using var client = new RespClient(port);
         Assert.All(Enumerable.Range(0, 8), i => Assert.True(TakeLock(client, $"lock:{i}") > export.LastToken));

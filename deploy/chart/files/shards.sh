@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The last part of the chart's hook, after members.sh and monitor.sh. It removes the shards that the release does not have, and gives slots to new ones.
-#   SHARDS             the shards that stay. The pods of a shard K above 0 are NAME-sK-N.DOMAIN
-#   REBALANCE, DRAIN   the values of these names
+#   SHARDS                     the shards that stay. The pods of a shard K above 0 are NAME-sK-N.DOMAIN
+#   ACCEPT, REBALANCE, DRAIN   the values of these names
 set -euo pipefail
 
 first=$NAME
@@ -87,6 +87,20 @@ remove_shards() {
     done
 }
 
+# The pods of a second shard meet the first one as soon as they run, so this is the last moment to refuse. The same upgrade gives each pod
+# --meet and --cluster-mode. Without the latter a pod may have counted no requests, so "unchecked" stops nothing either.
+check_growth() {
+    local pod
+    for ((pod = 0; pod < MEMBERS_MAX; pod++)); do
+        listens "$pod" || continue
+        kvnode shards check --accept "meet,unchecked${ACCEPT:+,$ACCEPT}" "$(host "$pod"):4920" && return
+        echo "shards=$SHARDS is refused, and nothing has changed. In the chart, --accept requests,feeds is --set 'accept={requests,feeds}'"
+        exit 1
+    done
+    # A cluster that is down must not block the upgrade that mends it.
+    echo "no pod of shard 0 runs, so nothing is checked"
+}
+
 # New shards meet the others by themselves. One that was removed, and has kept its volumes, needs the command. Sets "waits".
 add_shards() {
     local shard empty=''
@@ -121,6 +135,7 @@ repeat() {
     done
 }
 
+[ "$WHEN" != before ] || [ "$SHARDS" = 1 ] || in_shard 1 has_pod || check_growth
 [ "$WHEN" != before ] || repeat remove_shards
 for ((number = 0; number < SHARDS; number++)); do
     # A new shard has no pods yet.

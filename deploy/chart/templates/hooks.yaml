@@ -48,6 +48,7 @@ spec:
             - { name: MEMBERS, value: {{ quote .Values.members }} }
             - { name: MEMBERS_MAX, value: "9" }
             - { name: SHARDS, value: {{ quote .Values.shards }} }
+            - { name: ACCEPT, value: {{ join "," .Values.accept | quote }} }
             - { name: REBALANCE, value: {{ quote .Values.rebalance }} }
             - { name: DRAIN, value: {{ quote .Values.drain }} }
             - { name: WHEN, value: {{ $when }} }

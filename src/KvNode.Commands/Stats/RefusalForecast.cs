@@ -12,6 +12,9 @@ internal sealed class RefusalForecast
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Example, string Error), long> _counts = [];
 
+    /// <summary>The address of the first client that has used a spread key at a data port; null: none has. Shards would answer it with <c>MOVED</c>.</summary>
+    public string? DataPortClient { get; set; }
+
     public void Add(string example, string error)
     {
         lock (_lock)
@@ -35,6 +38,7 @@ internal sealed class RefusalForecast
         lock (_lock)
         {
             _counts.Clear();
+            DataPortClient = null;
         }
     }
 }

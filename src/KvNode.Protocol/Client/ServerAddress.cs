@@ -50,6 +50,9 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
         };
     }
 
+    /// <summary>The text has a scheme, and so says whether the connection has TLS.</summary>
+    public static bool IsUrl(string text) => text.Contains("://", StringComparison.Ordinal);
+
     /// <summary>Releases 1.0.0 and 1.1.0 read this address too.</summary>
     public static bool HasFirstForm(string text) => UriOf(text) is { Scheme: "redis" or "rediss", AbsolutePath: "" or "/" };
 
@@ -76,7 +79,7 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
     private static bool IsPassword(string option) => option.StartsWith(PasswordOption, StringComparison.Ordinal);
 
     private static Uri? UriOf(string text) =>
-        Uri.TryCreate(text.Contains("://", StringComparison.Ordinal) ? text : "redis://" + text, UriKind.Absolute, out var uri) && uri.Host.Length > 0 ? uri : null;
+        Uri.TryCreate(IsUrl(text) ? text : "redis://" + text, UriKind.Absolute, out var uri) && uri.Host.Length > 0 ? uri : null;
 
     private static string? ReasonAgainst(string text)
     {

@@ -72,7 +72,7 @@ internal static class TransferFeatures
 
     public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
-    public static int PrintRefusals(ServerReply refusals) => ForecastReport.Parse(refusals).Print(Console.Out);
+    public static int CheckShards(ShardsOrder order) => CheckAction.Run(order, Console.Out);
 
     public static int ChangeShards(ShardsOrder order) => new ReshardTool(order, Console.Out, TimeProvider.System).Run(Console.Error);
 
@@ -121,7 +121,7 @@ internal sealed class TransferFeatures : IFeature
 
     public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
 
-    public static int PrintRefusals(ServerReply refusals) => throw new IOException(Missing);
+    public static int CheckShards(ShardsOrder order) => throw new IOException(Missing);
 
     public static int ChangeShards(ShardsOrder order) => throw new IOException(Missing);
 

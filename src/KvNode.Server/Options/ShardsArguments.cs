@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Options;
 
@@ -12,12 +13,16 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
     public const string Check = "check";
 
     private const string Wait = "--wait";
+    private const string Accept = "--accept";
 
     private static readonly Bounds MemberCounts = new(1, ShardsOrder.DefaultMembers, 9);
 
+    private static Dictionary<string, ObstacleName> Acceptable => Enum.GetValues<ObstacleName>().Where(static name => name != ObstacleName.Data)
+        .ToDictionary(static name => name.ToString().ToLowerInvariant(), StringComparer.Ordinal);
+
     public static HelpEntry[] Actions =>
     [
-        new(Check, "ADDRESS", "Counts the requests to a cluster without shards that shards would have refused. The exit code is 1 if there are any."),
+        new(Check, "ADDRESS", "Lists the obstacles to adding shards, such as requests that shards would refuse. The exit code is 1 if there are any."),
         new("create", "NODE ...", "Forms two or more shards of empty nodes, and gives each an equal share of the slots."),
         new("add", "ADDRESS NODE ...", "Forms new shards of empty nodes, adds them to the cluster at ADDRESS, and rebalances. That cluster need not have shards yet."),
         new("rebalance", "ADDRESS", "Moves slots until each shard has an equal share."),
@@ -28,6 +33,7 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
     private static (HelpEntry Flag, string[] Actions)[] Flags =>
     [
         (new("--dry-run", "", "With an action: prints the plan, and changes nothing."), ["create", "add", "rebalance", "drain"]),
+        (new(Accept, "NAME,...", $"With check, create and add: goes on in spite of these obstacles: {string.Join(", ", Acceptable.Keys)}."), [Check, "create", "add"]),
         (new("--members", "COUNT", $"With create and add: the nodes of each new shard. Without it, create takes {ShardsOrder.DefaultMembers}, "
             + "and add as many as the shard at ADDRESS has."), ["create", "add"]),
         (new("--no-rebalance", "", "With add: leaves the new shards without slots."), ["add"]),
@@ -49,7 +55,8 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
             .. Flags.Select(static row => row.Flag),
         ],
         Details = "Without an action it shows the slots, members, sizes, backups and moves, and the exit code is 1 if a shard is down. "
-            + "An action needs addresses with a host. It prints its plan, and the exit code is 1 unless the work is done. After an interruption, run the same command again. "
+            + "An action needs addresses with a host, and HOST:PORT takes TLS and the login from the first URL. "
+            + "It prints its plan, and the exit code is 1 unless the work is done. After an interruption, run the same command again. "
             + $"{CliArguments.Login} See docs/shards.md.",
         Examples = ["shards 10.0.0.1:4920", "shards add 10.0.0.1:4920 10.0.0.4:4920 10.0.0.5:4920 10.0.0.6:4920", "shards drain --dry-run 10.0.0.4:4920"],
     };
@@ -99,6 +106,26 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
         return isComplete && areAddresses ? null : $"{usage}; an address is HOST:PORT or a URL";
     }
 
+    /// <summary><c>check</c> has the flags and the address of <c>kvnode cli</c>, and also <c>--accept</c>.</summary>
+    /// <param name="ofCli">The words without the action and that flag.</param>
+    /// <returns>Null when sound, otherwise what is wrong.</returns>
+    public static string? ReadCheck(string[] words, out ShardsOrder order, out string[] ofCli)
+    {
+        var arguments = new ShardsArguments(new ShardsOrder(ShardsAction.Check, []), [], []);
+        List<string> rest = [.. words.SelectMany(static word => word.StartsWith($"{Accept}=", StringComparison.Ordinal) ? word.Split('=', 2) : [word])];
+        _ = rest.Remove(Check);
+        string? problem = null;
+        while (problem is null && rest.IndexOf(Accept) is >= 0 and var at)
+        {
+            problem = Apply(Accept, rest.ElementAtOrDefault(at + 1) ?? "", ref arguments);
+            rest.RemoveRange(at, Math.Min(2, rest.Count - at));
+        }
+
+        order = arguments.Order;
+        ofCli = [.. rest];
+        return problem is null ? null : $"{Accept}: {problem}";
+    }
+
     private static (List<(string Name, string? Value)> Flags, List<string> Operands) Split(string[] words, HelpPage page)
     {
         var flags = new List<(string, string?)>();
@@ -131,23 +158,45 @@ internal sealed record ShardsArguments(ShardsOrder Order, string[] LoginFlags, s
     private static string? Apply(string flag, string value, ref ShardsArguments arguments)
     {
         var number = 0;
+        ObstacleName[] names = [];
         var problem = flag switch
         {
             "--members" => ValueParsers.Number(MemberCounts)(value, out number),
             Wait => ValueParsers.Number(Limits.CliWaitSeconds)(value, out number),
+            "--except" when ServerAddress.IsUrl(value) => ServerAddress.ProblemOf(value),
+            Accept => ReadNames(value, out names),
             _ => null,
         };
+        if (problem is not null)
+        {
+            return problem;
+        }
+
         var order = arguments.Order;
         arguments = flag switch
         {
             "--dry-run" => arguments with { Order = order with { IsDryRun = true } },
             "--members" => arguments with { Order = order with { Members = number } },
             "--no-rebalance" => arguments with { Order = order with { MovesNoSlots = true } },
-            "--except" => arguments with { Order = order with { Excepted = [.. order.Excepted, value] } },
+            "--except" => arguments with { Order = order with { Excepted = [.. order.Excepted, HostAndPortOf(value)] } },
+            Accept => arguments with { Order = order with { Accepted = [.. order.Accepted, .. names] } },
             "--keep" => arguments with { Order = order with { KeepsShards = true } },
             Wait => arguments with { Order = order with { Patience = TimeSpan.FromSeconds(number) } },
             _ => arguments with { LoginFlags = [.. arguments.LoginFlags, flag, value] },
         };
-        return problem;
+        return null;
+    }
+
+    /// <summary>Members are known by these two alone, and a message must not show the password of a URL.</summary>
+    private static string HostAndPortOf(string address) =>
+        ServerAddress.IsUrl(address) ? ServerAddress.WithoutLogin(address).Split("://")[^1] : address;
+
+    /// <returns>Null when each name is sound, otherwise what is wrong.</returns>
+    private static string? ReadNames(string list, out ObstacleName[] names)
+    {
+        var words = list.Split(',');
+        names = Array.ConvertAll(words, Acceptable.GetValueOrDefault);
+        return Array.Find(words, static word => !Acceptable.ContainsKey(word)) is { } unknown
+            ? $"it takes a list of {string.Join(", ", Acceptable.Keys)}, and not '{unknown}'" : null;
     }
 }

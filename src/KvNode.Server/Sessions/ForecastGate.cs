@@ -51,6 +51,18 @@ internal sealed class ForecastGate(SessionServices services, ClientState client)
         }
     }
 
+    /// <summary>Notes a client that uses a spread key at a data port. READONLY is a command of Redis Cluster, so its sender is taken to follow redirects.</summary>
+    public void LookAtDataPort(CommandSpec spec, CommandArgs args, int database)
+    {
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            if (!client.Reader.IsReadOnly && services.Executor.State.SpreadKeys.IsSpread(database, args[at]))
+            {
+                services.Stats.Forecast.DataPortClient = client.Info.RemoteAddress;
+            }
+        }
+    }
+
     private string? RefusalOf(CommandSpec spec, CommandArgs args, in KeyScope scope)
     {
         if (spec.Crossing == Crossing.DataPort)

@@ -40,7 +40,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     public bool WaitsForRounds(bool mayRide) => connection.Socket is not null && (!mayRide || ((services.Options.Loops > 1 || _pipelinesReads) && !MixesWrites));
 
     /// <summary>The client has said READONLY.</summary>
-    public bool IsReadOnly { private get; set; }
+    public bool IsReadOnly { get; set; }
 
     // Proxies of a Redis Cluster send READONLY to masters too, where Redis ignores it. They take a leader that is cut off for the master
     // until they learn of the next one.

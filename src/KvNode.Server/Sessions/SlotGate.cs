@@ -15,7 +15,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     private readonly bool _isClusterMode = services.Node.IsClusterMode;
     private readonly ClusterState _state = services.Executor.State;
 
-    // Null until the client has sent a command that shards might refuse.
+    // Null until the client has sent a command that shards might refuse or redirect.
     private ForecastGate? _forecast;
 
     // The commands since MULTI.
@@ -52,6 +52,11 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         var table = SlotTable.Of(services.Store);
         var database = client.Queued.IsOpen ? client.Queued.Database : client.Info.Database;
         (stoppedBy, _unseenLeft) = (table!, 0);
+        if (table is null && !client.Info.IsAtBalancerPort && services.Stats.Forecast.DataPortClient is null)
+        {
+            (_forecast ??= new ForecastGate(services, client)).LookAtDataPort(spec, args, database);
+        }
+
         if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey && database == 0 : ShardCheck.PassesAtOnce(table, spec, args, database)))
         {
             // The order of a front's commands depends on each slot.

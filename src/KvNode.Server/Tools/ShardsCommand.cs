@@ -16,16 +16,14 @@ internal static class ShardsCommand
     /// <param name="words">The words behind the subcommand.</param>
     public static Invocation Parse(CommandLine line, string[] words) => ShardsArguments.FindAction(words, line.Pages.Of(CliArguments.ShardsName)) switch
     {
-        null => ParseReport(line, words, "OVERVIEW", TransferFeatures.PrintShards),
-        ShardsArguments.Check => ParseReport(line, WithoutCheck(words), "REFUSALS", TransferFeatures.PrintRefusals),
+        null => ParseReport(line, words, ShowOverview),
+        ShardsArguments.Check => ParseCheck(line, words),
         _ => ParseAction(line, words),
     };
 
-    private static string[] WithoutCheck(string[] words)
-    {
-        var at = Array.IndexOf(words, ShardsArguments.Check);
-        return [.. words[..at], .. words[(at + 1)..]];
-    }
+    private static Invocation ParseCheck(CommandLine line, string[] words) => ShardsArguments.ReadCheck(words, out var order, out var ofCli) is { } problem
+        ? new Invocation.Refuse(problem)
+        : ParseReport(line, ofCli, cli => TransferFeatures.CheckShards(order with { Nodes = [cli.Server], Patience = cli.Wait }));
 
     private static Invocation ParseAction(CommandLine line, string[] words)
     {
@@ -41,17 +39,46 @@ internal static class ShardsCommand
         }
 
         var parsed = Array.ConvertAll(arguments.Addresses, address => line.Parse([CliArguments.Name, .. arguments.LoginFlags, address, "PING"]));
-        var order = arguments.Order with { Nodes = [.. parsed.OfType<Invocation.Cli>().Select(static cli => cli.Server)] };
-        return Array.Find(parsed, static one => one is not Invocation.Cli) ?? new Invocation.Tool(() => TransferFeatures.ChangeShards(order));
+        if (Array.Find(parsed, static one => one is not Invocation.Cli) is { } other)
+        {
+            return other;
+        }
+
+        var order = arguments.Order with { Nodes = LikeFirstUrl(arguments.Addresses, [.. parsed.Cast<Invocation.Cli>().Select(static cli => cli.Server)]) };
+        return new Invocation.Tool(() => TransferFeatures.ChangeShards(order));
     }
 
-    /// <param name="print">Takes the reply of that subcommand of CLUSTER, and returns the exit code.</param>
-    private static Invocation ParseReport(CommandLine line, string[] words, string subcommand, Func<ServerReply, int> print) =>
-        line.Parse([CliArguments.Name, .. words, "CLUSTER", subcommand]) switch
+    /// <summary>All nodes will be one cluster, with one authority and the same users. So in <c>add rediss://user:password@A B C</c>, the URL also says how
+    /// to call B and C. Another URL keeps what it names itself, and one without TLS never gets the password of one with it.</summary>
+    /// <param name="nodes">Each of the addresses, as <c>kvnode cli</c> would call it.</param>
+    private static ServerAddress[] LikeFirstUrl(string[] addresses, ServerAddress[] nodes)
+    {
+        var first = Array.FindIndex(addresses, ServerAddress.IsUrl);
+        return first < 0 ? nodes : [.. addresses.Zip(nodes, (address, node) => Complete(address, node, nodes[first]))];
+
+        static ServerAddress Complete(string address, ServerAddress node, ServerAddress model)
+        {
+            if (ServerAddress.IsUrl(address) && node.HasTls != model.HasTls)
+            {
+                return node;
+            }
+
+            if (ServerAddress.Require(address).Tls == TlsOptions.None)
+            {
+                node = node with { HasTls = model.HasTls, Tls = model.Tls };
+            }
+
+            return node.Password.Length > 0 ? node : node with { User = model.User, Password = model.Password };
+        }
+    }
+
+    /// <param name="run">Takes the node's address and login, and returns the exit code.</param>
+    private static Invocation ParseReport(CommandLine line, string[] words, Func<Invocation.Cli, int> run) =>
+        line.Parse([CliArguments.Name, .. words, "CLUSTER", "OVERVIEW"]) switch
         {
             var asked when asked is Invocation.Say || words is ["-h"] => new Invocation.Say(HelpText.Write(line.Pages.Of(CliArguments.ShardsName))),
             Invocation.Refuse when LastFlag(line, words) is { NeedsValue: true } flag => new Invocation.Refuse($"{flag.Name} needs a value: {Usage}"),
-            Invocation.Cli { Command.Length: 2 } cli => new Invocation.Tool(() => Run(cli, print)),
+            Invocation.Cli { Command.Length: 2 } cli => new Invocation.Tool(() => run(cli)),
             Invocation.Cli cli => new Invocation.Refuse(Usage + Typos.Hint(cli.Command[0], ShardsArguments.Actions.Select(static action => action.Name))),
             Invocation.Refuse { ShowsCliUsage: true } => Suggestions.Refuse(Usage, [CliArguments.ShardsName, .. words], line.Pages),
             var other => other,
@@ -60,7 +87,7 @@ internal static class ShardsCommand
     /// <summary>The parser has taken the word CLUSTER for its value.</summary>
     private static HelpEntry? LastFlag(CommandLine line, string[] words) => words is [.., var last] ? line.Pages.Of(CliArguments.ShardsName).FindFlag(last) : null;
 
-    private static int Run(Invocation.Cli cli, Func<ServerReply, int> print)
+    private static int ShowOverview(Invocation.Cli cli)
     {
         var reply = CliTool.AskAsync(cli).GetAwaiter().GetResult()!;
         if (reply.IsError && reply.Text.AsSpan().SequenceEqual(RespError.ClusterDisabled))
@@ -69,6 +96,6 @@ internal static class ShardsCommand
         }
 
         return reply.IsError ? throw new IOException($"{cli.Server} does not show its shards: {reply}{(reply.Text.AsSpan().StartsWith("NOAUTH"u8) ? " Set REDISCLI_AUTH." : "")}")
-            : print(reply);
+            : TransferFeatures.PrintShards(reply);
     }
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using KvNode.Commands;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 using KvNode.Shards.Records;
@@ -9,7 +8,7 @@ namespace KvNode.Shards.Overview;
 /// <summary>A kind of request that shards would have refused.</summary>
 internal readonly record struct RefusedKind(string Example, string Error, long Count);
 
-/// <summary>The reply to CLUSTER REFUSALS, which <c>kvnode shards check</c> prints.</summary>
+/// <summary>The reply to CLUSTER REFUSALS, from which <c>kvnode shards</c> takes some of its obstacles.</summary>
 /// <param name="Kinds">The most frequent one is the first.</param>
 internal sealed record ForecastReport(string SpreadKeys, string LooseKeys, RefusedKind[] Kinds)
 {
@@ -24,9 +23,6 @@ internal sealed record ForecastReport(string SpreadKeys, string LooseKeys, Refus
 
     /// <summary>The prefixes of <c>spread-keys</c> that no key has.</summary>
     public string[] UnusedPrefixes { get; init; } = [];
-
-    /// <summary>A mistyped prefix refuses nothing, and spreads nothing.</summary>
-    public IEnumerable<string> PrefixWarnings => UnusedPrefixes.Select(static prefix => $"no key has the prefix {prefix} of spread-keys");
 
     public static ForecastReport Parse(ServerReply reply)
     {
@@ -64,39 +60,4 @@ internal sealed record ForecastReport(string SpreadKeys, string LooseKeys, Refus
             reply.Pair("error"u8, kind.Error);
         }
     }
-
-    /// <returns>The process's exit code.</returns>
-    public int Print(TextWriter output)
-    {
-        output.WriteLine($"spread-keys: {SpreadKeys}");
-        output.WriteLine($"loose-keys:  {LooseKeys}");
-        if (Kinds.Length > 0)
-        {
-            output.WriteLine("Shards would have refused:");
-        }
-        else if (Uncounted.Length == 0)
-        {
-            output.WriteLine("Shards would have refused no request since these were set, or since each member's start.");
-        }
-
-        foreach (var kind in Kinds)
-        {
-            output.WriteLine($"{kind.Count,9}  {kind.Example}");
-            output.WriteLine($"{"",9}  {kind.Error}");
-        }
-
-        foreach (var warning in ListWarnings())
-        {
-            output.WriteLine($"WARNING: {warning}");
-        }
-
-        return Kinds.Length + Uncounted.Length + Obstacle.Length == 0 ? ExitCodes.Ok : ExitCodes.NotServed;
-    }
-
-    private IEnumerable<string> ListWarnings() =>
-    [
-        .. Uncounted.Select(static member => $"the clients of {member} are not counted. It must answer, and needs --cluster-mode while spread-keys is *"),
-        .. PrefixWarnings,
-        .. ((string[])[Obstacle, FlagsObstacle]).Where(static obstacle => obstacle.Length > 0).Select(static obstacle => $"the cluster cannot become a shard yet: {obstacle}"),
-    ];
 }

@@ -1,4 +1,6 @@
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Shards.Tool;
 
@@ -7,9 +9,6 @@ namespace KvNode.Shards.Tool;
 /// <param name="cluster">Its login and certificates serve for each node that the command line does not name.</param>
 internal sealed class NodeCalls(ServerAddress cluster)
 {
-    // CLUSTER OVERVIEW waits for a silent shard.
-    private const int QuestionMilliseconds = 2 * ShardLimits.ShardSilenceMilliseconds;
-
     // CLUSTER MEET asks the other cluster several times.
     private const int ChangeMilliseconds = 3 * ShardLimits.ShardChangeMilliseconds;
 
@@ -21,11 +20,17 @@ internal sealed class NodeCalls(ServerAddress cluster)
     // The member that has last led the shard of each name.
     private readonly Dictionary<string, string> _leaders = new(StringComparer.Ordinal);
 
+    /// <summary>The time for a reply that changes nothing. CLUSTER OVERVIEW waits for a silent shard.</summary>
+    public int QuestionMilliseconds { get; init; } = 2 * ShardLimits.ShardSilenceMilliseconds;
+
+    /// <summary>False: a node of the command line may still lack that flag.</summary>
+    public bool NeedsClusterMode { get; init; } = true;
+
     /// <summary>Asks a node of the command line. Later calls to its advertised address go the same way.</summary>
     /// <inheritdoc cref="Ask"/>
     public NodeFacts Introduce(ServerAddress node)
     {
-        var facts = NodeFacts.Parse(Call(node, QuestionMilliseconds, NodeFacts.Command), $"{node}");
+        var facts = NodeFacts.Parse(Call(node, QuestionMilliseconds, NodeFacts.Command), $"{node}", NeedsClusterMode);
         _named[facts.Self.Address] = node;
         return facts;
     }
@@ -65,9 +70,15 @@ internal sealed class NodeCalls(ServerAddress cluster)
     /// <inheritdoc cref="Ask"/>
     public void Change(string address, params string[] words) => Call(Resolve(address), ChangeMilliseconds, words);
 
-    private static ServerReply CallOnce(ServerAddress node, int timeoutMs, string[] words)
+    /// <summary>Connects and logs in, for a caller that has many questions.</summary>
+    /// <exception cref="IOException">The node does not answer, or takes no login.</exception>
+    public RespClient Open(string address) => OpenWithAnyLogin(Resolve(address), QuestionMilliseconds);
+
+    private static string NameOf(string[] words) => words is ["CLUSTER", ..] ? string.Join(' ', words[..2]) : words[0];
+
+    private ServerReply CallOnce(ServerAddress node, int timeoutMs, string[] words)
     {
-        using var client = RespClient.Open(node, timeoutMs);
+        using var client = OpenWithAnyLogin(node, timeoutMs);
         try
         {
             return client.Ask(words);
@@ -78,8 +89,6 @@ internal sealed class NodeCalls(ServerAddress cluster)
         }
     }
 
-    private static string NameOf(string[] words) => words is ["CLUSTER", ..] ? string.Join(' ', words[..2]) : words[0];
-
     private ServerAddress Resolve(string address)
     {
         if (_named.TryGetValue(address, out var named))
@@ -88,15 +97,20 @@ internal sealed class NodeCalls(ServerAddress cluster)
         }
 
         var parsed = ServerAddress.Require(address);
-        return cluster with { Host = parsed.Host, Port = parsed.Port };
+        return cluster.IsUnixSocket ? parsed with { User = cluster.User, Password = cluster.Password } : cluster with { Host = parsed.Host, Port = parsed.Port };
     }
 
     private ServerReply Call(ServerAddress node, int timeoutMs, string[] words)
     {
-        var reply = CallWithAnyLogin(node, timeoutMs, words);
+        var reply = CallOnce(node, timeoutMs, words);
         if (!reply.IsError)
         {
             return reply;
+        }
+
+        if (reply.Text.AsSpan().SequenceEqual(RespError.ClusterDisabled))
+        {
+            throw new UnfinishedException(ShardAdvice.ForNoClusterMode($"{node}"));
         }
 
         var message = $"{node} refuses {NameOf(words)}: {reply}";
@@ -104,16 +118,18 @@ internal sealed class NodeCalls(ServerAddress cluster)
         throw isTemporary ? new IOException(message) : new RefusedException(message);
     }
 
-    /// <summary>A new node has its own password, or none, until MEET gives it the users of the cluster.</summary>
-    private ServerReply CallWithAnyLogin(ServerAddress node, int timeoutMs, string[] words)
+    /// <summary>A new node has its own password, or none, until MEET gives it the users of the cluster. A password that was given for TLS
+    /// goes over no plain connection.</summary>
+    private RespClient OpenWithAnyLogin(ServerAddress node, int timeoutMs)
     {
-        ServerAddress[] logins = [node, node with { User = cluster.User, Password = cluster.Password }, node with { User = "", Password = "" }];
+        var ofCluster = cluster.HasTls && !node.HasTls ? node : node with { User = cluster.User, Password = cluster.Password };
+        ServerAddress[] logins = [node, ofCluster, node with { User = "", Password = "" }];
         IOException? refusal = null;
         foreach (var login in logins.Distinct())
         {
             try
             {
-                return CallOnce(login, timeoutMs, words);
+                return RespClient.Open(login, timeoutMs);
             }
             catch (ServerException e) when (e.IsOfLogin)
             {

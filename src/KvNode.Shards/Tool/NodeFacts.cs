@@ -24,11 +24,12 @@ internal sealed record NodeFacts(Member Self, Member[] Members)
 
     public bool HasMet => ShardCount > 1;
 
+    /// <param name="needsClusterMode">False: the node may still lack that flag.</param>
     /// <exception cref="IOException">The node is not ready.</exception>
     /// <exception cref="UnfinishedException">The node cannot be a member of a shard.</exception>
-    public static NodeFacts Parse(ServerReply info, string address)
+    public static NodeFacts Parse(ServerReply info, string address, bool needsClusterMode = true)
     {
-        if (info.Field("cluster_enabled") != "1" || info.Field("raft_node_id") is not { } nodeId)
+        if ((needsClusterMode && info.Field("cluster_enabled") != "1") || info.Field("raft_node_id") is not { } nodeId)
         {
             throw new UnfinishedException(ShardAdvice.ForNoClusterMode(address));
         }
@@ -59,14 +60,14 @@ internal sealed record NodeFacts(Member Self, Member[] Members)
         };
     }
 
-    private static string ClusterIdOf(string raftId) => ShardMember.TextOf(ulong.Parse(raftId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), isShard: true);
-
     /// <summary>Reads the numbered lines of the form <c>name0:a=1,b=2</c>.</summary>
-    private static IEnumerable<Dictionary<string, string>> Rows(ServerReply info, string name)
+    public static IEnumerable<Dictionary<string, string>> Rows(ServerReply info, string name)
     {
         for (var number = 0; info.Field($"{name}{number}") is { } line; number++)
         {
             yield return line.Split(',').Select(static pair => pair.Split('=', 2)).ToDictionary(static pair => pair[0], static pair => pair[^1], StringComparer.Ordinal);
         }
     }
+
+    private static string ClusterIdOf(string raftId) => ShardMember.TextOf(ulong.Parse(raftId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), isShard: true);
 }

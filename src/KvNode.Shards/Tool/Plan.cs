@@ -16,7 +16,10 @@ internal sealed record Plan(Layout Before, Shard[] Shards)
 
     public Shard[] Removed { get; private init; } = [];
 
-    public string[] Warnings { get; init; } = [];
+    public string[] Warnings { get; private init; } = [];
+
+    /// <summary>An earlier run has made the first change: a named node has met the others, and waits for slots.</summary>
+    public bool IsContinued { get; private init; }
 
     public bool IsEmpty => Formed is [] && Before.Running is [] && Moves is [] && Removed is [];
 
@@ -53,6 +56,7 @@ internal sealed record Plan(Layout Before, Shard[] Shards)
         return new Plan(layout, shards)
         {
             Formed = Array.FindAll(groups, group => !IsFormed(group, layout)),
+            IsContinued = layout.Shards.Length > 1 && Array.Exists(nodes, node => layout.Find(node.Address) is { Slots.IsEmpty: true }),
             Moves = order.MovesNoSlots ? [] : SlotShares.Balance(sharing),
             Warnings = [.. groups.SelectMany(Placement.RisksOf), .. FewMembers([.. sharing.Intersect(others)], shards)],
         };

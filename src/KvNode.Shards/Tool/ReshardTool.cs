@@ -24,6 +24,7 @@ internal sealed class ReshardTool(ShardsOrder order, TextWriter output, TimeProv
             }
 
             Print(plan, survey);
+            RequireNoObstacle(plan, errors);
             if (order.IsDryRun)
             {
                 output.WriteLine("This was a dry run, and nothing has changed.");
@@ -72,6 +73,23 @@ internal sealed class ReshardTool(ShardsOrder order, TextWriter output, TimeProv
         foreach (var warning in plan.Warnings)
         {
             output.WriteLine($"WARNING: {warning}");
+        }
+    }
+
+    /// <summary>A run that continues another one only warns. Half-formed shards would help nobody, and the first MEET has fixed the prefixes already.</summary>
+    private void RequireNoObstacle(Plan plan, TextWriter errors)
+    {
+        if (plan.Formed is [])
+        {
+            return;
+        }
+
+        var standalone = plan.Before.Shards is [var only] ? only.Leader!.Address : null;
+        string[] members = [.. plan.Shards.SelectMany(static shard => shard.Members).Select(static member => member.Address)];
+        var found = _retries.Until(() => new ObstacleSurvey(_calls, order.Accepted).Find(members, standalone));
+        if (found.Print(order.Accepted, mayRefuse: !plan.IsContinued, output, errors) is { } refusal)
+        {
+            throw new UnfinishedException(refusal);
         }
     }
 

@@ -1,7 +1,6 @@
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
-using KvNode.Shards.Overview;
 
 namespace KvNode.Shards.Tool;
 
@@ -99,33 +98,7 @@ internal sealed class Survey(ShardsOrder order, NodeCalls calls)
             throw new UnfinishedException($"{member.Given} is a member of the shard at {order.Nodes[0]}. After the cluster's address, name only new nodes");
         }
 
-        var plan = Plan.ToGrow(layout, Array.ConvertAll(nodes, node => ClusterOf(node, layout)), order.Members ?? own.Members.Count(static one => one.IsVoter), order);
-        return contact.HasMet ? plan : plan with { Warnings = [.. plan.Warnings, .. CheckFirstShard(contact.Self.Address)] };
-    }
-
-    /// <summary>The first MEET fixes the prefixes, so this is the last moment for what <c>kvnode shards check</c> knows.</summary>
-    /// <returns>Warnings.</returns>
-    private string[] CheckFirstShard(string address)
-    {
-        ForecastReport report;
-        try
-        {
-            report = ForecastReport.Parse(calls.Ask(address, "CLUSTER", "REFUSALS"));
-        }
-        catch (RefusedException)
-        {
-            // The cluster is below level 6, or the user lacks the right. MEET checks the data all the same.
-            return [];
-        }
-
-        if (report.Obstacle.Length > 0)
-        {
-            throw new UnfinishedException($"the cluster at {address} cannot become a shard: {report.Obstacle}");
-        }
-
-        var refused = report.Kinds.Sum(static kind => kind.Count);
-        string[] ofRequests = refused == 0 ? [] : [$"shards would have refused {refused} requests of its clients. 'kvnode shards check {address}' lists them"];
-        return [.. report.PrefixWarnings, .. ofRequests];
+        return Plan.ToGrow(layout, Array.ConvertAll(nodes, node => ClusterOf(node, layout)), order.Members ?? own.Members.Count(static one => one.IsVoter), order);
     }
 
     private Plan? PlanDrain()

@@ -75,6 +75,8 @@ public sealed class ChartTests
     /// <summary>Null stands for the values of an older chart, which lack the key.</summary>
     [Theory]
     [InlineData("zone=null", "minDomains|trafficDistribution|AVAILABILITY_ZONE", 0)]
+    [InlineData("accept=null", "name: ACCEPT, value: \"\"", 2)]
+    [InlineData("accept={feeds,rules}", "name: ACCEPT, value: \"feeds,rules\"", 2)]
     [InlineData("spread.zones=required,spread.minZones=null", "minDomains: 3", 1)]
     [InlineData("spread.zones=required,spread.minZones=2", "minDomains: 2", 1)]
     [InlineData("tls.enabled=false", "7379, appProtocol: http |redis.*appProtocol: tcp", 5)]

@@ -100,8 +100,13 @@ public sealed partial class KubernetesTests
         release.Upgrade("shards=1,drain=true,settings.cluster-mode=true");
         Assert.Equal(KeysOfShards, ExpectShards(release, 16384));
 
+        // The hook finds a request that shards would refuse.
+        Assert.Equal("0", release.Cli(0, "DEL", "a", "b"));
+        Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "shards=2").ExitCode);
+        Assert.Contains("OBSTACLE requests", release.Kubelet.History.Last().Log, StringComparison.Ordinal);
+
         // The second shard comes back on its kept volumes.
-        release.Upgrade("shards=2");
+        release.Upgrade("shards=2,accept={requests}");
         Assert.Equal(KeysOfShards, ExpectShards(release, 8192, 8192));
     }
 

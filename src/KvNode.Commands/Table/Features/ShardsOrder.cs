@@ -2,7 +2,7 @@ using KvNode.Protocol.Client;
 
 namespace KvNode.Commands.Table.Features;
 
-/// <summary>The command line of <c>kvnode shards create</c>, <c>add</c>, <c>rebalance</c> or <c>drain</c>.</summary>
+/// <summary>The command line of <c>kvnode shards check</c>, <c>create</c>, <c>add</c>, <c>rebalance</c> or <c>drain</c>.</summary>
 /// <param name="Nodes">The addresses in the order of the line, with their logins. There is at least one, and <see cref="ShardsAction.Add"/> has two.</param>
 internal sealed record ShardsOrder(ShardsAction Action, ServerAddress[] Nodes)
 {
@@ -25,14 +25,34 @@ internal sealed record ShardsOrder(ShardsAction Action, ServerAddress[] Nodes)
     /// <summary><c>--except</c>: a member of each shard that neither gives nor gets slots.</summary>
     public string[] Excepted { get; init; } = [];
 
-    /// <summary>The time for which a step is retried. Zero is no limit.</summary>
+    /// <summary><c>--accept</c>: these obstacles do not stop the growth.</summary>
+    public ObstacleName[] Accepted { get; init; } = [];
+
+    /// <summary>The time for which a step is retried, or for which <c>check</c> waits for a reply. Zero is no limit.</summary>
     public TimeSpan Patience { get; init; } = DefaultPatience;
 }
 
 internal enum ShardsAction
 {
+    Check,
     Create,
     Add,
     Rebalance,
     Drain,
+}
+
+/// <summary>The ways in which a cluster can lose something by getting shards. In lower case, these are the words of <c>--accept</c>.</summary>
+internal enum ObstacleName
+{
+    /// <summary>CLUSTER MEET refuses the cluster's data, so nobody can accept this one.</summary>
+    Data,
+    Requests,
+    Feeds,
+    Rules,
+    Backup,
+    Meet,
+
+    /// <summary>This one only warns, because a node cannot know whether a client follows redirects.</summary>
+    Clients,
+    Unchecked,
 }

@@ -343,6 +343,7 @@ internal static class NodeInfo
         if (node.IsClusterMode)
         {
             to.Add("cluster_crossslot_commands", Interlocked.Read(ref node.Stats.CrossSlotCommands));
+            to.Add("cluster_data_port_client", node.Stats.Forecast.DataPortClient ?? "");
             to.Add("balancer_forwarded_requests", node.Stats.Front.Forwarded.Value);
             to.Add("balancer_repeated_reads", Interlocked.Read(ref node.Stats.Front.RepeatedReads));
             to.Add("balancer_errors", Interlocked.Read(ref node.Stats.Front.Errors));
